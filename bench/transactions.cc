@@ -23,8 +23,8 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-void Expect(bool good, const std::string& why) {
-  if (!good) throw std::runtime_error(why);
+void Expect(bool condition, const std::string& message) {
+  if (!condition) throw std::runtime_error(message);
 }
 
 class Account {
@@ -45,43 +45,43 @@ class Account {
 
   // A round begins with sessions as the databases make them: the floor pays for no timeout.
   void Reset(quorate::Timeouts timeouts) {
-    Both("RESET ALL",
+    ExecuteOnBoth("RESET ALL",
          "SET idle_transaction_timeout = DEFAULT, lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT");
     orders_.emplace(pg_, timeouts);
     stock_.emplace(my_, timeouts);
   }
 
-  void Decided() {
+  void CoordinatedTransfer() {
     auto transfer = quorate::Transaction::Begin(store_, {{"orders", *orders_}, {"stock", *stock_}}).value();
-    Move();
+    UpdateBalances();
     const quorate::Ended ended = transfer.Commit(quorate::Txn().Then(quorate::Put{"transfer/" + number_, "done"}));
     Expect(ended.committed(), ended.why);
   }
 
   // The same without a coordinator, in as few round trips as the databases allow.
-  void Alone() {
+  void UncoordinatedTransfer() {
     const std::string name = "'alone-" + number_ + "'";
-    Both("BEGIN", "XA START " + name);
-    Move();
-    Both("PREPARE TRANSACTION " + name, "BEGIN NOT ATOMIC XA END " + name + "; XA PREPARE " + name + "; END");
-    Both("COMMIT PREPARED " + name, "XA COMMIT " + name);
+    ExecuteOnBoth("BEGIN", "XA START " + name);
+    UpdateBalances();
+    ExecuteOnBoth("PREPARE TRANSACTION " + name, "BEGIN NOT ATOMIC XA END " + name + "; XA PREPARE " + name + "; END");
+    ExecuteOnBoth("COMMIT PREPARED " + name, "XA COMMIT " + name);
   }
 
   void Put() { store_.Put("put/" + number_, "done").value(); }
 
  private:
-  void Move() {
-    Both("UPDATE account SET amount = amount - 1 WHERE id = " + number_,
+  void UpdateBalances() {
+    ExecuteOnBoth("UPDATE account SET amount = amount - 1 WHERE id = " + number_,
          "UPDATE account SET amount = amount + 1 WHERE id = " + number_);
   }
   // Side by side.
-  void Both(const std::string& postgresql, const std::string& mariadb) {
+  void ExecuteOnBoth(const std::string& postgresql, const std::string& mariadb) {
     Expect(PQsendQuery(pg_, postgresql.c_str()) == 1, PQerrorMessage(pg_));
     Expect(mysql_real_query(my_, mariadb.data(), mariadb.size()) == 0, mysql_error(my_));
     while (PGresult* const result = PQgetResult(pg_)) {
-      const bool good = PQresultStatus(result) == PGRES_COMMAND_OK;
+      const bool ok = PQresultStatus(result) == PGRES_COMMAND_OK;
       PQclear(result);
-      Expect(good, PQerrorMessage(pg_));
+      Expect(ok, PQerrorMessage(pg_));
     }
   }
 
@@ -93,27 +93,27 @@ class Account {
   std::optional<quorate::MariaDb> stock_;
 };
 
-void Round(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds, void (Account::*act)(),
+void RunRound(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds, void (Account::*operation)(),
            quorate::Timeouts timeouts = {}) {
   for (const auto& account : accounts) account->Reset(timeouts);
-  std::vector<std::vector<double>> took(accounts.size());
+  std::vector<std::vector<double>> latencies_ms(accounts.size());
   std::vector<std::thread> threads;
   const auto end = Clock::now() + std::chrono::duration<double>(seconds);
   for (std::size_t i = 0; i < accounts.size(); ++i) {
     threads.emplace_back([&, i] {
       for (auto before = Clock::now(); before < end;) {
-        ((*accounts[i]).*act)();
+        ((*accounts[i]).*operation)();
         const auto after = Clock::now();
-        took[i].push_back(std::chrono::duration<double, std::milli>(after - before).count());
+        latencies_ms[i].push_back(std::chrono::duration<double, std::milli>(after - before).count());
         before = after;
       }
     });
   }
   for (std::thread& thread : threads) thread.join();
-  std::vector<double> all;
-  for (const std::vector<double>& one : took) all.insert(all.end(), one.begin(), one.end());
-  std::sort(all.begin(), all.end());
-  std::printf("%s %.1f %.3f\n", name, static_cast<double>(all.size()) / seconds, all[all.size() / 2]);
+  std::vector<double> all_latencies_ms;
+  for (const std::vector<double>& client_latencies_ms : latencies_ms) all_latencies_ms.insert(all_latencies_ms.end(), client_latencies_ms.begin(), client_latencies_ms.end());
+  std::sort(all_latencies_ms.begin(), all_latencies_ms.end());
+  std::printf("%s %.1f %.3f\n", name, static_cast<double>(all_latencies_ms.size()) / seconds, all_latencies_ms[all_latencies_ms.size() / 2]);
   std::fflush(stdout);
 }
 
@@ -126,9 +126,9 @@ int main(int argc, char** argv) {
   for (int i = 1; i <= std::stoi(argv[4]); ++i)
     accounts.push_back(std::make_unique<Account>(store, argv[2], std::stoi(argv[3]), i));
   for (int round = std::stoi(argv[6]); round > 0; --round) {
-    Round("alone", accounts, std::stod(argv[5]), &Account::Alone);
-    Round("session", accounts, std::stod(argv[5]), &Account::Decided, quorate::Timeouts::kOfSession);
-    Round("transaction", accounts, std::stod(argv[5]), &Account::Decided, quorate::Timeouts::kOfTransaction);
-    Round("put", accounts, std::stod(argv[5]) / 4, &Account::Put);
+    RunRound("alone", accounts, std::stod(argv[5]), &Account::UncoordinatedTransfer);
+    RunRound("session", accounts, std::stod(argv[5]), &Account::CoordinatedTransfer, quorate::Timeouts::kOfSession);
+    RunRound("transaction", accounts, std::stod(argv[5]), &Account::CoordinatedTransfer, quorate::Timeouts::kOfTransaction);
+    RunRound("put", accounts, std::stod(argv[5]) / 4, &Account::Put);
   }
 }

@@ -25,9 +25,9 @@ constexpr int kCreate = 1, kGetData = 4, kSetData = 5, kCloseSession = -11;
 constexpr int kPersistent = 0, kSequence = 2, kAllRights = 31, kAnyVersion = -1;
 constexpr int kTimeoutMs = 40'000;
 
-void Must(bool good, const char* otherwise) {
-  if (good) return;
-  std::fprintf(stderr, "zookeeper_load: %s\n", otherwise);
+void Require(bool condition, const char* message) {
+  if (condition) return;
+  std::fprintf(stderr, "zookeeper_load: %s\n", message);
   std::exit(1);
 }
 
@@ -42,26 +42,26 @@ std::uint32_t IntAt(std::string_view bytes, std::size_t offset) {
   return ntohl(value);
 }
 
-std::string Sized(const std::string& bytes) {
+std::string LengthPrefixed(const std::string& bytes) {
   return Int(bytes.size()) + bytes;
 }
 
-std::string Value() {
+std::string RandomValue() {
   std::string bytes(100, '\0');
   for (char& byte : bytes) byte = static_cast<char>(std::rand());
-  return Sized(bytes);
+  return LengthPrefixed(bytes);
 }
 
-std::string Create(const std::string& path, int flags) {
-  return Int(kCreate) + Sized(path) + Value() + Int(1) + Int(kAllRights) + Sized("world") + Sized("anyone") +
+std::string EncodeCreate(const std::string& path, int flags) {
+  return Int(kCreate) + LengthPrefixed(path) + RandomValue() + Int(1) + Int(kAllRights) + LengthPrefixed("world") + LengthPrefixed("anyone") +
          Int(flags);
 }
 
-std::string Request(std::string_view operation, const std::string& path) {
-  if (operation == "setData") return Int(kSetData) + Sized(path) + Value() + Int(kAnyVersion);
-  if (operation == "getData") return Int(kGetData) + Sized(path) + '\0';
-  Must(operation == "create", "no such operation");
-  return Create(path + "/n", kSequence);
+std::string EncodeRequest(std::string_view operation, const std::string& path) {
+  if (operation == "setData") return Int(kSetData) + LengthPrefixed(path) + RandomValue() + Int(kAnyVersion);
+  if (operation == "getData") return Int(kGetData) + LengthPrefixed(path) + '\0';
+  Require(operation == "create", "no such operation");
+  return EncodeCreate(path + "/n", kSequence);
 }
 
 // The socket blocks: it is read when epoll says so, and what is in flight fits its buffer.
@@ -78,20 +78,20 @@ struct Client {
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = inet_addr(host.substr(0, host.find(':')).c_str());
     address.sin_port = htons(std::stoi(host.substr(host.find(':') + 1)));
-    Must(connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0, "cannot connect");
+    Require(connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0, "cannot connect");
     const int on = 1;
     const timeval timeout{kTimeoutMs / 1000, 0};
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    const std::string none(8, '\0');
-    output = Sized(Int(0) + none + Int(kTimeoutMs) + none + Sized(none + none));
+    const std::string zeros(8, '\0');
+    output = LengthPrefixed(Int(0) + zeros + Int(kTimeoutMs) + zeros + LengthPrefixed(zeros + zeros));
     Flush();
-    std::array<char, 40> greeting{};
-    Must(recv(socket, greeting.data(), greeting.size(), MSG_WAITALL) == std::ssize(greeting), "no session");
+    std::array<char, 40> connect_response{};
+    Require(recv(socket, connect_response.data(), connect_response.size(), MSG_WAITALL) == std::ssize(connect_response), "no session");
   }
 
   void Flush() {
-    Must(send(socket, output.data(), output.size(), MSG_NOSIGNAL) == std::ssize(output), "cannot send");
+    Require(send(socket, output.data(), output.size(), MSG_NOSIGNAL) == std::ssize(output), "cannot send");
     output.clear();
   }
 
@@ -103,12 +103,12 @@ struct Client {
   int ReadReplies() {
     static std::array<char, 1 << 16> buffer;
     const ssize_t length = read(socket, buffer.data(), buffer.size());
-    Must(length > 0, "a connection is lost");
+    Require(length > 0, "a connection is lost");
     std::string_view rest = input.append(buffer.data(), length);
     int replies = 0;
     for (; rest.size() >= 20 && rest.size() - 4 >= IntAt(rest, 0); rest.remove_prefix(4 + IntAt(rest, 0)), ++replies) {
-      Must(IntAt(rest, 4) == ++answered, "a reply is out of turn");
-      Must(IntAt(rest, 16) == 0, "a request failed");
+      Require(IntAt(rest, 4) == ++answered, "a reply is out of turn");
+      Require(IntAt(rest, 16) == 0, "a request failed");
     }
     input.erase(0, input.size() - rest.size());
     return replies;
@@ -139,23 +139,23 @@ long Run(int epoll, double seconds) {
 
 }  // namespace
 
-int main(int count, char** arguments) {
-  if (count < 7) return 2;
-  std::vector<Client> clients(std::stoi(arguments[2]));
+int main(int argc, char** argv) {
+  if (argc < 7) return 2;
+  std::vector<Client> clients(std::stoi(argv[2]));
   const int epoll = epoll_create1(0);
   for (std::size_t i = 0; i < clients.size(); ++i) {
     Client& client = clients[i];
     const std::string path = "/" + std::to_string(getpid()) + "-" + std::to_string(i);
-    client.request = Request(arguments[1], path);
-    client.Connect(arguments[6 + i % (count - 6)]);
-    client.Call(Create(path, kPersistent));
+    client.request = EncodeRequest(argv[1], path);
+    client.Connect(argv[6 + i % (argc - 6)]);
+    client.Call(EncodeCreate(path, kPersistent));
     epoll_event event{EPOLLIN, {&client}};
-    Must(epoll_ctl(epoll, EPOLL_CTL_ADD, client.socket, &event) == 0, "no epoll");
+    Require(epoll_ctl(epoll, EPOLL_CTL_ADD, client.socket, &event) == 0, "no epoll");
   }
-  for (Client& client : clients) client.Send(client.request, std::stoi(arguments[3]));
-  Run(epoll, std::stod(arguments[4]));
+  for (Client& client : clients) client.Send(client.request, std::stoi(argv[3]));
+  Run(epoll, std::stod(argv[4]));
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   std::puts("");
-  std::printf("%ld\n", Run(epoll, std::stod(arguments[5])));
+  std::printf("%ld\n", Run(epoll, std::stod(argv[5])));
   for (Client& client : clients) client.Call(Int(kCloseSession));
 }

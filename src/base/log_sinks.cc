@@ -32,14 +32,14 @@ std::atomic<std::size_t> reopened_count{0};
 
 // Only calls that a handler may make (signal-safety(7)). The descriptor's number stays, so no writer waits or notices.
 void ReopenFiles(int /*signal*/) {
-  const int error = errno;
+  const int saved_errno = errno;
   for (std::size_t i = 0; i < reopened_count; ++i) {
-    const int fresh = ::open(reopened_files[i].path, kFileFlags, kFileMode);
-    if (fresh < 0) continue;  // better the old file than none
-    ::dup3(fresh, reopened_files[i].fd, O_CLOEXEC);
-    ::close(fresh);
+    const int new_fd = ::open(reopened_files[i].path, kFileFlags, kFileMode);
+    if (new_fd < 0) continue;  // better the old file than none
+    ::dup3(new_fd, reopened_files[i].fd, O_CLOEXEC);
+    ::close(new_fd);
   }
-  errno = error;
+  errno = saved_errno;
 }
 
 // A failed write is spdlog's to report, on standard error.
@@ -122,9 +122,9 @@ Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {
   const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return CannotOpen(socket);
   if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) < 0) {
-    const Status refused = CannotOpen("systemd's journal, " + socket);
+    const Status status = CannotOpen("systemd's journal, " + socket);
     ::close(fd);
-    return refused;
+    return status;
   }
   return spdlog::sink_ptr(std::make_shared<JournalSink>(fd));
 }

@@ -39,15 +39,15 @@ TEST_F(LogTest, AFileThatWasMovedAwayIsOpenedAnewOnSighup) {
   SetUpFile(LogLevel::kWarn);
   LogInfo("not wanted");
   LogWarn("one");
-  const std::string old = path + ".1";
-  ASSERT_EQ(std::rename(path.c_str(), old.c_str()), 0);
+  const std::string rotated_path = path + ".1";
+  ASSERT_EQ(std::rename(path.c_str(), rotated_path.c_str()), 0);
   LogWarn("two");
   ASSERT_EQ(std::raise(SIGHUP), 0);
   LogWarn("three");
-  const std::string before = Read(old);
-  EXPECT_TRUE(before.ends_with(" W two\n")) << before;
-  EXPECT_EQ(before.find("not wanted"), std::string::npos);
-  EXPECT_NE(before.find(" W one\n"), std::string::npos);
+  const std::string rotated_content = Read(rotated_path);
+  EXPECT_TRUE(rotated_content.ends_with(" W two\n")) << rotated_content;
+  EXPECT_EQ(rotated_content.find("not wanted"), std::string::npos);
+  EXPECT_NE(rotated_content.find(" W one\n"), std::string::npos);
   EXPECT_TRUE(Read(path).ends_with(" W three\n"));
   EXPECT_EQ(Read(path).find("two"), std::string::npos);
 }

@@ -7,6 +7,6 @@
 namespace quorate {
 
 // The one that takes the fewest letters added, left out, exchanged or swapped; empty when none is close.
-std::string_view Nearest(std::string_view typed, const std::vector<std::string_view>& known);
+std::string_view ClosestMatch(std::string_view input, const std::vector<std::string_view>& candidates);
 
 }  // namespace quorate

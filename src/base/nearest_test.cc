@@ -6,14 +6,14 @@ namespace quorate {
 namespace {
 
 TEST(NearestTest, FindsWhatAMistypedNameMeant) {
-  const std::vector<std::string_view> known{"name", "data-dir", "listen-etcd", "listen-peer", "get", "put"};
-  EXPECT_EQ(Nearest("listen-ectd", known), "listen-etcd") << "two letters swapped are one mistake";
-  EXPECT_EQ(Nearest("datadir", known), "data-dir");
-  EXPECT_EQ(Nearest("names", known), "name");
-  EXPECT_EQ(Nearest("gte", known), "get");
-  EXPECT_EQ(Nearest("colour", known), "");
-  EXPECT_EQ(Nearest("", known), "");
-  EXPECT_EQ(Nearest("x", {}), "");
+  const std::vector<std::string_view> candidates{"name", "data-dir", "listen-etcd", "listen-peer", "get", "put"};
+  EXPECT_EQ(ClosestMatch("listen-ectd", candidates), "listen-etcd") << "two letters swapped are one mistake";
+  EXPECT_EQ(ClosestMatch("datadir", candidates), "data-dir");
+  EXPECT_EQ(ClosestMatch("names", candidates), "name");
+  EXPECT_EQ(ClosestMatch("gte", candidates), "get");
+  EXPECT_EQ(ClosestMatch("colour", candidates), "");
+  EXPECT_EQ(ClosestMatch("", candidates), "");
+  EXPECT_EQ(ClosestMatch("x", {}), "");
 }
 
 }  // namespace

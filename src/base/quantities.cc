@@ -11,13 +11,13 @@
 namespace quorate {
 namespace {
 
-constexpr std::string_view kBlanks = " \t\r\n";
+constexpr std::string_view kWhitespace = " \t\r\n";
 constexpr std::string_view kDigits = "0123456789";
 constexpr std::uint64_t kDurationMax = INT64_MAX;  // 292 years, as Go's
 constexpr std::uint64_t kBytesMax = INT64_MAX;
 
 using Unit = std::pair<std::string_view, std::uint64_t>;
-constexpr std::array<Unit, 9> kTimes{{{"ns", 1},
+constexpr std::array<Unit, 9> kDurationUnits{{{"ns", 1},
                                       {"us", 1'000},
                                       {"µs", 1'000},  // U+00B5, and U+03BC below: Go reads both
                                       {"μs", 1'000},
@@ -27,7 +27,7 @@ constexpr std::array<Unit, 9> kTimes{{{"ns", 1},
                                       {"h", 3'600 * kNsPerSecond},
                                       {"d", 86'400 * kNsPerSecond}}};
 // Without "M" and "G": half the world's programs mean the one by them, half the other.
-constexpr std::array<Unit, 15> kSizes{{{"", 1},
+constexpr std::array<Unit, 15> kSizeUnits{{{"", 1},
                                        {"B", 1},
                                        {"kB", 1'000},
                                        {"KB", 1'000},
@@ -54,17 +54,17 @@ struct Decimal {
   std::string_view whole, fraction;
 
   // To the nearest; nothing: more than `most`.
-  std::optional<std::uint64_t> Times(std::uint64_t unit, std::uint64_t most) const {
+  std::optional<std::uint64_t> Times(std::uint64_t unit, std::uint64_t max) const {
     std::uint64_t number = 0;
     for (const char c : whole) {
       const auto digit = static_cast<std::uint64_t>(c - '0');
-      if (digit > most / unit || number > (most / unit - digit) / 10) return std::nullopt;
+      if (digit > max / unit || number > (max / unit - digit) / 10) return std::nullopt;
       number = number * 10 + digit;
     }
     double part = 0;
     for (std::size_t i = fraction.size(); i > 0; --i) part = (part + (fraction[i - 1] - '0')) / 10;
     number = number * unit + static_cast<std::uint64_t>(std::llround(part * static_cast<double>(unit)));
-    return number > most ? std::nullopt : std::optional(number);
+    return number > max ? std::nullopt : std::optional(number);
   }
 };
 
@@ -79,20 +79,20 @@ std::optional<Decimal> ConsumeDecimal(std::string_view* text) {
 }
 
 // 0: there is none of that name.
-std::uint64_t UnitOf(std::span<const Unit> units, std::string_view name) {
+std::uint64_t FindUnit(std::span<const Unit> units, std::string_view name) {
   const auto found = std::find_if(units.begin(), units.end(), [&](const Unit& unit) { return unit.first == name; });
   return found == units.end() ? 0 : found->second;
 }
 
-Status Wrong(std::string_view text, std::string_view what) {
-  return Status::InvalidArgument(std::string("\"").append(text).append("\" is not ").append(what));
+Status InvalidValue(std::string_view text, std::string_view expected) {
+  return Status::InvalidArgument(std::string("\"").append(text).append("\" is not ").append(expected));
 }
 
 }  // namespace
 
 std::string_view Trim(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+  text.remove_prefix(std::min(text.find_first_not_of(kWhitespace), text.size()));
+  return text.substr(0, text.find_last_not_of(kWhitespace) + 1);
 }
 
 std::vector<std::string_view> SplitList(std::string_view list) {
@@ -105,28 +105,28 @@ std::vector<std::string_view> SplitList(std::string_view list) {
   return parts;
 }
 
-std::string TidyList(std::string_view list) {
-  std::string tidy;
-  for (const std::string_view part : SplitList(list)) tidy.append(tidy.empty() ? "" : ",").append(part);
-  return tidy;
+std::string NormalizeList(std::string_view list) {
+  std::string normalized;
+  for (const std::string_view part : SplitList(list)) normalized.append(normalized.empty() ? "" : ",").append(part);
+  return normalized;
 }
 
-Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t bare_unit_ns) {
-  const Status wrong = Wrong(text, "a time like 90s, 1h30m, 250ms or 7d");
+Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t default_unit_ns) {
+  const Status invalid = InvalidValue(text, "a time like 90s, 1h30m, 250ms or 7d");
   std::string_view rest = Trim(text);
   if (rest == "0") return std::uint64_t{0};
   if (rest.starts_with('+')) rest.remove_prefix(1);
-  if (rest.empty()) return wrong;
-  const bool bare = rest.find_first_not_of("0123456789.") == std::string_view::npos;
+  if (rest.empty()) return invalid;
+  const bool unitless = rest.find_first_not_of("0123456789.") == std::string_view::npos;
   std::uint64_t total = 0;
   while (!rest.empty()) {
     const std::optional<Decimal> number = ConsumeDecimal(&rest);
     const std::string_view name = rest.substr(0, std::min(rest.find_first_of("0123456789."), rest.size()));
     rest.remove_prefix(name.size());
-    const std::uint64_t unit = bare ? bare_unit_ns : UnitOf(kTimes, name);
+    const std::uint64_t unit = unitless ? default_unit_ns : FindUnit(kDurationUnits, name);
     const std::optional<std::uint64_t> part =
         number && unit != 0 ? number->Times(unit, kDurationMax - total) : std::nullopt;
-    if (!part) return wrong;
+    if (!part) return invalid;
     total += *part;
   }
   return total;
@@ -135,9 +135,9 @@ Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t bare_un
 Result<std::uint64_t> ParseBytes(std::string_view text) {
   std::string_view rest = Trim(text);
   const std::optional<Decimal> number = ConsumeDecimal(&rest);
-  const std::uint64_t unit = UnitOf(kSizes, Trim(rest));
+  const std::uint64_t unit = FindUnit(kSizeUnits, Trim(rest));
   const std::optional<std::uint64_t> bytes = number && unit != 0 ? number->Times(unit, kBytesMax) : std::nullopt;
-  if (!bytes) return Wrong(text, "a number of bytes like 1048576, 50MiB or 2GB");
+  if (!bytes) return InvalidValue(text, "a number of bytes like 1048576, 50MiB or 2GB");
   return *bytes;
 }
 
@@ -150,7 +150,7 @@ std::string FormatTime(std::int64_t wall_ns) {
   return text;
 }
 
-Result<bool> ParseSwitch(std::string_view text) {
+Result<bool> ParseBoolValue(std::string_view text) {
   const std::string_view word = Trim(text);
   for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
     if (word == yes) return true;
@@ -158,7 +158,7 @@ Result<bool> ParseSwitch(std::string_view text) {
   for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
     if (word == no) return false;
   }
-  return Wrong(text, "true or false");
+  return InvalidValue(text, "true or false");
 }
 
 }  // namespace quorate

@@ -33,15 +33,15 @@ TEST(QuantitiesTest, DurationsAreReadAsGoPrintsThem) {
                                                          {"0.1s", kSecond / 10},
                                                          {"3650d", 315'360'000 * kSecond}};
   for (const auto& [text, ns] : cases) {
-    const Result<std::uint64_t> read = ParseDuration(text);
-    ASSERT_TRUE(read.ok()) << text;
-    EXPECT_EQ(*read, ns) << text;
+    const Result<std::uint64_t> parsed = ParseDuration(text);
+    ASSERT_TRUE(parsed.ok()) << text;
+    EXPECT_EQ(*parsed, ns) << text;
   }
-  for (const char* wrong :
+  for (const char* invalid :
        {"", "24", "h", "24 h", "-1h", "300000d", "1h30", ".", ".s", "5x", "+", "1e3s", "99999999999999999999s"}) {
-    const Status status = ParseDuration(wrong).status();
-    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << wrong;
-    EXPECT_TRUE(status.message().starts_with("\"" + std::string(wrong) + "\" is not a time like")) << status.message();
+    const Status status = ParseDuration(invalid).status();
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << invalid;
+    EXPECT_TRUE(status.message().starts_with("\"" + std::string(invalid) + "\" is not a time like")) << status.message();
   }
 }
 
@@ -65,41 +65,41 @@ TEST(QuantitiesTest, SizesAreReadWithTheirUnits) {
                                                          {"0", 0},
                                                          {"8.6 GB", 8'600'000'000}};
   for (const auto& [text, bytes] : cases) {
-    const Result<std::uint64_t> read = ParseBytes(text);
-    ASSERT_TRUE(read.ok()) << text;
-    EXPECT_EQ(*read, bytes) << text;
+    const Result<std::uint64_t> parsed = ParseBytes(text);
+    ASSERT_TRUE(parsed.ok()) << text;
+    EXPECT_EQ(*parsed, bytes) << text;
   }
-  for (const char* wrong : {"", "MiB", "50mb", "-1", "4k", "8G", "1 2", "99999999999999999999", "9000000TiB"}) {
-    EXPECT_EQ(ParseBytes(wrong).status().code(), StatusCode::kInvalidArgument) << wrong;
+  for (const char* invalid : {"", "MiB", "50mb", "-1", "4k", "8G", "1 2", "99999999999999999999", "9000000TiB"}) {
+    EXPECT_EQ(ParseBytes(invalid).status().code(), StatusCode::kInvalidArgument) << invalid;
   }
 }
 
 TEST(QuantitiesTest, SwitchesAreGosBooleansAndListsMayHaveBlanks) {
-  for (const char* yes : {"true", "True", "1", " t "}) EXPECT_TRUE(*ParseSwitch(yes)) << yes;
-  for (const char* no : {"false", "FALSE", "0", "F\r"}) EXPECT_FALSE(*ParseSwitch(no)) << no;
-  for (const char* wrong : {"", "yes", "perhaps"}) EXPECT_FALSE(ParseSwitch(wrong).ok()) << wrong;
+  for (const char* yes : {"true", "True", "1", " t "}) EXPECT_TRUE(*ParseBoolValue(yes)) << yes;
+  for (const char* no : {"false", "FALSE", "0", "F\r"}) EXPECT_FALSE(*ParseBoolValue(no)) << no;
+  for (const char* invalid : {"", "yes", "perhaps"}) EXPECT_FALSE(ParseBoolValue(invalid).ok()) << invalid;
   EXPECT_EQ(SplitList(" a, b\t,,c d,\n"), (std::vector<std::string_view>{"a", "b", "c d"}));
   EXPECT_TRUE(SplitList(" , ").empty());
-  EXPECT_EQ(TidyList(" a, b,"), "a,b");
+  EXPECT_EQ(NormalizeList(" a, b,"), "a,b");
 }
 
 TEST(PlainTextTest, AMarkAndWindowsLineEndsGoAndUtf16IsRefusedInWords) {
-  EXPECT_EQ(*PlainText("\xEF\xBB\xBF"
+  EXPECT_EQ(*NormalizeText("\xEF\xBB\xBF"
                        "a\r\nb\r\n",
                        "it"),
             "a\nb\n");
-  EXPECT_EQ(*PlainText("a\rb\r", "it"), "a\nb\n");
-  EXPECT_EQ(*PlainText("a\rb\r\r\n", "it"), "a\rb\r\n");
+  EXPECT_EQ(*NormalizeText("a\rb\r", "it"), "a\nb\n");
+  EXPECT_EQ(*NormalizeText("a\rb\r\r\n", "it"), "a\rb\r\n");
   using namespace std::string_literals;
-  for (const std::string& wide : {"\xFF\xFE"
+  for (const std::string& utf16 : {"\xFF\xFE"
                                   "a\0\r\0\n\0"s,
                                   "\xFE\xFF"
                                   "\0a"s,
                                   "a\0b\0"s}) {
-    const Status refused = PlainText(wide, "file.toml").status();
-    EXPECT_EQ(refused.code(), StatusCode::kInvalidArgument);
-    EXPECT_TRUE(refused.message().starts_with("file.toml")) << refused.message();
-    EXPECT_TRUE(refused.message().ends_with("save it as UTF-8")) << refused.message();
+    const Status status = NormalizeText(utf16, "file.toml").status();
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument);
+    EXPECT_TRUE(status.message().starts_with("file.toml")) << status.message();
+    EXPECT_TRUE(status.message().ends_with("save it as UTF-8")) << status.message();
   }
 }
 

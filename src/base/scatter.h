@@ -9,7 +9,7 @@
 
 namespace quorate {
 
-inline std::uint64_t Scatter(std::string_view bytes, std::uint64_t seed = 0) {
+inline std::uint64_t StableHash(std::string_view bytes, std::uint64_t seed = 0) {
   constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
   std::uint64_t value = seed + Crc32c(bytes);
   for (int round = 0; round < 3; ++round) value = (value ^ value >> 29) * kGoldenRatio;  // a CRC alone is linear

@@ -6,12 +6,12 @@
 
 namespace quorate {
 
-Result<std::string> PlainText(std::string bytes, const std::string& name) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF";
-  if (bytes.starts_with(kMark)) bytes.erase(0, kMark.size());
+Result<std::string> NormalizeText(std::string bytes, const std::string& name) {
+  constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
+  if (bytes.starts_with(kUtf8Bom)) bytes.erase(0, kUtf8Bom.size());
   // UTF-16 begins with one of two marks, or with a Latin letter that has a zero beside it.
-  const bool zero = bytes.size() > 1 && (bytes[0] == '\0') != (bytes[1] == '\0');
-  if (zero || bytes.starts_with("\xFF\xFE") || bytes.starts_with("\xFE\xFF")) {
+  const bool has_zero_byte = bytes.size() > 1 && (bytes[0] == '\0') != (bytes[1] == '\0');
+  if (has_zero_byte || bytes.starts_with("\xFF\xFE") || bytes.starts_with("\xFE\xFF")) {
     return Status::InvalidArgument(name + " is in UTF-16: save it as UTF-8");
   }
   if (bytes.find('\n') == std::string::npos) std::replace(bytes.begin(), bytes.end(), '\r', '\n');  // an old Mac's

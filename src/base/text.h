@@ -11,6 +11,6 @@ namespace quorate {
 
 // `bytes` without the mark, with lines that end in "\n". INVALID_ARGUMENT: it is in UTF-16; the message begins
 // with `name` and says what to do.
-Result<std::string> PlainText(std::string bytes, const std::string& name);
+Result<std::string> NormalizeText(std::string bytes, const std::string& name);
 
 }  // namespace quorate

@@ -10,12 +10,12 @@
 #include <cstdlib>
 
 extern "C" void arc4random_buf(void* out, std::size_t bytes) noexcept {
-  auto* at = static_cast<unsigned char*>(out);
+  auto* cursor = static_cast<unsigned char*>(out);
   while (bytes > 0) {
-    const ssize_t got = getrandom(at, bytes, 0);
-    if (got > 0) {
-      at += got;
-      bytes -= static_cast<std::size_t>(got);
+    const ssize_t bytes_read = getrandom(cursor, bytes, 0);
+    if (bytes_read > 0) {
+      cursor += bytes_read;
+      bytes -= static_cast<std::size_t>(bytes_read);
     } else if (errno != EINTR) {
       std::abort();  // a kernel before 3.17: there is no randomness to be had, and no way to say so
     }

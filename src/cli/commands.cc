@@ -53,7 +53,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddMan(app, action);
   AddVersion(app, action);
   AddLicenses(app, action);
-  ReadByKind(app);
+  InstallFlagParsers(app);
 }
 
 }  // namespace quorate::cli

@@ -14,19 +14,19 @@
 namespace quorate::cli {
 namespace {
 
-constexpr const char* kPage = "docs/configure.md";
-constexpr std::string_view kBegin = "<!-- flags: made by cli_test -->\n";
-constexpr std::string_view kEnd = "<!-- end of flags -->\n";
+constexpr const char* kConfigurePagePath = "docs/configure.md";
+constexpr std::string_view kBeginMarker = "<!-- flags: made by cli_test -->\n";
+constexpr std::string_view kEndMarker = "<!-- end of flags -->\n";
 
-std::string Cell(std::string_view text, std::string_view quote = "") {
+std::string MarkdownCell(std::string_view text, std::string_view quote = "") {
   return text.empty() ? " |" : std::string(" ").append(quote).append(text).append(quote).append(" |");
 }
 
-std::string Tables() {
+std::string FlagTablesMarkdown() {
   std::string out;
   std::string_view group;
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
-    const std::string_view title = server::TitleOf(spec.group);
+    const std::string_view title = server::FlagGroupTitle(spec.group);
     if (title.empty()) continue;
     if (title != group) {
       out.append("\n### ").append(title).append(
@@ -34,28 +34,28 @@ std::string Tables() {
       out += "|---|---|---|---|---|---|\n";
       group = title;
     }
-    const std::string_view value = spec.kind == server::FlagKind::kSwitch ? "true or false" : spec.value;
-    out += "|" + Cell(spec.name, "`") + Cell(value) + Cell(spec.standard, "`") + Cell(spec.unit) +
-           Cell(VariableOf(spec.name), "`") + Cell(spec.help) + "\n";
+    const std::string_view value = spec.kind == server::FlagKind::kSwitch ? "true or false" : spec.value_name;
+    out += "|" + MarkdownCell(spec.name, "`") + MarkdownCell(value) + MarkdownCell(spec.default_value, "`") + MarkdownCell(spec.unit) +
+           MarkdownCell(EnvVariableName(spec.name), "`") + MarkdownCell(spec.help) + "\n";
   }
   return out + "\n";
 }
 
 TEST(ConfigurePageTest, TheManualHasEveryFlagAsItIs) {
-  std::ifstream file(kPage);
+  std::ifstream file(kConfigurePagePath);
   ASSERT_TRUE(file.is_open()) << "run it in the root of the tree";
   std::string page{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
-  const std::size_t from = page.find(kBegin);
-  const std::size_t to = page.find(kEnd);
+  const std::size_t from = page.find(kBeginMarker);
+  const std::size_t to = page.find(kEndMarker);
   ASSERT_NE(to, std::string::npos);
   ASSERT_LT(from, to);
-  const std::size_t begin = from + kBegin.size();
+  const std::size_t begin = from + kBeginMarker.size();
   if (std::getenv("QUORATE_WRITE_DOCS") != nullptr) {
-    std::ofstream(kPage) << page.replace(begin, to - begin, Tables());
+    std::ofstream(kConfigurePagePath) << page.replace(begin, to - begin, FlagTablesMarkdown());
     return;
   }
-  EXPECT_TRUE(page.substr(begin, to - begin) == Tables())
-      << kPage << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* writes it anew.";
+  EXPECT_TRUE(page.substr(begin, to - begin) == FlagTablesMarkdown())
+      << kConfigurePagePath << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* writes it anew.";
 }
 
 }  // namespace

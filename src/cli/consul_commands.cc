@@ -11,71 +11,71 @@ namespace quorate::cli::consul {
 namespace {
 
 // `begin`: "--" or "--from-".
-void AddServersOptions(CLI::App& command, const std::string& begin, const std::string& whom,
-                       ServersArguments* servers) {
+void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const std::string& server_description,
+                       ServerPoolArguments* servers) {
   servers->connection.endpoints.clear();
-  command.add_option(begin + "token-file", servers->token_file, "a file with the ACL token to show to " + whom);
-  command.add_option(begin + "cacert", servers->connection.cacert,
-                     "PEM certificates of the CAs of " + whom + ", for TLS");
-  command.add_option(begin + "cert", servers->connection.cert, "PEM certificate to show to " + whom);
-  command.add_option(begin + "key", servers->connection.key, "its key");
+  command.add_option(flag_prefix + "token-file", servers->token_file, "a file with the ACL token to show to " + server_description);
+  command.add_option(flag_prefix + "cacert", servers->connection.cacert,
+                     "PEM certificates of the CAs of " + server_description + ", for TLS");
+  command.add_option(flag_prefix + "cert", servers->connection.cert, "PEM certificate to show to " + server_description);
+  command.add_option(flag_prefix + "key", servers->connection.key, "its key");
 }
 
 }  // namespace
 
 void AddAgent(CLI::App& app, Action* action) {
   CLI::App* const command = app.add_subcommand("agent", "Give a host a local Consul port, checks and a heartbeat.");
-  const auto all = std::make_shared<AgentArguments>();
-  command->add_option("--servers", all->servers.connection.endpoints, "the members' Consul ports: host:port,...");
-  command->add_option("--data-dir", all->data_dir, "where it remembers its checks");
-  command->add_option("--listen", all->listen, "its own port: host:port or unix://PATH,...")->capture_default_str();
-  command->add_option("--node", all->node, "its name in the catalogue; without it, the host's");
-  command->add_option("--advertise", all->advertise, "its address there; without it, the one that reaches the servers");
-  command->add_option("--node-meta", all->node_meta, "KEY=VALUE; once for each")->allow_extra_args(false);
+  const auto arguments = std::make_shared<AgentArguments>();
+  command->add_option("--servers", arguments->servers.connection.endpoints, "the members' Consul ports: host:port,...");
+  command->add_option("--data-dir", arguments->data_dir, "where it remembers its checks");
+  command->add_option("--listen", arguments->listen, "its own port: host:port or unix://PATH,...")->capture_default_str();
+  command->add_option("--node", arguments->node, "its name in the catalogue; without it, the host's");
+  command->add_option("--advertise", arguments->advertise, "its address there; without it, the one that reaches the servers");
+  command->add_option("--node-meta", arguments->node_meta, "KEY=VALUE; once for each")->allow_extra_args(false);
   command
-      ->add_option("--config-dir,--config-file", all->definitions,
+      ->add_option("--config-dir,--config-file", arguments->definitions,
                    "services and checks: a JSON file, or a folder of them; once for each")
       ->allow_extra_args(false);
-  command->add_flag("--validate", all->validate, "list what those files define, and end");
-  command->add_option("--ttl", all->ttl_seconds, "after so long without a heartbeat the host counts as dead")
+  command->add_flag("--validate", arguments->validate, "list what those files define, and end");
+  command->add_option("--ttl", arguments->ttl_seconds, "after so long without a heartbeat the host counts as dead")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
-  command->add_option("--check-networks", all->check_networks,
+  command->add_option("--check-networks", arguments->check_networks,
                       "whom checks may call; without it, all but link-local addresses");
-  command->add_option("--from-dir", all->from_dir, "the data directory of the Consul agent whose checks it takes over");
-  command->add_option("--default-token-file", all->default_token_file,
+  command->add_option("--from-dir", arguments->from_dir, "the data directory of the Consul agent whose checks it takes over");
+  command->add_option("--default-token-file", arguments->default_token_file,
                       "a file with the token for requests that have none");
-  AddServersOptions(*command, "--", "the members", &all->servers);
+  AddServersOptions(*command, "--", "the members", &arguments->servers);
   command->footer(
       "HUP reads the files again. Its end deregisters nothing: /v1/agent/leave does.\n"
       "Examples:\n"
       "  quorate agent --servers a:8500,b:8500 --data-dir agent --config-dir consul.d\n"
       "  quorate agent --validate --config-dir consul.d");
-  command->callback([all, action] { *action = [all] { return RunAgent(*all); }; });
+  command->callback([arguments, action] { *action = [arguments] { return RunAgent(*arguments); }; });
 }
 
 void AddImport(CLI::App& parent, Action* action) {
   CLI::App* const command = parent.add_subcommand("consul", "Take over a Consul datacenter, with its sessions.");
-  const auto all = std::make_shared<ImportArguments>();
-  command->add_option("SERVERS", all->from.connection.endpoints, "HTTP ports of the old servers: host:port,...")
+  const auto arguments = std::make_shared<ImportArguments>();
+  command->add_option("SERVERS", arguments->from.connection.endpoints, "HTTP ports of the old servers: host:port,...")
       ->required();
-  command->add_option("--to", all->to.connection.endpoints, "Consul ports of the cluster that takes it: host:port,...")
+  command->add_option("--to", arguments->to.connection.endpoints, "Consul ports of the cluster that takes it: host:port,...")
       ->required();
   command
-      ->add_option("--from-dir", all->directories,
+      ->add_option("--from-dir", arguments->directories,
                    "the data directory of an old server, for the checks that it runs; once for each")
       ->allow_extra_args(false);
-  command->add_flag("--once", all->once, "copy and end, without following");
-  command->add_flag("--replace", all->replace, "give up the keys, sessions and catalogue that the cluster has");
-  command->add_flag("--json", all->json, "one JSON object per line, for scripts");
-  AddServersOptions(*command, "--", "the members", &all->to);
-  AddServersOptions(*command, "--from-", "Consul", &all->from);
+  command->add_flag("--once", arguments->once, "copy and end, without following");
+  command->add_flag("--replace", arguments->replace, "give up the keys, sessions and catalogue that the cluster has");
+  command->add_flag("--json", arguments->json, "one JSON object per line, for scripts");
+  AddServersOptions(*command, "--", "the members", &arguments->to);
+  AddServersOptions(*command, "--from-", "Consul", &arguments->from);
   command->footer(
       "Copies keys, sessions, the catalogue, queries and ACLs, checks them and follows.\n"
       "Then keep Consul's clients from writing and press Ctrl-C. TERM breaks off.\n"
       "Examples:\n"
       "  quorate import consul a:8500,b:8500,c:8500 --to a:8510,b:8510,c:8510");
-  command->callback([all, action] { *action = [all] { return RunImport(*all); }; });
+  command->callback([arguments, action] { *action = [arguments] { return RunImport(*arguments); }; });
 }
 
 }  // namespace quorate::cli::consul

@@ -24,7 +24,7 @@ std::vector<const CLI::Option*> Options(const CLI::App& app) {
 }
 
 bool TakesValue(const CLI::Option& option) {
-  return KindOf(option).value_or(server::FlagKind::kSwitch) != server::FlagKind::kSwitch;
+  return FlagKindOf(option).value_or(server::FlagKind::kSwitch) != server::FlagKind::kSwitch;
 }
 
 std::vector<std::string> Flags(const CLI::Option& option) {
@@ -86,23 +86,23 @@ std::string Synopsis(const CLI::App& app, const std::vector<std::string>& words)
   return text + " [FLAG...]";
 }
 
-std::string ManEntry(const FlagFacts& facts) {
-  return ".TP\n\\fB" + Roff(Join(facts.names, ", ")) + "\\fR" + (facts.value.empty() ? "" : " " + Roff(facts.value)) +
-         "\n" + Roff(facts.InFull()) + "\n";
+std::string ManEntry(const FlagInfo& facts) {
+  return ".TP\n\\fB" + Roff(Join(facts.names, ", ")) + "\\fR" + (facts.value_name.empty() ? "" : " " + Roff(facts.value_name)) +
+         "\n" + Roff(facts.FullDescription()) + "\n";
 }
 
 void AppendManSection(const CLI::App& app, const std::vector<std::string>& words, std::string* page) {
   if (words.empty()) return;
   *page += ".SS \"" + Roff("quorate " + Join(words, " ")) + "\"\n" + Roff(app.get_description()) + "\n.PP\n\\fB" +
            Roff(Synopsis(app, words)) + "\\fR\n";
-  for (const CLI::Option* argument : ArgumentsOf(app)) {
-    if (!argument->get_description().empty()) *page += ManEntry(FactsOf(app, *argument));
+  for (const CLI::Option* argument : PositionalArguments(app)) {
+    if (!argument->get_description().empty()) *page += ManEntry(GetFlagInfo(app, *argument));
   }
-  const std::vector<FlagPart> parts = PartsOf(app);
-  for (const FlagPart& part : parts) {
-    if (part.title == kConnectionPart) continue;  // the same for all: they stand once, at the end
+  const std::vector<FlagSection> parts = FlagSections(app);
+  for (const FlagSection& part : parts) {
+    if (part.title == kConnectionSection) continue;  // the same for all: they stand once, at the end
     if (parts.size() > 1) *page += ".PP\n\\fI" + Roff(part.title) + "\\fR\n";
-    for (const CLI::Option* flag : part.flags) *page += ManEntry(FactsOf(app, *flag));
+    for (const CLI::Option* flag : part.flags) *page += ManEntry(GetFlagInfo(app, *flag));
   }
   if (!app.get_footer().empty()) *page += ".PP\n.nf\n" + Roff(app.get_footer()) + "\n.fi\n";
 }
@@ -184,7 +184,7 @@ std::string FishCompletion(const CLI::App& root) {
       out += "complete -c quorate -n " + quoted(when);
       for (const std::string& name : option->get_snames()) out += " -s " + name;
       for (const std::string& name : option->get_lnames()) out += " -l " + name;
-      out += std::string(TakesValue(*option) ? " -r" : "") + " -d " + quoted(FactsOf(app, *option).InFull()) + "\n";
+      out += std::string(TakesValue(*option) ? " -r" : "") + " -d " + quoted(GetFlagInfo(app, *option).FullDescription()) + "\n";
     }
   });
   return out;
@@ -199,9 +199,9 @@ std::string ManPage(const CLI::App& root) {
        [&](const CLI::App& app, const std::vector<std::string>& words) { AppendManSection(app, words, &page); });
   const CLI::App* const asks = root.get_subcommand("get");  // as good as any of them
   page += ".SH CONNECTION\nEvery command that asks a server takes these flags.\n";
-  for (const FlagPart& part : PartsOf(*asks)) {
-    if (part.title != kConnectionPart) continue;
-    for (const CLI::Option* flag : part.flags) page += ManEntry(FactsOf(*asks, *flag));
+  for (const FlagSection& part : FlagSections(*asks)) {
+    if (part.title != kConnectionSection) continue;
+    for (const CLI::Option* flag : part.flags) page += ManEntry(GetFlagInfo(*asks, *flag));
   }
   page +=
       ".SH EXIT STATUS\n.TP\n0\ngood\n.TP\n1\nthe server or a check said no\n.TP\n2\nit could not run: wrong flags, or "

@@ -13,13 +13,13 @@ namespace {
 
 using server::FlagKind;
 
-struct Kind {
+struct FlagsOfKind {
   FlagKind kind;
   std::string_view names;  // the first long name of each, or what an argument is called, a blank around each
 };
 
 // The flags of `serve` stand in server::ServeFlagSpecs.
-constexpr Kind kKinds[] = {
+constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after TTL "},
@@ -43,12 +43,12 @@ constexpr Kind kKinds[] = {
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.
-std::string Seconds(std::string& text, bool whole) {
+std::string ConvertToSeconds(std::string& text, bool whole_seconds) {
   const Result<std::uint64_t> time = ParseDuration(text, kNsPerSecond);
   if (!time.ok()) return time.status().message();
   if (*time % kNsPerSecond == 0) {
     text = std::to_string(*time / kNsPerSecond);
-  } else if (whole) {
+  } else if (whole_seconds) {
     return "\"" + text + "\" is not in whole seconds";
   } else {
     char number[64];
@@ -58,7 +58,7 @@ std::string Seconds(std::string& text, bool whole) {
   return {};
 }
 
-std::string Bytes(std::string& text) {
+std::string ConvertToBytes(std::string& text) {
   const Result<std::uint64_t> bytes = ParseBytes(text);
   if (!bytes.ok()) return bytes.status().message();
   text = std::to_string(*bytes);
@@ -66,35 +66,35 @@ std::string Bytes(std::string& text) {
 }
 
 // What comes from a file or a secret into the environment often has its last line's end with it.
-std::string WithoutLineEnd(std::string& text) {
+std::string StripTrailingNewlines(std::string& text) {
   while (text.ends_with('\n') || text.ends_with('\r')) text.pop_back();
   return {};
 }
 
-void ReadByKind(CLI::Option& option, FlagKind kind) {
-  const bool one = option.get_items_expected_max() == 1 && option.nonpositional();
-  if (one) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // as etcd's own
+void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
+  const bool single_value = option.get_items_expected_max() == 1 && option.nonpositional();
+  if (single_value) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // as etcd's own
   if (kind == FlagKind::kTime) {
-    const bool whole = option.get_type_name().find("INT") != std::string::npos;
-    option.transform(CLI::Validator([whole](std::string& text) { return Seconds(text, whole); }, ""));
+    const bool whole_seconds = option.get_type_name().find("INT") != std::string::npos;
+    option.transform(CLI::Validator([whole_seconds](std::string& text) { return ConvertToSeconds(text, whole_seconds); }, ""));
     option.type_name("TIME");
   } else if (kind == FlagKind::kSize) {
-    option.transform(CLI::Validator(Bytes, ""));
+    option.transform(CLI::Validator(ConvertToBytes, ""));
     option.type_name("SIZE");
-  } else if (kind == FlagKind::kList && one) {
+  } else if (kind == FlagKind::kList && single_value) {
     option.join(',');
   } else if (kind == FlagKind::kText && !option.get_envname().empty()) {
-    option.transform(CLI::Validator(WithoutLineEnd, ""));
+    option.transform(CLI::Validator(StripTrailingNewlines, ""));
   }
 }
 
 }  // namespace
 
-std::optional<FlagKind> KindOf(const CLI::Option& option) {
+std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return std::nullopt;
   // Not get_name(): what --help hides has none.
   const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
-  for (const Kind& kind : kKinds) {
+  for (const FlagsOfKind& kind : kFlagsByKind) {
     if (kind.names.find(" " + name + " ") != std::string_view::npos) return kind.kind;
   }
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
@@ -103,14 +103,14 @@ std::optional<FlagKind> KindOf(const CLI::Option& option) {
   return std::nullopt;
 }
 
-void ReadByKind(CLI::App& app) {
-  const bool serves = IsServe(app);  // server::Validate reads its texts, those of --config among them
+void InstallFlagParsers(CLI::App& app) {
+  const bool is_serve = IsServeCommand(app);  // server::Validate reads its texts, those of --config among them
   for (CLI::Option* option : app.get_options()) {
-    const std::optional<FlagKind> kind = KindOf(*option);
-    const bool pairs = option->check_lname("zookeeper") || option->check_lname("consul") || option->check_lname("dns");
-    if (kind) ReadByKind(*option, serves && !pairs ? FlagKind::kText : *kind);
+    const std::optional<FlagKind> kind = FlagKindOf(*option);
+    const bool is_key_value_list = option->check_lname("zookeeper") || option->check_lname("consul") || option->check_lname("dns");
+    if (kind) InstallFlagParsers(*option, is_serve && !is_key_value_list ? FlagKind::kText : *kind);
   }
-  for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) ReadByKind(*command);
+  for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) InstallFlagParsers(*command);
 }
 
 }  // namespace quorate::cli

@@ -15,10 +15,10 @@ class Option;
 namespace quorate::cli {
 
 // Nothing: of a flag without a value, or of one that is not in the table.
-std::optional<server::FlagKind> KindOf(const CLI::Option& option);
+std::optional<server::FlagKind> FlagKindOf(const CLI::Option& option);
 
 // From now on the options of `app` and of all its commands take times, sizes and lists as people write them. Times
 // arrive at their variables as seconds, sizes as bytes. What is given twice: the last counts; lists are joined.
-void ReadByKind(CLI::App& app);
+void InstallFlagParsers(CLI::App& app);
 
 }  // namespace quorate::cli

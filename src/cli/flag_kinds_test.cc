@@ -18,14 +18,14 @@ struct FlagKindsTest : ::testing::Test {
   FlagKindsTest() { AddCommands(app, &action, &tail); }
 
   // Calls with each option of each command.
-  static void Visit(CLI::App& from, const std::function<void(const CLI::App&, CLI::Option&)>& visit) {
-    for (CLI::Option* option : from.get_options()) visit(from, *option);
-    for (CLI::App* command : from.get_subcommands([](const CLI::App*) { return true; })) Visit(*command, visit);
+  static void ForEachOption(CLI::App& parent, const std::function<void(const CLI::App&, CLI::Option&)>& visit) {
+    for (CLI::Option* option : parent.get_options()) visit(parent, *option);
+    for (CLI::App* command : parent.get_subcommands([](const CLI::App*) { return true; })) ForEachOption(*command, visit);
   }
   // Why the command line is refused; empty when it is not.
-  std::string Refusal(std::vector<std::string> words) {
+  std::string RefusalMessage(std::vector<std::string> args) {
     try {
-      app.parse(std::vector<std::string>(words.rbegin(), words.rend()));
+      app.parse(std::vector<std::string>(args.rbegin(), args.rend()));
     } catch (const CLI::ParseError& error) {
       return error.what();
     }
@@ -38,41 +38,41 @@ struct FlagKindsTest : ::testing::Test {
 };
 
 TEST_F(FlagKindsTest, EveryFlagThatTakesAValueHasAKind) {
-  Visit(app, [](const CLI::App& command, const CLI::Option& option) {
+  ForEachOption(app, [](const CLI::App& command, const CLI::Option& option) {
     if (option.get_items_expected_max() == 0) return;
-    EXPECT_TRUE(KindOf(option)) << command.get_name() << " " << option.get_name() << ": enter it in flag_kinds.cc";
+    EXPECT_TRUE(FlagKindOf(option)) << command.get_name() << " " << option.get_name() << ": enter it in flag_kinds.cc";
   });
 }
 
 TEST_F(FlagKindsTest, TimesSizesAndListsAreReadEverywhere) {
-  int seen = 0;
-  Visit(app, [&](const CLI::App& command, CLI::Option& option) {
-    const std::optional<FlagKind> kind = KindOf(option);
+  int checked_count = 0;
+  ForEachOption(app, [&](const CLI::App& command, CLI::Option& option) {
+    const std::optional<FlagKind> kind = FlagKindOf(option);
     if (command.get_name() == "serve" || (kind != FlagKind::kTime && kind != FlagKind::kSize)) return;
     const bool size = kind == FlagKind::kSize;
     option.add_result(size ? "1KiB" : "0h0m30s");
     EXPECT_NO_THROW(option.run_callback()) << command.get_name() << " " << option.get_name();
     EXPECT_EQ(option.reduced_results().front(), size ? "1024" : "30") << option.get_name();
-    ++seen;
+    ++checked_count;
   });
-  EXPECT_GT(seen, 20);
+  EXPECT_GT(checked_count, 20);
 }
 
 TEST_F(FlagKindsTest, ARefusalQuotesTheValueAndShowsHowItIsWritten) {
-  EXPECT_EQ(Refusal({"get", "k", "--timeout", "5x"}), "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
-  EXPECT_EQ(Refusal({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not in whole seconds");
-  EXPECT_EQ(Refusal({"lease", "grant", "1h"}), "");
+  EXPECT_EQ(RefusalMessage({"get", "k", "--timeout", "5x"}), "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
+  EXPECT_EQ(RefusalMessage({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not in whole seconds");
+  EXPECT_EQ(RefusalMessage({"lease", "grant", "1h"}), "");
 }
 
 TEST_F(FlagKindsTest, WhatTheEnvironmentMaySayMayEndWithALinesEnd) {
-  EXPECT_EQ(Refusal({"get", "k\n", "--password", " p w \r\n"}), "");
+  EXPECT_EQ(RefusalMessage({"get", "k\n", "--password", " p w \r\n"}), "");
   const CLI::App* get = app.get_subcommand("get");
   EXPECT_EQ(get->get_option("--password")->as<std::string>(), " p w ");
   EXPECT_EQ(get->get_option("KEY")->as<std::string>(), "k\n") << "every byte of a key counts";
 }
 
 TEST_F(FlagKindsTest, OfWhatIsGivenTwiceTheLastCountsAndListsAreJoined) {
-  EXPECT_EQ(Refusal({"get", "k", "--endpoints", "a:1,b:1", "--endpoints", "c:1", "--limit", "1", "--limit", "2"}), "");
+  EXPECT_EQ(RefusalMessage({"get", "k", "--endpoints", "a:1,b:1", "--endpoints", "c:1", "--limit", "1", "--limit", "2"}), "");
   const CLI::App* get = app.get_subcommand("get");
   EXPECT_EQ(get->get_option("--endpoints")->as<std::string>(), "a:1,b:1,c:1");
   EXPECT_EQ(get->get_option("--limit")->as<int>(), 2);

@@ -13,7 +13,7 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::size_t kWidth = 80;
+constexpr std::size_t kHelpWidth = 80;
 constexpr std::size_t kTextColumn = 26;
 
 struct CommandGroup {
@@ -32,33 +32,33 @@ constexpr CommandGroup kCommandGroups[] = {
 };
 
 // Words from column `indent` on, where the line has `at` characters already.
-std::string Wrapped(const std::string& text, std::size_t indent, std::size_t at) {
+std::string WrapText(const std::string& text, std::size_t indent, std::size_t column) {
   std::string out;
   std::istringstream words(text);
   for (std::string word; words >> word;) {
-    if (at > indent && at + 1 + word.size() > kWidth) {
+    if (column > indent && column + 1 + word.size() > kHelpWidth) {
       out.append("\n").append(indent, ' ');
-      at = indent;
-    } else if (at > indent) {
+      column = indent;
+    } else if (column > indent) {
       out += ' ';
-      ++at;
+      ++column;
     }
     out += word;
-    at += word.size();
+    column += word.size();
   }
   return out + "\n";
 }
 
-std::string Row(const std::string& left, const std::string& right) {
+std::string HelpRow(const std::string& left, const std::string& right) {
   std::string line = "  " + left;
   if (right.empty()) return line + "\n";
   if (line.size() + 2 > kTextColumn) line += "\n";
   const std::size_t used = line.ends_with('\n') ? 0 : line.size();
   line.append(kTextColumn - used, ' ');
-  return line + Wrapped(right, kTextColumn, kTextColumn);
+  return line + WrapText(right, kTextColumn, kTextColumn);
 }
 
-std::string Joined(const std::vector<std::string>& words) {
+std::string JoinWithCommas(const std::vector<std::string>& words) {
   std::string text;
   for (const std::string& word : words) text.append(text.empty() ? "" : ", ").append(word);
   return text;
@@ -69,52 +69,52 @@ std::vector<const CLI::App*> VisibleSubcommands(const CLI::App& app) {
 }
 
 std::string FlagRow(const CLI::App& command, const CLI::Option& flag, bool all) {
-  const FlagFacts facts = FactsOf(command, flag);
-  const std::string text = facts.text + (facts.standard.empty() ? "" : " (default " + facts.standard + ")");
-  return Row(Joined(facts.names) + (facts.value.empty() ? "" : " " + facts.value),
-             AsTyped(all ? facts.InFull() : text));
+  const FlagInfo info = GetFlagInfo(command, flag);
+  const std::string text = info.description + (info.default_value.empty() ? "" : " (default " + info.default_value + ")");
+  return HelpRow(JoinWithCommas(info.names) + (info.value_name.empty() ? "" : " " + info.value_name),
+             WithProgramName(all ? info.FullDescription() : text));
 }
 
 std::string FlagsText(const CLI::App& command, bool all) {
   std::string text;
-  for (const FlagPart& part : PartsOf(command)) {
-    text += "\n" + part.title + ":\n";
-    std::vector<std::string> others;
-    for (const CLI::Option* flag : part.flags) {
-      const FlagFacts facts = FactsOf(command, *flag);
-      all || facts.common ? text += FlagRow(command, *flag, all) : others.emplace_back(facts.names.back());
+  for (const FlagSection& section : FlagSections(command)) {
+    text += "\n" + section.title + ":\n";
+    std::vector<std::string> uncommon_flags;
+    for (const CLI::Option* flag : section.flags) {
+      const FlagInfo info = GetFlagInfo(command, *flag);
+      all || info.common ? text += FlagRow(command, *flag, all) : uncommon_flags.emplace_back(info.names.back());
     }
-    if (!others.empty()) text += "  also " + Wrapped(Joined(others), 7, 7);
+    if (!uncommon_flags.empty()) text += "  also " + WrapText(JoinWithCommas(uncommon_flags), 7, 7);
   }
   return text;
 }
 
-std::string CommandGroups(const CLI::App& root) {
-  std::vector<std::string> rest;
-  for (const CLI::App* command : VisibleSubcommands(root)) rest.push_back(command->get_name());
+std::string CommandGroupsText(const CLI::App& root) {
+  std::vector<std::string> ungrouped;
+  for (const CLI::App* command : VisibleSubcommands(root)) ungrouped.push_back(command->get_name());
   std::string text;
   const auto add = [&text](std::string_view title, const std::vector<std::string>& names) {
-    if (!names.empty()) text += Row(std::string(title), Joined(names));
+    if (!names.empty()) text += HelpRow(std::string(title), JoinWithCommas(names));
   };
   for (const CommandGroup& group : kCommandGroups) {
     std::vector<std::string> names;
-    std::istringstream known{std::string(group.commands)};
-    for (std::string name; known >> name;) {
-      if (std::erase(rest, name) > 0) names.push_back(name);
+    std::istringstream group_commands{std::string(group.commands)};
+    for (std::string name; group_commands >> name;) {
+      if (std::erase(ungrouped, name) > 0) names.push_back(name);
     }
     add(group.title, names);
   }
-  add("More", rest);
+  add("More", ungrouped);
   return text;
 }
 
-std::string Path(const CLI::App& app) {
-  return (app.get_parent() == nullptr ? "" : Path(*app.get_parent()) + " ") + app.get_name();
+std::string CommandPath(const CLI::App& app) {
+  return (app.get_parent() == nullptr ? "" : CommandPath(*app.get_parent()) + " ") + app.get_name();
 }
 
-std::string UsageOf(const CLI::App& app) {
-  std::string text = AsTyped(Path(app) + (VisibleSubcommands(app).empty() ? "" : " COMMAND"));
-  for (const CLI::Option* argument : ArgumentsOf(app)) {
+std::string CommandUsageLine(const CLI::App& app) {
+  std::string text = WithProgramName(CommandPath(app) + (VisibleSubcommands(app).empty() ? "" : " COMMAND"));
+  for (const CLI::Option* argument : PositionalArguments(app)) {
     const std::string name = argument->get_name(true);
     text += argument->get_required() ? " " + name : " [" + name + "]";
   }
@@ -125,20 +125,20 @@ class HelpFormatter final : public CLI::FormatterBase {
  public:
   std::string make_help(const CLI::App* app, std::string /*name*/, CLI::AppFormatMode mode) const override {
     const bool root = app->get_parent() == nullptr;
-    std::string text = Wrapped(AsTyped(app->get_description()), 0, 0) + "Usage: " + UsageOf(*app) + "\n";
+    std::string text = WrapText(WithProgramName(app->get_description()), 0, 0) + "Usage: " + CommandUsageLine(*app) + "\n";
     if (root) {
-      text += "\nCommands:\n" + CommandGroups(*app);
+      text += "\nCommands:\n" + CommandGroupsText(*app);
     } else {
-      for (const CLI::Option* argument : ArgumentsOf(*app)) {
-        if (!argument->get_description().empty()) text += Row(argument->get_name(true), argument->get_description());
+      for (const CLI::Option* argument : PositionalArguments(*app)) {
+        if (!argument->get_description().empty()) text += HelpRow(argument->get_name(true), argument->get_description());
       }
       if (!VisibleSubcommands(*app).empty()) text += "\nCommands:\n";
       for (const CLI::App* command : VisibleSubcommands(*app)) {
-        text += Row(command->get_name(), AsTyped(command->get_description()));
+        text += HelpRow(command->get_name(), WithProgramName(command->get_description()));
       }
       text += FlagsText(*app, mode == CLI::AppFormatMode::All);
     }
-    return text + (app->get_footer().empty() ? "" : "\n" + AsTyped(app->get_footer()) + "\n");
+    return text + (app->get_footer().empty() ? "" : "\n" + WithProgramName(app->get_footer()) + "\n");
   }
 };
 

@@ -50,9 +50,9 @@ TEST_F(HelpTest, TheServersFlagsStandInGroupsWithWhatTheyTake) {
   const std::string help = serve->help();
   for (const std::string& line : Lines(help)) EXPECT_LE(line.size(), 80u) << line;
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
-    const bool shown = !server::TitleOf(spec.group).empty();
+    const bool shown = !server::FlagGroupTitle(spec.group).empty();
     EXPECT_EQ(help.find("--" + std::string(spec.name)) != std::string::npos, shown) << spec.name;
-    EXPECT_EQ(help.find("\n" + std::string(server::TitleOf(spec.group)) + ":\n") != std::string::npos, shown);
+    EXPECT_EQ(help.find("\n" + std::string(server::FlagGroupTitle(spec.group)) + ":\n") != std::string::npos, shown);
   }
   EXPECT_NE(help.find("\n  --join                  join"), std::string::npos) << "a switch takes nothing\n" << help;
   EXPECT_NE(help.find("(default 512MiB)"), std::string::npos);

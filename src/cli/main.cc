@@ -35,7 +35,7 @@ std::string Meant(const CLI::App& app) {
   const std::vector<std::string> unknown = app.remaining(true);
   if (unknown.empty()) return {};
   const std::string word = unknown.front().substr(0, unknown.front().find('='));
-  if (IsServe(app) && word.starts_with("-")) return server::FlagMeant(word, "--");
+  if (IsServeCommand(app) && word.starts_with("-")) return server::SuggestFlag(word, "--");
   std::vector<std::string> known;
   if (!word.starts_with("-")) {
     known = CommandsOf(app);
@@ -44,7 +44,7 @@ std::string Meant(const CLI::App& app) {
       for (const std::string& name : option->get_lnames()) known.push_back("--" + name);
     }
   }
-  const std::string_view nearest = Nearest(word, {known.begin(), known.end()});
+  const std::string_view nearest = ClosestMatch(word, {known.begin(), known.end()});
   return nearest.empty() ? "" : "did you mean " + std::string(nearest) + "?";
 }
 
@@ -58,7 +58,7 @@ std::string Explain(const CLI::App* app, const CLI::Error& error) {
   }
   const std::string meant = Meant(*app);
   return command + ": " + error.what() + "\n" +
-         AsTyped(meant + (meant.empty() ? "`" : "\n`") + command + " --help` explains it.\n");
+         WithProgramName(meant + (meant.empty() ? "`" : "\n`") + command + " --help` explains it.\n");
 }
 
 struct OtherName {
@@ -92,7 +92,7 @@ int Main(int argc, char** argv) {
   Action action;
   std::vector<std::string> tail;  // a command to run: the words behind `--`
   AddCommands(app, &action, &tail);
-  SetProgram(path, CommandsOf(app));
+  SetProgramName(path, CommandsOf(app));
   try {
     std::vector<std::string> words = ArrangeWords(app, {argv + 1, argv + argc}, &tail);
     std::reverse(words.begin(), words.end());  // CLI11 takes them from the back

@@ -22,18 +22,18 @@ void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments)
 void AddZnode(CLI::App& app, Action* action) {
   CLI::App* const znode = app.add_subcommand("znode", "Read, write and watch the tree that ZooKeeper's clients see.");
   znode->require_subcommand(1);
-  const auto all = std::make_shared<ZnodeArguments>();
-  all->endpoints = "127.0.0.1:2181";
-  const auto add = [&](const std::string& verb, const char* about) {
-    CLI::App* const command = znode->add_subcommand(verb, about);
-    command->add_option("PATH", all->path, "the znode")->required(verb != "ls");
-    command->add_option("--servers", all->endpoints, "ports for ZooKeeper's clients: host:port,...")
+  const auto arguments = std::make_shared<ZnodeArguments>();
+  arguments->endpoints = "127.0.0.1:2181";
+  const auto add = [&](const std::string& verb, const char* description) {
+    CLI::App* const command = znode->add_subcommand(verb, description);
+    command->add_option("PATH", arguments->path, "the znode")->required(verb != "ls");
+    command->add_option("--servers", arguments->endpoints, "ports for ZooKeeper's clients: host:port,...")
         ->capture_default_str();
-    AddSecurityOptions(*command, "", all.get());
-    AddTimeoutAndJsonOptions(*command, all.get());
-    command->callback([all, action, verb] {
-      all->verb = verb;
-      *action = [all] { return RunZnode(*all); };
+    AddSecurityOptions(*command, "", arguments.get());
+    AddTimeoutAndJsonOptions(*command, arguments.get());
+    command->callback([arguments, action, verb] {
+      arguments->verb = verb;
+      *action = [arguments] { return RunZnode(*arguments); };
     });
     return command;
   };
@@ -44,18 +44,18 @@ void AddZnode(CLI::App& app, Action* action) {
   CLI::App* const set = add("set", "Replace its data.");
   CLI::App* const rm = add("rm", "Delete a znode that has no children.");
   CLI::App* const watch = add("watch", "Print its changes, until Ctrl-C or the loss of the connection.");
-  const auto value = [all](const std::string& given) { all->value = given; };
-  create->add_option_function<std::string>("VALUE", value, "without it, empty");
-  set->add_option_function<std::string>("VALUE", value, "without it, standard input");
-  create->add_flag("--sequential", all->sequential, "append the parent's next number to the path");
-  watch->add_option("--count", all->count, "end after so many changes");
-  for (CLI::App* const command : {ls, watch}) command->add_flag("-R,--recursive", all->recursive, "and all below it");
+  const auto set_value = [arguments](const std::string& text) { arguments->value = text; };
+  create->add_option_function<std::string>("VALUE", set_value, "without it, empty");
+  set->add_option_function<std::string>("VALUE", set_value, "without it, standard input");
+  create->add_flag("--sequential", arguments->sequential, "append the parent's next number to the path");
+  watch->add_option("--count", arguments->count, "end after so many changes");
+  for (CLI::App* const command : {ls, watch}) command->add_flag("-R,--recursive", arguments->recursive, "and all below it");
   for (CLI::App* const command : {set, rm}) {
-    command->add_option("--if-version", all->version, "only if its data has this version")
+    command->add_option("--if-version", arguments->version, "only if its data has this version")
         ->check(CLI::Range(0, INT32_MAX));
   }
   for (CLI::App* const command : {create, set, rm}) {
-    command->add_option("--fence", all->tokens, "a token: write only while it holds; once for each lock")
+    command->add_option("--fence", arguments->tokens, "a token: write only while it holds; once for each lock")
         ->allow_extra_args(false)
         ->check(CLI::Range(std::int64_t{1}, INT64_MAX));
   }
@@ -68,27 +68,27 @@ void AddZnode(CLI::App& app, Action* action) {
 
 void AddImport(CLI::App& parent, Action* action) {
   CLI::App* const command = parent.add_subcommand("zookeeper", "Take over a ZooKeeper ensemble, with its sessions.");
-  const auto all = std::make_shared<MoveArguments>();
-  all->from.endpoints.clear();
-  command->add_option("SERVERS", all->from.endpoints, "all old servers: host:port,...; without them, the files alone");
+  const auto arguments = std::make_shared<ImportArguments>();
+  arguments->from.endpoints.clear();
+  command->add_option("SERVERS", arguments->from.endpoints, "all old servers: host:port,...; without them, the files alone");
   command
       ->add_option(
-          "--from-dir", all->directories,
+          "--from-dir", arguments->directories,
           "DATADIR or DATADIR:DATALOGDIR of an old server, read at the switch; once for each, of a majority at least")
       ->allow_extra_args(false)
       ->required();
-  command->add_option("--voters", all->voters, "the myid of every old voter, like 1,2,3, unless a live one tells them");
-  command->add_flag("--stopped", all->stopped, "SERVERS are stopped already: make sure of that, and switch at once");
-  command->add_option("--to,--endpoints", all->to.endpoints, "etcd ports of the cluster that takes it: host:port,...")
+  command->add_option("--voters", arguments->voters, "the myid of every old voter, like 1,2,3, unless a live one tells them");
+  command->add_flag("--stopped", arguments->stopped, "SERVERS are stopped already: make sure of that, and switch at once");
+  command->add_option("--to,--endpoints", arguments->to.endpoints, "etcd ports of the cluster that takes it: host:port,...")
       ->envname("QUORATE_ENDPOINTS")
       ->capture_default_str();
-  command->add_option("--patience", all->unavailable_timeout_seconds, "how long that cluster may be away")
+  command->add_option("--patience", arguments->unavailable_timeout_seconds, "how long that cluster may be away")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
-  AddTimeoutAndJsonOptions(*command, &all->to);
-  AddSpaceOption(*command, "", &all->to);
-  AddSecurityOptions(*command, "", &all->to);
-  AddSecurityOptions(*command, "from-", &all->from);
+  AddTimeoutAndJsonOptions(*command, &arguments->to);
+  AddSpaceOption(*command, "", &arguments->to);
+  AddSecurityOptions(*command, "", &arguments->to);
+  AddSecurityOptions(*command, "from-", &arguments->from);
   command->footer(
       "Copies the live tree, checks the copy and follows. Then stop the old servers and\n"
       "press Ctrl-C: the copy is made equal to their files, and the cluster serves.\n"
@@ -96,9 +96,9 @@ void AddImport(CLI::App& parent, Action* action) {
       "Examples:\n"
       "  quorate import zookeeper a:2181,b:2181,c:2181 --from-dir zk/a --from-dir zk/b\n"
       "  quorate import zookeeper --from-dir /var/lib/zookeeper");
-  command->callback([all, action] {
-    all->from.timeout_seconds = all->to.timeout_seconds;
-    *action = [all] { return MoveIn(*all); };
+  command->callback([arguments, action] {
+    arguments->from.timeout_seconds = arguments->to.timeout_seconds;
+    *action = [arguments] { return RunImport(*arguments); };
   });
 }
 

@@ -11,7 +11,7 @@ namespace quorate::client {
 namespace {
 
 Result<Endpoint> ParseEndpoint(std::string_view text, const std::shared_ptr<env::TlsContext>& tls) {
-  const std::string whole(text);
+  const std::string original(text);
   if (text.starts_with(env::kSocketFileScheme)) {
     Result<env::HostPort> file = env::ParseSocketFile(text);
     if (!file.ok()) return Status::InvalidArgument("endpoint " + file.status().message());
@@ -19,7 +19,7 @@ Result<Endpoint> ParseEndpoint(std::string_view text, const std::shared_ptr<env:
   }
   const bool plain = text.starts_with("http://");
   if (text.starts_with("https://")) {
-    if (tls == nullptr) return Status::InvalidArgument("endpoint \"" + whole + "\": TLS is not possible here");
+    if (tls == nullptr) return Status::InvalidArgument("endpoint \"" + original + "\": TLS is not possible here");
     text.remove_prefix(8);
   }
   if (plain) text.remove_prefix(7);
@@ -34,7 +34,7 @@ Result<Endpoint> ParseEndpoint(std::string_view text, const std::shared_ptr<env:
     if (error != std::errc() || end != port.data() + port.size()) endpoint.port = 0;
   }
   if (host.empty() || endpoint.port == 0) {
-    return Status::InvalidArgument("endpoint \"" + whole + "\": expected host:port");
+    return Status::InvalidArgument("endpoint \"" + original + "\": expected host:port");
   }
   return endpoint;
 }

@@ -14,7 +14,7 @@ inline constexpr char kForceMetadata[] = "quorate-force";
 inline constexpr char kForceByMetadata[] = "quorate-force-by";
 
 // Percent-encoded. Unlike net::PercentEncode also the list's own signs, and blanks, with which no header may end.
-inline std::string MetadataText(std::string_view text) {
+inline std::string EscapeMetadata(std::string_view text) {
   constexpr char kDigits[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : text) {
@@ -31,7 +31,7 @@ inline std::string MetadataText(std::string_view text) {
 // `lock` may be empty: the server knows whose token it is.
 inline void AppendFence(std::string_view lock, std::int64_t token, std::string* list) {
   if (!list->empty()) *list += ',';
-  if (!lock.empty()) *list += MetadataText(lock) + "=";
+  if (!lock.empty()) *list += EscapeMetadata(lock) + "=";
   *list += std::to_string(token);
 }
 

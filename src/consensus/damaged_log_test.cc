@@ -12,7 +12,7 @@
 namespace quorate::consensus {
 namespace {
 
-constexpr ReplicaId kBehind(1);
+constexpr ReplicaId kLaggingFollower(1);
 constexpr int kLoadsMax = 50;
 
 class DamagedLogTest : public testing::TestWithParam<Protocol> {
@@ -46,7 +46,7 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
       Ready ready = core.TakeReady();
       for (Outbound& out : ready.outbound) network_.push_back({id, out.to, std::move(out.payload)});
       if (ready.leadership && ready.leadership->role == Role::kLeader && ready.leadership->established) leader_ = id;
-      for (const SendSnapshot& send : ready.send_snapshot) snapshots_ += send.to == kBehind ? 1 : 0;
+      for (const SendSnapshot& send : ready.send_snapshot) snapshots_ += send.to == kLaggingFollower ? 1 : 0;
       if (ready.write) core.Step(Persisted{ready.write->seq});
       if (!ready.decided.empty()) core.Step(Applied{decided_[id] = ready.decided.back().index});
       if (!ready.load_log) continue;
@@ -82,8 +82,8 @@ TEST_P(DamagedLogTest, WhoNeedsItGetsASnapshot) {
   const ReplicaId leader = leader_;
   for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});
   RunUntil([&] { return decided_[leader] >= LogIndex(5); });
-  Link(kBehind, ReplicaId(2));
-  Link(kBehind, ReplicaId(3));
+  Link(kLaggingFollower, ReplicaId(2));
+  Link(kLaggingFollower, ReplicaId(3));
   RunUntil([this] { return snapshots_ > 0; });
   EXPECT_GT(loads_, 0);
   EXPECT_LT(loads_, kLoadsMax) << "the same is read again and again";

@@ -16,14 +16,14 @@
 namespace quorate::consensus {
 namespace {
 
-constexpr ReplicaId kOnly(7);
+constexpr ReplicaId kSoleVoter(7);
 
 class LeadershipTest : public testing::TestWithParam<Protocol> {
  protected:
   LeadershipTest() {
     Options options;
-    options.self = kOnly;
-    options.initial.voters = {kOnly};
+    options.self = kSoleVoter;
+    options.initial.voters = {kSoleVoter};
     core_ = MakeCore(GetParam(), options, {}).value();
   }
   // Takes what there is, on a disk that is done at once, until there is nothing more.
@@ -47,7 +47,7 @@ TEST_P(LeadershipTest, TheOnlyVoterLeadsAndSaysWhetherItsCommandsMayComeLate) {
   }
   ASSERT_TRUE(leadership_.has_value());
   EXPECT_EQ(leadership_->role, Role::kLeader);
-  EXPECT_EQ(leadership_->leader, kOnly);
+  EXPECT_EQ(leadership_->leader, kSoleVoter);
   EXPECT_TRUE(leadership_->established);
   EXPECT_GT(leadership_->ballot.number, 0u);
   EXPECT_EQ(leadership_->may_come_late, GetParam() == Protocol::kPaxos);
@@ -74,14 +74,14 @@ TEST(PaxosLeadership, OfTwoThatAskEachOtherAtOnceOneLeadsWithoutAnotherTimeout) 
   };
   std::map<ReplicaId, std::unique_ptr<Core>> cores;
   std::deque<Packet> network;
-  std::set<ReplicaId> leading;
+  std::set<ReplicaId> leaders;
   const auto step = [&](ReplicaId id, Event event) {
     Core& core = *cores[id];
     core.Step(std::move(event));
     while (core.HasReady()) {
       Ready ready = core.TakeReady();
       for (Outbound& out : ready.outbound) network.push_back({id, out.to, std::move(out.payload)});
-      if (ready.leadership && ready.leadership->role == Role::kLeader) leading.insert(id);
+      if (ready.leadership && ready.leadership->role == Role::kLeader) leaders.insert(id);
       if (ready.write) core.Step(Persisted{ready.write->seq});
     }
   };
@@ -99,7 +99,7 @@ TEST(PaxosLeadership, OfTwoThatAskEachOtherAtOnceOneLeadsWithoutAnotherTimeout) 
     network.pop_front();
     if (cores.contains(packet.to)) step(packet.to, Receive{packet.from, LinkId(1), packet.payload});
   }
-  EXPECT_EQ(leading.size(), 1u);
+  EXPECT_EQ(leaders.size(), 1u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Protocols, LeadershipTest, testing::ValuesIn(kProtocols),

@@ -18,18 +18,18 @@
 namespace quorate::consensus {
 namespace {
 
-constexpr ReplicaId kOnly(7);
+constexpr ReplicaId kSoleVoter(7);
 
 class StartTest : public testing::TestWithParam<Protocol> {
  protected:
   StartTest() {
-    options_.self = kOnly;
-    options_.initial.voters = {kOnly};
+    options_.self = kSoleVoter;
+    options_.initial.voters = {kSoleVoter};
   }
   Status Start(Recovered recovered = {}) const { return MakeCore(GetParam(), options_, std::move(recovered)).status(); }
   // What the only voter has on its disk after some proposals.
-  Recovered Live() {
-    Recovered found;
+  Recovered RunAndRecover() {
+    Recovered recovered;
     const std::unique_ptr<Core> core = MakeCore(GetParam(), options_, {}).value();
     for (int ticks = 0; ticks < 200; ++ticks) {
       core->Step(Tick{});
@@ -37,20 +37,20 @@ class StartTest : public testing::TestWithParam<Protocol> {
       while (core->HasReady()) {
         Ready ready = core->TakeReady();
         if (ready.write) {
-          if (ready.write->hard_state) found.hard_state = std::move(ready.write->hard_state);
-          for (LogOp& op : ready.write->ops) found.log.push_back(std::get<PutEntry>(op).entry);
+          if (ready.write->hard_state) recovered.hard_state = std::move(ready.write->hard_state);
+          for (LogOp& op : ready.write->ops) recovered.log.push_back(std::get<PutEntry>(op).entry);
           core->Step(Persisted{ready.write->seq});
         }
-        if (!ready.decided.empty()) core->Step(Applied{found.applied = ready.decided.back().index});
+        if (!ready.decided.empty()) core->Step(Applied{recovered.applied = ready.decided.back().index});
       }
     }
-    return found;
+    return recovered;
   }
   Options options_;
 };
 
 TEST_P(StartTest, EachOptionOutsideItsRangeIsRefusedByName) {
-  constexpr std::uint64_t kFar = std::uint64_t{1} << 40;
+  constexpr std::uint64_t kOutOfRange = std::uint64_t{1} << 40;
   const std::vector<std::pair<std::string, std::uint64_t Options::*>> fields{
       {"heartbeat_ticks", &Options::heartbeat_ticks},       {"election_ticks", &Options::election_ticks},
       {"inflight_bytes_max", &Options::inflight_bytes_max}, {"inflight_messages_max", &Options::inflight_messages_max},
@@ -58,7 +58,7 @@ TEST_P(StartTest, EachOptionOutsideItsRangeIsRefusedByName) {
       {"log_cache_bytes", &Options::log_cache_bytes},       {"alpha", &Options::alpha},
       {"phase1_quorum", &Options::phase1_quorum},           {"phase2_quorum", &Options::phase2_quorum}};
   for (const auto& [name, field] : fields) {
-    const std::uint64_t good = std::exchange(options_.*field, kFar);
+    const std::uint64_t good = std::exchange(options_.*field, kOutOfRange);
     EXPECT_THAT(Start().message(), testing::StartsWith(name + " = "));
     options_.*field = good;
   }
@@ -66,28 +66,28 @@ TEST_P(StartTest, EachOptionOutsideItsRangeIsRefusedByName) {
 }
 
 TEST_P(StartTest, ALogWithAGapARepetitionOrAnotherOrderIsRefused) {
-  const Recovered good = Live();
+  const Recovered good = RunAndRecover();
   ASSERT_GE(good.log.size(), 4u);
   EXPECT_TRUE(Start(good).ok()) << Start(good).message();
-  Recovered gap = good, twice = good, turned = good;
+  Recovered gap = good, duplicated = good, reordered = good;
   gap.log.erase(gap.log.begin() + 1);
-  twice.log.insert(twice.log.begin() + 1, twice.log[1]);
-  std::swap(turned.log[1], turned.log[2]);
-  for (const Recovered& bad : {gap, twice, turned}) EXPECT_EQ(Start(bad).code(), StatusCode::kDataLoss);
+  duplicated.log.insert(duplicated.log.begin() + 1, duplicated.log[1]);
+  std::swap(reordered.log[1], reordered.log[2]);
+  for (const Recovered& bad : {gap, duplicated, reordered}) EXPECT_EQ(Start(bad).code(), StatusCode::kDataLoss);
 }
 
 TEST_P(StartTest, MembersWithoutAVoterAreRefusedByWhoeverSaysThem) {
-  const Membership nobody{{}, {}, {kOnly}};
-  const auto encoded = [&nobody](auto hard_state) {
-    hard_state.bootstrap = nobody;
+  const Membership no_voters{{}, {}, {kSoleVoter}};
+  const auto encoded = [&no_voters](auto hard_state) {
+    hard_state.bootstrap = no_voters;
     return EncodeHardState(hard_state);
   };
-  Recovered found;
-  if (GetParam() == Protocol::kRaft) found.hard_state = encoded(raft::HardState());
-  if (GetParam() == Protocol::kPaxos) found.hard_state = encoded(paxos::HardState());
-  if (GetParam() == Protocol::kZab) found.hard_state = encoded(zab::HardState());
-  EXPECT_THAT(Start(found).message(), testing::EndsWith("hard state has no members"));
-  options_.initial = nobody;
+  Recovered recovered;
+  if (GetParam() == Protocol::kRaft) recovered.hard_state = encoded(raft::HardState());
+  if (GetParam() == Protocol::kPaxos) recovered.hard_state = encoded(paxos::HardState());
+  if (GetParam() == Protocol::kZab) recovered.hard_state = encoded(zab::HardState());
+  EXPECT_THAT(Start(recovered).message(), testing::EndsWith("hard state has no members"));
+  options_.initial = no_voters;
   EXPECT_EQ(Start().message(), "initial has no voters");
 }
 

@@ -61,7 +61,7 @@ Status Admission::CheckTurn(const Envelope& envelope, const Plan&) const {
 // The log says whose entries it holds; the envelope says whom the proposer meant.
 Status Admission::CheckGroup(const Envelope& envelope, const Plan& plan) const {
   if (charter_.closed && !QUORATE_BUG(fleet_deleted_space_takes_writes)) {
-    if (plan.kind().needs_agreeing_members || plan.kind().caller != Caller::kServer) return errors::SpaceDeleted();
+    if (plan.kind().blocked_by_corrupt_alarm || plan.kind().auth_rule != AuthRule::kInternal) return errors::SpaceDeleted();
   }
   if (envelope.group == group_) return {};
   return Status::FailedPrecondition("quorate: the request is for group " + std::to_string(envelope.group.value) +
@@ -83,13 +83,13 @@ Status Admission::CheckLevel(const Envelope&, const Plan& plan) const {
 // Sizes are compared with the quota before a command is proposed, by the member that was asked, because the quota is a
 // flag of each. What is logged is the alarm, and that is what all members judge by.
 Status Admission::CheckAlarms(const Envelope&, const Plan& plan) const {
-  if (alarms_.empty() || participant_.IsRepeat(plan.body())) return {};
-  if (alarms_.Active(AlarmType::kCorrupt) && plan.kind().needs_agreeing_members) return errors::Corrupt();
-  return alarms_.Active(AlarmType::kNoSpace) && plan.adds_bytes() > 0 ? errors::NoSpace() : Status();
+  if (alarms_.empty() || participant_.IsRetry(plan.body())) return {};
+  if (alarms_.Active(AlarmType::kCorrupt) && plan.kind().blocked_by_corrupt_alarm) return errors::Corrupt();
+  return alarms_.Active(AlarmType::kNoSpace) && plan.added_bytes() > 0 ? errors::NoSpace() : Status();
 }
 
 Status Admission::CheckHeld(const Envelope&, const Plan& plan) const {
-  return participant_.idle() ? Status() : participant_.AdmitPlain(plan.body());
+  return participant_.idle() ? Status() : participant_.AdmitOrdinaryCommand(plan.body());
 }
 
 }  // namespace quorate::coord

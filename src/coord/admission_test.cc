@@ -30,14 +30,14 @@ class AdmissionTest : public testing::Test {
     envelope_.auth_revision = kServerAuthRevision;
   }
 
-  void BreakTurn() { envelope_.sequence = 2; }
+  void BreakSequence() { envelope_.sequence = 2; }
   void BreakGroup() { envelope_.group = GroupId(2); }
-  void BreakRights() { envelope_.auth_revision = 0; }
+  void BreakPermissions() { envelope_.auth_revision = 0; }
   void BreakLevel() { kind_.level = 2; }
-  void BreakAlarms() { kind_.needs_agreeing_members = true; }
+  void BreakAlarms() { kind_.blocked_by_corrupt_alarm = true; }
 
   std::string Refusal() { return state_->admission.Judge(envelope_, Plan(body_, kind_)).message(); }
-  std::uint64_t Turns() { return *state_->sessions.LastSequence(kSession); }
+  std::uint64_t LastSequence() { return *state_->sessions.LastSequence(kSession); }
 
  private:
   env::ManualExecutor executor_;
@@ -46,7 +46,7 @@ class AdmissionTest : public testing::Test {
   const std::unique_ptr<State> state_;
   const CommandBody body_ = DeleteRangeRequest{"k", "", false};
   Envelope envelope_;
-  KindRules kind_{.number = 255, .caller = Caller::kToucher};
+  KindRules kind_{.number = 255, .auth_rule = AuthRule::kKeyPermission};
 };
 
 constexpr char kGap[] = "quorate: command 2 of session 300 came without its predecessor: the last one was 0";
@@ -57,42 +57,42 @@ constexpr char kCorrupt[] = "etcdserver: corrupt cluster";
 
 TEST_F(AdmissionTest, WhatBreaksNoRuleRunsAndHasHadItsTurn) {
   EXPECT_EQ(Refusal(), "");
-  EXPECT_EQ(Turns(), 1u);
+  EXPECT_EQ(LastSequence(), 1u);
 }
 
 TEST_F(AdmissionTest, TheTurnComesBeforeTheGroup) {
   BreakGroup();
   EXPECT_EQ(Refusal(), kOtherGroup);
-  BreakTurn();
+  BreakSequence();
   EXPECT_EQ(Refusal(), kGap);
-  EXPECT_EQ(Turns(), 0u) << "neither was this session's next command";
+  EXPECT_EQ(LastSequence(), 0u) << "neither was this session's next command";
 }
 
 TEST_F(AdmissionTest, TheGroupComesBeforeRights) {
-  BreakRights();
+  BreakPermissions();
   BreakGroup();
   EXPECT_EQ(Refusal(), kOtherGroup);
-  EXPECT_EQ(Turns(), 0u);
+  EXPECT_EQ(LastSequence(), 0u);
 }
 
 TEST_F(AdmissionTest, RightsComeBeforeTheLevel) {
   BreakLevel();
-  BreakRights();
+  BreakPermissions();
   EXPECT_EQ(Refusal(), kNobody);
-  EXPECT_EQ(Turns(), 1u) << "it was refused, and those behind it go on";
+  EXPECT_EQ(LastSequence(), 1u) << "it was refused, and those behind it go on";
 }
 
 TEST_F(AdmissionTest, TheLevelComesBeforeAlarms) {
   BreakAlarms();
   BreakLevel();
   EXPECT_EQ(Refusal(), kNotCapable);
-  EXPECT_EQ(Turns(), 1u);
+  EXPECT_EQ(LastSequence(), 1u);
 }
 
 TEST_F(AdmissionTest, AlarmsComeLast) {
   BreakAlarms();
   EXPECT_EQ(Refusal(), kCorrupt);
-  EXPECT_EQ(Turns(), 1u);
+  EXPECT_EQ(LastSequence(), 1u);
 }
 
 }  // namespace

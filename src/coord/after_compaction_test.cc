@@ -13,7 +13,7 @@ namespace {
 
 class RecordingSink final : public WatchSink {
  public:
-  void OnEvents(std::int64_t, Revision, std::vector<WatchEvent> some) override { events += some.size(); }
+  void OnEvents(std::int64_t, Revision, std::vector<WatchEvent> batch) override { events += batch.size(); }
   void OnCompacted(std::int64_t watch, Revision) override { compacted.insert(watch); }
   bool CanTake() const override { return true; }
   std::size_t events = 0;

@@ -77,7 +77,7 @@ class Backend {
   virtual void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) = 0;
   // Whether who asks may make a call that needs `right`. A refusal that may come from this member being behind is given
   // only behind a barrier.
-  virtual void Admit(const RequestContext& context, Right right, std::function<void(Status)> done) = 0;
+  virtual void Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) = 0;
 
   // ---- watches. `created` is told the revision at which the watch began, or why it did not; what `sink` is told comes
   // after that. Neither is called any more once the watch was cancelled, and `sink` lives until then.

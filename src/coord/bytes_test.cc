@@ -7,37 +7,37 @@
 namespace quorate::coord {
 namespace {
 
-constexpr ReplicaId kPinnedMember(0x0102030405060708);
+constexpr ReplicaId kGoldenMember(0x0102030405060708);
 
 TEST(CoordBytes, ACommandWithItsLeaderIsFixed) {
   Command command{{}, MachineHarness::MakePut("key", "value", 5)};
   command.envelope.trace_id = 300;
   std::string encoded = EncodeCommand(command);
   StampCommand(encoded, 11, -12, {300, ReplicaId(2)});
-  const std::string_view pinned =
+  const std::string_view golden =
       "020b00000000000000f4ffffffffffffff2c01000000000000020000000000000001000000000000ac020100036b65790576616c75650a";
-  EXPECT_EQ(Hex(encoded), pinned);
-  const Result<Command> read = DecodeCommand(Bytes(Unhex(pinned)));
-  ASSERT_TRUE(read.ok());
-  EXPECT_EQ(read->envelope.leader, (consensus::Ballot{300, ReplicaId(2)}));
-  EXPECT_EQ(EncodeCommand(*read), encoded);
+  EXPECT_EQ(Hex(encoded), golden);
+  const Result<Command> decoded = DecodeCommand(Bytes(Unhex(golden)));
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(decoded->envelope.leader, (consensus::Ballot{300, ReplicaId(2)}));
+  EXPECT_EQ(EncodeCommand(*decoded), encoded);
 }
 
 // Something in every table that is in use.
-void FillPinned(MachineHarness& m) {
+void FillEveryTable(MachineHarness& m) {
   const auto apply = [&m](CommandBody body) {
     const CommandOutcome outcome = m.Apply(std::move(body));
     EXPECT_TRUE(outcome.status.ok()) << outcome.status.message();
   };
   const SessionId session(300);
   m.time_ns = 7 * kSecond;
-  apply(RaiseFeatureLevel{4, {{kPinnedMember, "n1", {"http://p1"}}, {ReplicaId(2), "n2", {"http://p2"}}}});
-  apply(PublishMember{kPinnedMember, "n1", {"http://p1"}, {"http://c1", "http://d1"}});
+  apply(RaiseFeatureLevel{4, {{kGoldenMember, "n1", {"http://p1"}}, {ReplicaId(2), "n2", {"http://p2"}}}});
+  apply(PublishMember{kGoldenMember, "n1", {"http://p1"}, {"http://c1", "http://d1"}});
   apply(AddMember{ReplicaId(4), {"http://p4"}, true});
   apply(RemoveMember{ReplicaId(4)});
   apply(AddMember{ReplicaId(3), {"http://p3"}, true});
-  apply(AlarmRequest{true, {kPinnedMember, AlarmType::kCorrupt}});
-  apply(AlarmRequest{false, {kPinnedMember, AlarmType::kCorrupt}});
+  apply(AlarmRequest{true, {kGoldenMember, AlarmType::kCorrupt}});
+  apply(AlarmRequest{false, {kGoldenMember, AlarmType::kCorrupt}});
   apply(LeaseGrantRequest{-300, 60});
   apply(MachineHarness::MakePut("leased", "value", -300));
   apply(OpenSessionRequest{session, 1'500});
@@ -54,7 +54,7 @@ void FillPinned(MachineHarness& m) {
   apply(AddUser{"root", "hash", false});
   apply(AddUser{"nobody", "", true});
   apply(GrantRole{"root", "root"});
-  apply(AlarmRequest{true, {kPinnedMember, AlarmType::kNoSpace}});
+  apply(AlarmRequest{true, {kGoldenMember, AlarmType::kNoSpace}});
   apply(AuthEnable{});
   Command assign{{}, AssignToken{"root", "digest", 300'000}};
   assign.envelope.auth_revision = 8;
@@ -66,12 +66,12 @@ void FillPinned(MachineHarness& m) {
 
 TEST(CoordBytes, RowsOfEveryTableAreFixed) {
   MachineHarness m;
-  FillPinned(m);
+  FillEveryTable(m);
   std::vector<std::string> rows;
   for (const replica::SnapshotRow& row : m.Rows(*m->OpenSnapshot(), 1 << 20)) {
     rows.push_back(std::to_string(row.table) + " " + Hex(row.key) + " " + Hex(row.value));
   }
-  const std::vector<std::string> pinned{
+  const std::vector<std::string> golden{
       "0 7374617465 010f79bd142e65bb6c00000000000000000603",
       "1 61757468 010108",
       "1 636f6d706163745f7265766973696f6e 0000000000000003",
@@ -99,7 +99,7 @@ TEST(CoordBytes, RowsOfEveryTableAreFixed) {
       "32 00000000000000070000000000000000 01010705736d616c6c",
       "33 00000000000000040000000000000000 " + Hex(std::string(129, 'x')),
   };
-  EXPECT_EQ(rows, pinned);
+  EXPECT_EQ(rows, golden);
 }
 
 }  // namespace

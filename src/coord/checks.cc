@@ -164,7 +164,7 @@ bool NeedsMembers(const CommandBody& body) {
   return RulesOf(body).level == kMembersLevel;
 }
 std::uint64_t RoomCost(const CommandBody& body) {
-  return Plan(body).adds_bytes();
+  return Plan(body).added_bytes();
 }
 
 Status CheckRange(const RangeRequest& request) {

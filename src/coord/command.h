@@ -68,7 +68,7 @@ inline const KindRules& RulesOf(const CommandBody& body) {
   return AllKinds::kRules[body.index()];
 }
 template <class Body>
-inline constexpr bool kIsAuthBody = AuthKinds::kHas<Body>;
+inline constexpr bool kIsAuthBody = AuthKinds::kContains<Body>;
 
 struct Command {
   Envelope envelope;

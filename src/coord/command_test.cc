@@ -77,7 +77,7 @@ std::vector<std::pair<CommandBody, std::string>> GoldenTransactionBodies() {
   return {{PreparePart{"t", std::make_shared<const TxnRequest>(), {{"a", "b", 3}}}, "460174000000010161016206"},
           {ApplyPartActions{"s"}, "470173"},
           {ForgetOutcomes{3}, "4803"},
-          {SetGate{3, 4}, "490304"}};
+          {SetPrepareGate{3, 4}, "490304"}};
 }
 
 std::vector<std::pair<CommandBody, std::string>> GoldenZnodeBodies() {
@@ -144,9 +144,9 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(BreakLock{"l", 3, "w", "y"}), plain + "2b016c0301770179");
   EXPECT_EQ(encode(AddGuard{"l", "p"}), plain + "2c016c0170");
   EXPECT_EQ(encode(RemoveGuard{"l", "p", "w", "y"}), plain + "2d016c017001770179");
-  EXPECT_EQ(encode(EndWaits{}), plain + "2e");
+  EXPECT_EQ(encode(ExpireLockWaits{}), plain + "2e");
   EXPECT_EQ(encode(ChangeConsul{"o", 3}), plain + "78016f03");
-  EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
+  EXPECT_EQ(encode(ResolveDeadlock{{3, 4}}), plain + "2f020304");
   for (const auto& [body, hex] : GoldenTransactionBodies()) EXPECT_EQ(encode(body), plain + hex);
   for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);
   for (const auto& [body, hex] : GoldenSpaceBodies()) EXPECT_EQ(encode(body), plain + hex);

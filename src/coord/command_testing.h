@@ -146,7 +146,7 @@ inline CommandBody AuthBody() {
 }
 inline CommandBody LockBody() {
   const std::string lock = *rc::gen::element<std::string>("a", "b");
-  const TicketName name{lock, LeaseNumber(), 0, *rc::gen::inRange<std::uint64_t>(0, 3)};
+  const TicketRef name{lock, LeaseNumber(), 0, *rc::gen::inRange<std::uint64_t>(0, 3)};
   const auto mode = static_cast<LockMode>(*rc::gen::inRange(0, 3));
   switch (*rc::gen::inRange(0, 12)) {
     case 0:
@@ -160,9 +160,9 @@ inline CommandBody LockBody() {
     case 4:
       return RemoveGuard{lock, Key(), "who", "why"};
     case 5:
-      return EndWaits{};
+      return ExpireLockWaits{};
     case 6:
-      return EndDeadlock{{*rc::gen::inRange<TicketId>(0, 12), *rc::gen::inRange<TicketId>(0, 12)}};
+      return ResolveDeadlock{{*rc::gen::inRange<TicketId>(0, 12), *rc::gen::inRange<TicketId>(0, 12)}};
     default:
       return AcquireLock{lock,         "owner",
                          name.session, name.call == 0 ? 3'000U : 0U,
@@ -174,7 +174,7 @@ inline CommandBody LockBody() {
 inline std::string ZnodePath() {
   return *rc::gen::element<std::string>("/", "/a", "/a/b", "/a/b/c", "/a-b", "/a/", "//a", "", "/zookeeper");
 }
-inline ZnodeOp OpOnZnode() {
+inline ZnodeOp ZnodeOperation() {
   const int type = *rc::gen::inRange(-6, 10);  // mostly creations
   return {.type = static_cast<ZnodeOp::Type>(type < 0 ? 1 : type),
           .path = ZnodePath(),
@@ -196,13 +196,13 @@ inline CommandBody ZnodeBody() {
     case 3:
       return SetZnodeConfig{Key()};
     case 4: {
-      const ZnodeOp like = OpOnZnode();
-      const ImportedZnode node{like.path, like.data, false, like.acl, like.lifetime, 1, {.cversion = 2}};
+      const ZnodeOp op = ZnodeOperation();
+      const ImportedZnode node{op.path, op.data, false, op.acl, op.lifetime, 1, {.cversion = 2}};
       return ImportZnodes{
           *rc::gen::arbitrary<bool>(), {ZnodePath()}, {node}, {}, *rc::gen::element<Revision>(0, 30, 30)};
     }
     default:
-      return WriteZnodes{{OpOnZnode()}, {{{"digest", Name()}}}};
+      return WriteZnodes{{ZnodeOperation()}, {{{"digest", Name()}}}};
   }
 }
 inline CommandBody SpaceBody() {
@@ -210,33 +210,33 @@ inline CommandBody SpaceBody() {
   space.group = GroupId(*rc::gen::inRange(2, 4));
   space.version = *rc::gen::inRange(1, 3);
   space.name = Name();
-  const std::vector<CommandBody> all{PutSpace{RowOf(space)}, EraseSpace{space.group, space.version},
-                                     PutPolicy{RowOf(PlacementPolicy{space.version, 1, 1, {}, {}})},
-                                     SetDesiredConfig{RowOf(DesiredConfig{space.version, {}})}};
+  const std::vector<CommandBody> all{PutSpace{EncodeRow(space)}, EraseSpace{space.group, space.version},
+                                     PutPolicy{EncodeRow(PlacementPolicy{space.version, 1, 1, {}, {}})},
+                                     SetDesiredConfig{EncodeRow(DesiredConfig{space.version, {}})}};
   return all[*rc::gen::inRange(0, 4)];
 }
 inline consul::Operation ConsulOperation() {
   const int verb = *rc::gen::inRange(-12, 23);  // mostly kSet
   const std::string name = Name(), node = *rc::gen::element<std::string>("n", "n", "m");
-  const std::vector<consul::Packed> records{
+  const std::vector<consul::PackedRecord> records{
       Pack(consul::Entry{Key(), Key(), 0, name}),
       Pack(consul::Node{node, name}),
       Pack(consul::Service{node, name, Name()}),
       Pack(consul::Session{.id = name, .node = node, .lock_delay_ns = 9, .ttl_ns = 9}),
       Pack(consul::Check{.node = node, .id = name, .service_id = Name(), .definition = {.ttl_ns = 9}}),
-      Pack(consul::Timer{TimerOf(consul::Timed::kSession, name)}),
-      Pack(consul::Mark{})};
+      Pack(consul::Timer{TimerName(consul::TimerKind::kSession, name)}),
+      Pack(consul::TopicMark{})};
   return {static_cast<consul::Verb>(verb < 0 ? 1 : verb > 16 ? verb + 15 : verb), records[*rc::gen::inRange(0, 7)]};
 }
 inline CommandBody TransactionBody() {
   const across::AttemptId attempt{ReplicaId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
   const auto mode = static_cast<across::CommitMode>(*rc::gen::inRange(1, 6));
-  const across::Move move{static_cast<across::Move::Verb>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
+  const across::Action action{static_cast<across::Action::Type>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
                           static_cast<across::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};
   const int which = *rc::gen::inRange(0, 8);
-  if (which == 7) return SetGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
+  if (which == 7) return SetPrepareGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
   if (which == 6) return ForgetOutcomes{attempt.number + 1};
-  if (which >= 3) return ApplyPartActions{Encode(std::vector<across::Step>{{attempt, move}})};
+  if (which >= 3) return ApplyPartActions{Encode(std::vector<across::PartAction>{{attempt, action}})};
   return PreparePart{Encode(across::AttemptSpec{attempt, mode, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
                      std::make_shared<const TxnRequest>(Txn(1))};
 }
@@ -252,7 +252,7 @@ inline Envelope Sender() {
   return envelope;
 }
 inline CommandBody Body() {
-  if (*rc::gen::inRange(0, 30) == 29) return consul::CommandOf({ConsulOperation()});
+  if (*rc::gen::inRange(0, 30) == 29) return consul::EncodeOperations({ConsulOperation()});
   if (*rc::gen::inRange(0, 20) == 19) return SpaceBody();
   if (*rc::gen::inRange(0, 12) == 11) return TransactionBody();
   switch (*rc::gen::inRange(0, 28)) {
@@ -354,7 +354,7 @@ class OutcomePrinter {
   }
   std::ostringstream out_;
 };
-inline std::string TextOf(const CommandOutcome& outcome) {
+inline std::string OutcomeToString(const CommandOutcome& outcome) {
   return OutcomePrinter().Text(outcome);
 }
 

@@ -34,8 +34,8 @@ TEST(DeterminismTest, TwoMembersAgreeAfterEveryEntryAlsoWhenOneLeadsAndOneReopen
       leader->Stamp(next, now + kSecond, 2);  // in flight while the first one is applied
       leader->Due(now);
       const Bytes payload(encoded);
-      const std::string here = TextOf(leader.ApplyEncoded(payload));
-      const std::string there = TextOf(follower.ApplyEncoded(payload));
+      const std::string here = OutcomeToString(leader.ApplyEncoded(payload));
+      const std::string there = OutcomeToString(follower.ApplyEncoded(payload));
       RC_ASSERT(here == there);
       RC_ASSERT(leader->StateHash() == follower->StateHash());
       RC_ASSERT(leader->revision() == follower->revision());
@@ -74,7 +74,7 @@ TEST(DeterminismTest, AMachineThatWasAskedBeforeAChangeAnswersAfterItAsOneOpened
     MachineHarness warm, fresh;
     const auto apply = [&](Envelope envelope, CommandBody body) {
       const Bytes payload(EncodeCommand({std::move(envelope), std::move(body)}));
-      RC_ASSERT(TextOf(warm.ApplyEncoded(payload)) == TextOf(fresh.ApplyEncoded(payload)));
+      RC_ASSERT(OutcomeToString(warm.ApplyEncoded(payload)) == OutcomeToString(fresh.ApplyEncoded(payload)));
       fresh.Reopen();
       RC_ASSERT(Asked(warm.machine()) == Asked(fresh.machine()));
     };

@@ -11,7 +11,7 @@ void Execution::CommitKeys() const {
 }
 
 void Execution::GrantFreedLocks() const {
-  for (LockNotice& notice : state.locks.Grant(now_ns())) lock_reader.OnNotice(std::move(notice));
+  for (LockNotice& notice : state.locks.GrantPending(now_ns())) lock_reader.OnNotice(std::move(notice));
   watches.OnApplied(keys().revision(), {});  // tickets and tokens are revisions
 }
 

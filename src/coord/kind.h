@@ -14,11 +14,11 @@
 namespace quorate::coord {
 
 // Who may have it executed, once there are users.
-enum class Caller : std::uint8_t {
-  kServer,   // it is no request of a client's. What a client says in it, a frontend has established before
+enum class AuthRule : std::uint8_t {
+  kInternal,   // it is no request of a client's. What a client says in it, a frontend has established before
   kAdmin,    // who has the role root
-  kUser,     // whoever is known, and may touch what the command touches (coord/plan.h), if that is anything
-  kToucher,  // who may touch what the command touches, which is something in any case
+  kAuthenticated,     // whoever is known, and may touch what the command touches (coord/plan.h), if that is anything
+  kKeyPermission,  // who may touch what the command touches, which is something in any case
 };
 
 // What is encoded of a body, in this order (coord/fields.h): std::tuple(&Body::one, &Body::other).
@@ -27,9 +27,9 @@ inline constexpr std::tuple<> kFields{};
 
 struct KindRules {
   std::uint8_t number = 0;  // in the encoding: on disk, never used again for something else
-  Caller caller = Caller::kAdmin;
+  AuthRule auth_rule = AuthRule::kAdmin;
   std::uint32_t level = 1;              // the feature level from which on there is such a command
-  bool needs_agreeing_members = false;  // refused while an alarm says that their keyspaces differ
+  bool blocked_by_corrupt_alarm = false;  // refused while an alarm says that their keyspaces differ
 };
 
 template <class BodyType, class ResponseType, KindRules kRow>
@@ -41,22 +41,22 @@ struct Kind {
 
 // `Variant` with those of `More` that it lacks.
 template <class Variant, class... More>
-struct WithAll {
+struct VariantUnion {
   using type = Variant;
 };
-template <class... Has, class First, class... Rest>
-struct WithAll<std::variant<Has...>, First, Rest...>
-    : WithAll<
-          std::conditional_t<(std::is_same_v<Has, First> || ...), std::variant<Has...>, std::variant<Has..., First>>,
+template <class... Existing, class First, class... Rest>
+struct VariantUnion<std::variant<Existing...>, First, Rest...>
+    : VariantUnion<
+          std::conditional_t<(std::is_same_v<Existing, First> || ...), std::variant<Existing...>, std::variant<Existing..., First>>,
           Rest...> {};
 
-template <class... Each>
+template <class... KindList>
 struct Kinds {
-  using Bodies = std::variant<typename Each::Body...>;
-  using Responses = typename WithAll<std::variant<std::monostate>, typename Each::Response...>::type;
-  static constexpr std::array<KindRules, sizeof...(Each)> kRules{Each::kRules...};  // by the index in Bodies
+  using Bodies = std::variant<typename KindList::Body...>;
+  using Responses = typename VariantUnion<std::variant<std::monostate>, typename KindList::Response...>::type;
+  static constexpr std::array<KindRules, sizeof...(KindList)> kRules{KindList::kRules...};  // by the index in Bodies
   template <class Body>
-  static constexpr bool kHas = (std::is_same_v<Body, typename Each::Body> || ...);
+  static constexpr bool kContains = (std::is_same_v<Body, typename KindList::Body> || ...);
 };
 // Never called: decltype(A() + B()) has the kinds of both.
 template <class... A, class... B>

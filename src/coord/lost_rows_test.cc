@@ -21,10 +21,10 @@ class LostRowsTest : public testing::Test {
     m_.Put("large", std::string(5'000, 'x'));
     m_.Apply(OpenZnodeSession{kZnodeSession, 10'000, "password"});
     m_.ApplyIn(kZnodeSession, 1, WriteZnodes{{{.type = ZnodeOp::Type::kCreate, .path = "/znode"}}, {{}, true}});
-    m_.Apply(consul::CommandOf({Op(consul::Verb::kSet, consul::Entry{.key = "consul", .value = "value"})}));
+    m_.Apply(consul::EncodeOperations({Op(consul::Verb::kSet, consul::Entry{.key = "consul", .value = "value"})}));
     for (std::uint64_t i = 1; i <= kOutcomes; ++i) {
       const across::AttemptSpec terms{
-          {ReplicaId(1), Incarnation(1), i}, across::CommitMode::kAlone, {GroupId(1)}, Numbered("id", i), i * 1'000};
+          {ReplicaId(1), Incarnation(1), i}, across::CommitMode::kSingleSpace, {GroupId(1)}, Numbered("id", i), i * 1'000};
       const TxnRequest request{{}, {MachineHarness::MakePut("transaction", "value")}, {}};
       EXPECT_TRUE(m_.Apply(PreparePart{Encode(terms), std::make_shared<const TxnRequest>(request)}).status.ok());
     }
@@ -34,7 +34,7 @@ class LostRowsTest : public testing::Test {
   }
 
   // Changes the engine behind the machine's back.
-  void Store(const replica::SnapshotRow& row, std::optional<Bytes> value) {
+  void WriteToEngine(const replica::SnapshotRow& row, std::optional<Bytes> value) {
     store::EngineBatch batch{m_->applied(), {{static_cast<store::Table>(row.table), row.key, std::move(value)}}, {}};
     m_.engine().Write([batch] { return batch; }, [](const Status&) {});
     m_.Settle();
@@ -59,12 +59,12 @@ TEST_F(LostRowsTest, StateThatLacksAnyRowNeitherOpensNorGivesASnapshot) {
   ASSERT_GT(rows_.size(), 15U);
   for (const replica::SnapshotRow& row : rows_) {
     SCOPED_TRACE("table " + std::to_string(row.table) + ", key " + row.key);
-    Store(row, std::nullopt);
+    WriteToEngine(row, std::nullopt);
     EXPECT_EQ(ReadSnapshot().code(), StatusCode::kDataLoss);
     if (row.table != static_cast<std::uint8_t>(store::Table::kValue)) {  // Large values are checked when they are read.
       EXPECT_EQ(Machine::Open({}, m_.engine()).status().code(), StatusCode::kDataLoss);
     }
-    Store(row, row.value);
+    WriteToEngine(row, row.value);
     EXPECT_TRUE(ReadSnapshot().ok());
   }
 }
@@ -84,9 +84,9 @@ TEST_F(LostRowsTest, OutcomesAreNotForgottenFromAScanThatMissedOne) {
   });
   ASSERT_EQ(rows_.size(), kOutcomes);
   for (const replica::SnapshotRow& row : rows_) {
-    Store(row, std::nullopt);
+    WriteToEngine(row, std::nullopt);
     EXPECT_FALSE(is_prepared());
-    Store(row, row.value);
+    WriteToEngine(row, row.value);
   }
   EXPECT_TRUE(is_prepared());
 }

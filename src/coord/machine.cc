@@ -76,10 +76,10 @@ class GroupMachine final : public Machine {
   void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) override;
   void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) override;
   Status CheckReadBytes(const CommandBody& body) const override;
-  std::uint64_t ReadBytes(const CommandBody& body) const override { return Plan(body).reads_bytes(keyspace()); }
+  std::uint64_t ReadBytes(const CommandBody& body) const override { return Plan(body).read_bytes(keyspace()); }
   std::uint64_t ReadBytes(const RangeRequest& request) const override { return coord::ReadBytes(keyspace(), request); }
   std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const override {
-    return keyspace().StopOf(request.key, request.end, max_keys, max_bytes);
+    return keyspace().FindChunkEnd(request.key, request.end, max_keys, max_bytes);
   }
   std::uint64_t answer_bytes_max() const override { return options_.answer_bytes_max; }
   Result<RangeResponse> Range(const RangeRequest& request) const override {
@@ -121,7 +121,7 @@ class GroupMachine final : public Machine {
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
-  consul::Feed& consul() override { return consul_; }
+  consul::ChangeFeed& consul() override { return consul_; }
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
@@ -129,7 +129,7 @@ class GroupMachine final : public Machine {
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
-  bool HasChores() const override { return TimeMatters() || !state_->znodes.mortals().empty(); }
+  bool HasChores() const override { return TimeMatters() || !state_->znodes.reapable_paths().empty(); }
 
  private:
   bool TimeMatters() const;
@@ -173,7 +173,7 @@ class GroupMachine final : public Machine {
   AppliedWatchHub watches_;
   LockReader locks_;
   ZnodeFeed znodes_;
-  consul::Feed consul_;
+  consul::ChangeFeed consul_;
   ZnodePeriodicTasks znode_chores_;
   Expiry expiry_;
   LockPeriodicTasks lock_chores_;
@@ -192,7 +192,7 @@ void GroupMachine::Expect(std::span<const consensus::Entry> entries) {
     if (entry.kind != consensus::EntryKind::kCommand) continue;
     if (const std::string_view key = KeyOfPut(entry.payload.view()); !key.empty()) keys.at(count++) = key;
   }
-  keyspace().ExpectPuts(std::span(keys).first(count));
+  keyspace().PrefetchForPuts(std::span(keys).first(count));
 }
 
 // Only commands that answer with old values, compare them, or read ranges can need the disk. Entries are also held back
@@ -322,7 +322,7 @@ void GroupMachine::NoteObstacle(const consensus::Entry& entry, CommandOutcome* o
   const std::optional<across::AttemptId> obstacle = state_->participant->TakeBlocker();
   if (!obstacle) return;
   if (outcome->status.ok()) return expiry_.Hurry();  // it has passed over a session
-  outcome->body = PartReply{across::Encode(across::TurnedAway{*obstacle, entry.payload.ToString()})};
+  outcome->body = PartReply{across::Encode(across::BlockedCommand{*obstacle, entry.payload.ToString()})};
 }
 
 void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) {
@@ -335,12 +335,12 @@ void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::ui
 
 bool GroupMachine::TimeMatters() const {
   return !state_->sessions.empty() || !state_->auth.tokens().empty() || state_->znodes.has_ttl_nodes() ||
-         consul_.NextDue();
+         consul_.NextDeadline();
 }
 
 std::uint64_t GroupMachine::ClockIntervalNs(std::uint64_t now_ns) const {
   const std::uint64_t least = options_.time_interval_ns;
-  if (consul_.NextDue()) return least;
+  if (consul_.NextDeadline()) return least;
   if (state_->sessions.empty()) return least * kTokenPatience;
   if (!options_.sparing_clock || !state_->locks.waiting().empty()) return least;
   const std::uint64_t left = std::max(state_->sessions.deadlines().begin()->at_ns, now_ns) - now_ns;
@@ -354,10 +354,10 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   const Tokens& tokens = state_->auth.tokens();
   if (!state_->cluster_time.leads()) return {};
   const std::uint64_t now_ns = state_->cluster_time.Project(monotonic_ns);
-  std::vector<Command> due = znode_chores_.Reprieve(state_->znodes, state_->sessions, now_ns);
+  std::vector<Command> due = znode_chores_.RenewSessionsAfterElection(state_->znodes, state_->sessions, now_ns);
   if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
   znode_chores_.AddDue(state_->znodes, now_ns, monotonic_ns, &due);
-  consul_.AddDue(now_ns, &due);
+  consul_.CollectDueCommands(now_ns, &due);
   const bool time_matters = TimeMatters();
   if (time_matters) lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
   if (!tokens.empty() && tokens.first_deadline_ns() <= now_ns) due.push_back({Envelope{}, ExpireTokens{}});
@@ -456,7 +456,7 @@ void GroupMachine::ReadHash(Revision at, std::function<void(Result<HashKv>)> don
   }
   const Revision revision = at > 0 ? at : keyspace().revision();
   keyspace().StartHash(revision,
-                       [revision, done = std::move(done)](Result<std::optional<store::Keyspace::Hashed>> hashed) {
+                       [revision, done = std::move(done)](Result<std::optional<store::Keyspace::HashResult>> hashed) {
                          if (!hashed.ok()) return done(hashed.status());
                          if (!hashed->has_value()) return done(errors::Compacted());
                          done(HashKv{(*hashed)->hash, (*hashed)->compact_revision, revision});
@@ -508,10 +508,10 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   watches_.Rebase(*state->timeline);
   locks_.Rebase(*state);
   znodes_.Rebase(*state);
-  consul_.Rebase(*state);
+  consul_.ResetState(*state);
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
-  state->spaces.GoOnAs(state_->spaces);
+  state->spaces.ContinueChangeCount(state_->spaces);
   state_ = std::move(state);
   overtaken_ = false;
   state_->timeline->Start();

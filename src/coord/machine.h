@@ -40,7 +40,7 @@ namespace across {
 class Participant;
 }
 namespace consul {
-class Feed;
+class ChangeFeed;
 }
 
 class SpaceTable;
@@ -133,7 +133,7 @@ class Machine : public replica::StateMachine {
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;
-  virtual consul::Feed& consul() = 0;
+  virtual consul::ChangeFeed& consul() = 0;
   // Above the bound of what may wait for the disk, proposals are to be slowed.
   virtual bool backlogged() const = 0;
   virtual std::uint64_t backlog_bytes() const = 0;

@@ -13,16 +13,16 @@ namespace {
 
 // Who was refused because users or roles changed meanwhile asks again as who they are now: nothing was executed.
 constexpr int kAttemptsMax = 5;
-constexpr std::uint64_t kRenewalShare = 10;  // a token is prolonged when a tenth of its life is gone
+constexpr std::uint64_t kTokenRenewalDivisor = 10;  // a token is prolonged when a tenth of its life is gone
 
 // Whether it stands for another identity when the auth revision has moved on.
-bool MovesOn(const Credential& credential) {
+bool FollowsAuthRevision(const Credential& credential) {
   return std::holds_alternative<UserCredential>(credential) || std::holds_alternative<TokenCredential>(credential);
 }
 
 using AnswerCallback = std::function<void(Result<Answer>)>;
 
-bool IsLinearizableReadOfSeveral(const Query& query) {
+bool IsLinearizableMultiKeyRead(const Query& query) {
   if (const auto* request = std::get_if<RangeQuery>(&query)) {
     return !request->range.end.empty() && !request->serializable && request->range.revision <= 0;
   }
@@ -31,11 +31,11 @@ bool IsLinearizableReadOfSeveral(const Query& query) {
 }
 
 // The rights that apply will ask for, by this member's state.
-Status CheckRightsEarly(const Machine& machine, const Identity& who, const Command& command) {
+Status CheckPermissionsEarly(const Machine& machine, const Identity& identity, const Command& command) {
   const Access& access = machine.access();
   if (access.open() || command.envelope.session) return {};  // A session's command must take its turn in the log.
-  if (command.envelope.force) RETURN_IF_ERROR(access.CheckAdmin(who));
-  return access.CheckCommand(who, Plan(command.body));
+  if (command.envelope.force) RETURN_IF_ERROR(access.CheckAdmin(identity));
+  return access.CheckCommand(identity, Plan(command.body));
 }
 
 Status CheckCost(const Machine& machine, const CommandBody& body) {
@@ -44,10 +44,10 @@ Status CheckCost(const Machine& machine, const CommandBody& body) {
 }
 
 // A refusal before the log has the same form as a refusal by apply, so callers know that nothing has happened.
-CommandOutcome EarlyRefusal(const Machine& machine, const Command& command, Status why) {
+CommandOutcome EarlyRefusal(const Machine& machine, const Command& command, Status error) {
   CommandOutcome outcome;
   outcome.kind = command.body.index();
-  outcome.status = std::move(why);
+  outcome.status = std::move(error);
   outcome.revision = machine.revision();
   return outcome;
 }
@@ -61,7 +61,7 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
 }
 
 // A range may be of any length: the log only finds a revision at which none of it is held.
-void ReadAtFreeRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
+void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
                         const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
   count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});
@@ -98,111 +98,111 @@ Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
   const Tokens::Token* found = machine().FindToken(token.index, token.secret_digest);
   if (found == nullptr) return errors::InvalidAuthToken();
   const std::uint64_t left_ms = machine().TokenLifeLeftMs(*found);
-  if (left_ms + found->ttl_ms / kRenewalShare <= found->ttl_ms) OnTokenUsed(token.index, found->ttl_ms);
+  if (left_ms + found->ttl_ms / kTokenRenewalDivisor <= found->ttl_ms) OnTokenUsed(token.index, found->ttl_ms);
   return Identity{found->user, machine().auth().revision()};
 }
 
-MachineBackend::Opinion MachineBackend::Authorize(const Credential& credential, Right right) {
+MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credential, Privilege right) {
   const auto* token = std::get_if<TokenCredential>(&credential);
-  const bool ahead = token != nullptr && token->index > machine().applied();  // it was given out a moment ago
-  if (right == Right::kNone || !machine().auth().enabled()) return {{}, !ahead};
-  const Result<Identity> who = Identify(credential);
-  if (!who.ok()) return {who.status(), !ahead};
+  const bool token_not_applied = token != nullptr && token->index > machine().applied();  // it was given out a moment ago
+  if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
+  const Result<Identity> identity = Identify(credential);
+  if (!identity.ok()) return {identity.status(), !token_not_applied};
   const Access& access = machine().access();
-  const Status may = right == Right::kUser ? access.CheckUser(*who) : access.CheckAdmin(*who);
-  return {may, may.ok() && !ahead};
+  const Status permission = right == Privilege::kUser ? access.CheckUser(*identity) : access.CheckAdmin(*identity);
+  return {permission, permission.ok() && !token_not_applied};
 }
 
-void MachineBackend::Admit(const RequestContext& context, Right right, std::function<void(Status)> done) {
-  const Opinion now = Authorize(context.who, right);
-  if (now.certain) return done(now.may);
+void MachineBackend::Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) {
+  const AuthDecision decision = Authorize(context.who, right);
+  if (decision.is_final) return done(decision.status);
   ReadBarrier(context, [this, credential = context.who, right, done = std::move(done),
-                        alive = std::weak_ptr<const bool>(alive_)](const Status& passed) {
+                        alive = std::weak_ptr<const bool>(alive_)](const Status& barrier_status) {
     if (alive.expired()) return;
-    done(passed.ok() ? Authorize(credential, right).may : passed);
+    done(barrier_status.ok() ? Authorize(credential, right).status : barrier_status);
   });
 }
 
 // ---- writes
 
 void MachineBackend::Propose(const RequestContext& context, Command command, Done done) {
-  ProposeAgain(context, std::move(command), kAttemptsMax, /*caught_up=*/false, std::move(done));
+  ProposeWithRetry(context, std::move(command), kAttemptsMax, /*caught_up=*/false, std::move(done));
 }
 
-void MachineBackend::ProposeAgain(const RequestContext& context, Command&& command, int attempts, bool caught_up,
+void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& command, int attempts, bool caught_up,
                                   Done&& done) {
-  const Result<Identity> who = Identify(context.who);
-  if (!who.ok()) return Post([done = std::move(done), status = who.status()] { done(status); });
-  Status refused = CheckRightsEarly(machine(), *who, command);
-  if (!refused.ok() && !caught_up) {  // This member may not yet have applied a grant.
+  const Result<Identity> identity = Identify(context.who);
+  if (!identity.ok()) return Post([done = std::move(done), status = identity.status()] { done(status); });
+  Status refusal = CheckPermissionsEarly(machine(), *identity, command);
+  if (!refusal.ok() && !caught_up) {  // This member may not yet have applied a grant.
     return ReadBarrier(context, [this, context, command = std::move(command), attempts, done = std::move(done),
-                                 alive = std::weak_ptr<const bool>(alive_)](const Status& passed) mutable {
-      if (!passed.ok()) return done(passed);
+                                 alive = std::weak_ptr<const bool>(alive_)](const Status& barrier_status) mutable {
+      if (!barrier_status.ok()) return done(barrier_status);
       if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
-      ProposeAgain(context, std::move(command), attempts, /*caught_up=*/true, std::move(done));
+      ProposeWithRetry(context, std::move(command), attempts, /*caught_up=*/true, std::move(done));
     });
   }
-  if (refused.ok()) refused = CheckCost(machine(), command.body);
-  if (!refused.ok()) {
+  if (refusal.ok()) refusal = CheckCost(machine(), command.body);
+  if (!refusal.ok()) {
     return Post(
-        [done = std::move(done), outcome = EarlyRefusal(machine(), command, std::move(refused))] { done(outcome); });
+        [done = std::move(done), outcome = EarlyRefusal(machine(), command, std::move(refusal))] { done(outcome); });
   }
-  if (attempts > 1 && MovesOn(context.who) && machine().auth().enabled()) {
-    done = [this, context, again = std::make_shared<Command>(command), attempts, done = std::move(done),
+  if (attempts > 1 && FollowsAuthRevision(context.who) && machine().auth().enabled()) {
+    done = [this, context, retry = std::make_shared<Command>(command), attempts, done = std::move(done),
             alive = std::weak_ptr<const bool>(alive_)](Result<CommandOutcome> outcome) mutable {
-      const bool overtaken = outcome.ok() && ReasonOf(outcome->status) == Reason::kAuthRevisionOld;
-      if (!overtaken || alive.expired()) return done(std::move(outcome));
-      ProposeAgain(context, std::move(*again), attempts - 1, /*caught_up=*/false, std::move(done));
+      const bool auth_revision_old = outcome.ok() && ReasonOf(outcome->status) == Reason::kAuthRevisionOld;
+      if (!auth_revision_old || alive.expired()) return done(std::move(outcome));
+      ProposeWithRetry(context, std::move(*retry), attempts - 1, /*caught_up=*/false, std::move(done));
     };
   }
-  ProposeAs(*who, context, std::move(command), std::move(done));
+  ProposeAs(*identity, context, std::move(command), std::move(done));
 }
 
 // ---- reads
 
 void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
-  if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && calls_.contains(call->method)) {
-    return calls_.at(call->method)(context, call->request, AtRevision<std::string>(std::move(done)));
+  if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && call_handlers_.contains(call->method)) {
+    return call_handlers_.at(call->method)(context, call->request, WithRevision<std::string>(std::move(done)));
   }
-  if (IsLinearizableReadOfSeveral(query)) {
+  if (IsLinearizableMultiKeyRead(query)) {
     // It may wait, for holders or for the disk. A holder that has come meanwhile may be committed, and another of the
     // keys written after it. Waiting again could take for ever; a command gets its turn.
-    done = [this, context, query, began = machine().applied(), done = std::move(done),
+    done = [this, context, query, start_index = machine().applied(), done = std::move(done),
             alive = std::weak_ptr<const bool>(alive_)](Result<Answer> answer) mutable {
-      const bool overtaken = answer.ok() && !alive.expired() && machine().applied() != began &&
-                             !machine().participant().ObstaclesOf(ServerIdentity(), query).empty();
-      if (!overtaken) return done(std::move(answer));
+      const bool newly_locked = answer.ok() && !alive.expired() && machine().applied() != start_index &&
+                             !machine().participant().BlockersOf(ServerIdentity(), query).empty();
+      if (!newly_locked) return done(std::move(answer));
       if (auto* txn = std::get_if<TxnQuery>(&query))
         return ReadInLog(*this, context, std::move(txn->txn), std::move(done));
-      ReadAtFreeRevision(*this, alive, context, std::get<RangeQuery>(query), done);
+      ReadAtUnlockedRevision(*this, alive, context, std::get<RangeQuery>(query), done);
     };
   }
-  if (!machine().participant().idle()) return ReadWhenFree(context, std::move(query), std::move(done));
+  if (!machine().participant().idle()) return ReadWhenUnlocked(context, std::move(query), std::move(done));
   ReadNow(context.who, std::move(query), std::move(done));
 }
 
-void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, DoneReading&& done) {
-  const Result<Identity> who = Identify(context.who);
-  if (!who.ok()) return done(who.status());
-  const std::vector<across::AttemptId> holders = machine().participant().ObstaclesOf(*who, query);
-  if (holders.empty()) return ReadNow(*who, std::move(query), std::move(done));
-  WaitFor(holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
-          [this, context, query = std::move(query), done = std::move(done)](const Status& free) mutable {
-            free.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(free);
+void MachineBackend::ReadWhenUnlocked(const RequestContext& context, Query&& query, ReadCallback&& done) {
+  const Result<Identity> identity = Identify(context.who);
+  if (!identity.ok()) return done(identity.status());
+  const std::vector<across::AttemptId> holders = machine().participant().BlockersOf(*identity, query);
+  if (holders.empty()) return ReadNow(*identity, std::move(query), std::move(done));
+  WaitForTransactions(holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
+          [this, context, query = std::move(query), done = std::move(done)](const Status& wait_status) mutable {
+            wait_status.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(wait_status);
           });
 }
 
-void MachineBackend::ReadNow(const Credential& credential, Query&& query, DoneReading&& done) {
-  const auto run = [&](const Identity& who) {
-    std::visit([&](auto& request) { Run(who, std::move(request), std::move(done)); }, query);
+void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCallback&& done) {
+  const auto run = [&](const Identity& identity) {
+    std::visit([&](auto& request) { RunQuery(identity, std::move(request), std::move(done)); }, query);
   };
   if (const auto* known = std::get_if<Identity>(&credential)) return run(*known);  // mostly nobody
-  const Result<Identity> who = Identify(credential);
-  who.ok() ? run(*who) : done(who.status());
+  const Result<Identity> identity = Identify(credential);
+  identity.ok() ? run(*identity) : done(identity.status());
 }
 
 template <class Response>
-std::function<void(Result<Response>)> MachineBackend::AtRevision(DoneReading&& done) {
+std::function<void(Result<Response>)> MachineBackend::WithRevision(ReadCallback&& done) {
   return [this, done = std::move(done)](Result<Response> response) {
     if (!response.ok()) return done(response.status());
     done(Answer{machine().revision(), *std::move(response)});
@@ -210,71 +210,71 @@ std::function<void(Result<Response>)> MachineBackend::AtRevision(DoneReading&& d
 }
 
 template <class QueryType>
-void MachineBackend::Run(const Identity& who, QueryType&& query, DoneReading&& done) {
-  Result<AnswerBody> body = EvaluateQuery(who, query);
+void MachineBackend::RunQuery(const Identity& identity, QueryType&& query, ReadCallback&& done) {
+  Result<AnswerBody> body = EvaluateQuery(identity, query);
   if (!body.ok()) return done(body.status());
   done(Answer{machine().revision(), *std::move(body)});
 }
 
-std::string MachineBackend::RestOf(const RangeQuery& query) {
-  const PartLimits& part = query.part;
-  if (part.keys == 0 || query.range.end.empty()) return {};
-  return machine().StopOf(query.range, part.keys, part.bytes);
+std::string MachineBackend::PageEndOf(const RangeQuery& query) {
+  const PageLimits& limits = query.page;
+  if (limits.keys == 0 || query.range.end.empty()) return {};
+  return machine().StopOf(query.range, limits.keys, limits.bytes);
 }
 
-void MachineBackend::Run(const Identity& who, RangeQuery&& query, DoneReading&& done) {
-  std::string rest = RestOf(query);
-  if (!rest.empty()) {
-    const Status may = machine().access().CheckRead(who, query.range.key, query.range.end);
-    if (!may.ok()) return done(may);
-    if (query.whole_or_nothing) return done(Answer{machine().revision(), RangeAnswer{{}, std::move(rest)}});
-    query.range.end = rest;
+void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, ReadCallback&& done) {
+  std::string next_key = PageEndOf(query);
+  if (!next_key.empty()) {
+    const Status permission = machine().access().CheckRead(identity, query.range.key, query.range.end);
+    if (!permission.ok()) return done(permission);
+    if (query.single_page_only) return done(Answer{machine().revision(), RangeAnswer{{}, std::move(next_key)}});
+    query.range.end = next_key;
   }
-  machine().ReadRange(who, query.range,
-                      [this, rest = std::move(rest), done = std::move(done)](Result<RangeResponse>&& read) mutable {
+  machine().ReadRange(identity, query.range,
+                      [this, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
                         if (!read.ok()) return done(read.status());
-                        done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(rest)}});
+                        done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}});
                       });
 }
 
-void MachineBackend::Run(const Identity& who, TxnQuery&& query, DoneReading&& done) {
-  Status refused = machine().access().CheckReadTxn(who, query.txn);
-  if (refused.ok()) refused = CheckTxnCost(machine(), query.txn);
-  if (!refused.ok()) return done(refused);
-  machine().ReadTxn(who, query.txn, AtRevision<TxnResponse>(std::move(done)));
+void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done) {
+  Status refusal = machine().access().CheckReadTxn(identity, query.txn);
+  if (refusal.ok()) refusal = CheckTxnCost(machine(), query.txn);
+  if (!refusal.ok()) return done(refusal);
+  machine().ReadTxn(identity, query.txn, WithRevision<TxnResponse>(std::move(done)));
 }
 
-void MachineBackend::Run(const Identity& who, PartQuery&& query, DoneReading&& done) {
-  machine().ReadPart(who, query, AtRevision<PartReply>(std::move(done)));
+void MachineBackend::RunQuery(const Identity& identity, PartQuery&& query, ReadCallback&& done) {
+  machine().ReadPart(identity, query, WithRevision<PartReply>(std::move(done)));
 }
 
-void MachineBackend::Run(const Identity&, HashQuery&& query, DoneReading&& done) {
-  machine().ReadHash(query.at, AtRevision<HashKv>(std::move(done)));
+void MachineBackend::RunQuery(const Identity&, HashQuery&& query, ReadCallback&& done) {
+  machine().ReadHash(query.revision, WithRevision<HashKv>(std::move(done)));
 }
 
 // An unauthorized request is not weighed. It is not refused here either, because a refusal may need a read barrier.
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const SizeQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const SizeQuery& query) {
   const Access& access = machine().access();
-  if (const auto* request = std::get_if<RangeQuery>(&query.of)) {
-    const bool nothing = !access.CheckRead(who, request->range.key, request->range.end).ok() ||
-                         (request->whole_or_nothing && !RestOf(*request).empty());
-    return AnswerBody(nothing ? 0 : machine().ReadBytes(request->range));
+  if (const auto* request = std::get_if<RangeQuery>(&query.request)) {
+    const bool reads_nothing = !access.CheckRead(identity, request->range.key, request->range.end).ok() ||
+                         (request->single_page_only && !PageEndOf(*request).empty());
+    return AnswerBody(reads_nothing ? 0 : machine().ReadBytes(request->range));
   }
-  const CommandBody& body = *std::get<std::shared_ptr<const CommandBody>>(query.of);
-  if (!access.CheckCommand(who, Plan(body)).ok()) return AnswerBody(std::uint64_t{0});
+  const CommandBody& body = *std::get<std::shared_ptr<const CommandBody>>(query.request);
+  if (!access.CheckCommand(identity, Plan(body)).ok()) return AnswerBody(std::uint64_t{0});
   RETURN_IF_ERROR(CheckCost(machine(), body));
   RETURN_IF_ERROR(machine().CheckReadBytes(body));
   return AnswerBody(machine().ReadBytes(body));
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const LeaseQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const LeaseQuery& query) {
   const Access& access = machine().access();
-  RETURN_IF_ERROR(query.with_keys ? access.CheckLeaseKeys(who, query.id) : access.CheckUser(who));
+  RETURN_IF_ERROR(query.with_keys ? access.CheckLeaseKeys(identity, query.id) : access.CheckUser(identity));
   return AnswerBody(machine().Lease(query.id, query.with_keys));
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const LeasesQuery&) {
-  RETURN_IF_ERROR(machine().access().CheckAllLeases(who));
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const LeasesQuery&) {
+  RETURN_IF_ERROR(machine().access().CheckAllLeases(identity));
   return AnswerBody(machine().Leases());
 }
 
@@ -290,29 +290,29 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const AuthQuer
   return AnswerBody(AuthState{machine().auth().enabled(), machine().auth().revision()});
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const UserQuery& query) {
-  if (who.principal != query.name) RETURN_IF_ERROR(machine().access().CheckAdmin(who));
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const UserQuery& query) {
+  if (identity.principal != query.name) RETURN_IF_ERROR(machine().access().CheckAdmin(identity));
   const Auth::User* user = machine().auth().FindUser(query.name);
   if (user == nullptr) return errors::UserNotFound();
   return AnswerBody(UserRecord{{}, user->no_password, user->roles});
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const RoleQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const RoleQuery& query) {
   const Auth& auth = machine().auth();
-  if (!auth.HasRole(who.principal, query.name)) RETURN_IF_ERROR(machine().access().CheckAdmin(who));
+  if (!auth.HasRole(identity.principal, query.name)) RETURN_IF_ERROR(machine().access().CheckAdmin(identity));
   const auto found = auth.roles().find(query.name);
   if (found == auth.roles().end()) return errors::RoleNotFound();
   if (query.name == kRootName) return AnswerBody(RoleRecord{{Permission::Type::kReadWrite, {}, std::string(1, '\0')}});
   return AnswerBody(found->second);
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const NamesQuery& query) {
-  RETURN_IF_ERROR(machine().access().CheckAdmin(who));
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const NamesQuery& query) {
+  RETURN_IF_ERROR(machine().access().CheckAdmin(identity));
   Names names;
   const auto list = [&names](const auto& all) {
     for (const auto& [name, record] : all) names.push_back(name);
   };
-  query.of == NamesQuery::Of::kUsers ? list(machine().auth().users()) : list(machine().auth().roles());
+  query.type == NamesQuery::Type::kUsers ? list(machine().auth().users()) : list(machine().auth().roles());
   return AnswerBody(std::move(names));
 }
 
@@ -324,8 +324,8 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const Password
 }
 
 // An open range as such: one permission for a key, or several for all keys that there are, is less.
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const MayReadQuery& query) {
-  RETURN_IF_ERROR(machine().access().CheckRead(who, query.key, query.end));
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const MayReadQuery& query) {
+  RETURN_IF_ERROR(machine().access().CheckRead(identity, query.key, query.end));
   return AnswerBody();
 }
 
@@ -335,20 +335,20 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const NodeCall
 
 // ---- locks
 
-void MachineBackend::Run(const Identity& who, TokenQuery&& query, DoneReading&& done) {
-  AtRevision<TokenInfo>(std::move(done))(machine().locks().Check(who, query));
+void MachineBackend::RunQuery(const Identity& identity, TokenQuery&& query, ReadCallback&& done) {
+  WithRevision<TokenInfo>(std::move(done))(machine().locks().CheckToken(identity, query));
 }
 
-void MachineBackend::Run(const Identity& who, LocksQuery&& query, DoneReading&& done) {
-  AtRevision<LockList>(std::move(done))(machine().locks().List(who, query));
+void MachineBackend::RunQuery(const Identity& identity, LocksQuery&& query, ReadCallback&& done) {
+  WithRevision<LockList>(std::move(done))(machine().locks().List(identity, query));
 }
 
-void MachineBackend::Run(const Identity& who, AwaitTicket&& query, DoneReading&& done) {
-  machine().locks().Await(who, std::move(query), AtRevision<TicketState>(std::move(done)));
+void MachineBackend::RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done) {
+  machine().locks().Await(identity, std::move(query), WithRevision<TicketState>(std::move(done)));
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StopAwaiting& stop) {
-  machine().locks().Stop(stop);
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const CancelAwaitTicket& stop) {
+  machine().locks().CancelAwait(stop);
   return AnswerBody();
 }
 
@@ -357,25 +357,25 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StopAwai
 WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,
                                   std::function<void(Result<Revision>)> created) {
   if (machine().auth().enabled()) {
-    const Result<Identity> who = Identify(context.who);
-    const Status may = who.ok() ? machine().access().CheckRead(*who, request.key, request.end) : who.status();
-    if (!may.ok()) {
-      created(may);
+    const Result<Identity> identity = Identify(context.who);
+    const Status permission = identity.ok() ? machine().access().CheckRead(*identity, request.key, request.end) : identity.status();
+    if (!permission.ok()) {
+      created(permission);
       return 0;
     }
   }
-  const Revision now = machine().revision();
-  const bool history = request.start_revision > 0 && request.start_revision <= now;
+  const Revision revision = machine().revision();
+  const bool needs_history = request.start_revision > 0 && request.start_revision <= revision;
   const WatchHandle watch = machine().watches().Add(std::move(request), sink);
-  created(now);
-  if (history) ResumeWatches();
+  created(revision);
+  if (needs_history) ResumeWatches();
   return watch;
 }
 
 void MachineBackend::AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) {
   const WatchHub& hub = machine().watches();
-  const bool all = std::all_of(watches.begin(), watches.end(), [&hub](WatchHandle one) { return hub.Synced(one); });
-  done(all ? std::optional(machine().revision()) : std::nullopt);
+  const bool all_synced = std::all_of(watches.begin(), watches.end(), [&hub](WatchHandle watch) { return hub.Synced(watch); });
+  done(all_synced ? std::optional(machine().revision()) : std::nullopt);
 }
 
 }  // namespace quorate::coord

@@ -25,7 +25,7 @@ class MachineBackend : public Backend {
  public:
   void Propose(const RequestContext& context, Command command, std::function<void(Result<CommandOutcome>)> done) final;
   void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) override;
-  void Admit(const RequestContext& context, Right right, std::function<void(Status)> done) final;
+  void Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) final;
   WatchHandle Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,
                     std::function<void(Result<Revision>)> created) final;
   void CancelWatch(WatchHandle watch) final { machine().watches().Cancel(watch); }
@@ -34,7 +34,7 @@ class MachineBackend : public Backend {
   // Who answers the NodeCalls of `method`. It judges who asks, unless the frontend has.
   using CallHandler = std::function<void(const RequestContext&, const std::string& request,
                                          std::function<void(Result<std::string>)> done)>;
-  void ServeCalls(const std::string& method, CallHandler handler) { calls_[method] = std::move(handler); }
+  void RegisterCallHandler(const std::string& method, CallHandler handler) { call_handlers_[method] = std::move(handler); }
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // also before there is a table
@@ -43,59 +43,59 @@ class MachineBackend : public Backend {
  protected:
   using Done = std::function<void(Result<CommandOutcome>)>;
   // `who`: as of now.
-  virtual void ProposeAs(const Identity& who, const RequestContext& context, Command&& command, Done&& done) = 0;
+  virtual void ProposeAs(const Identity& identity, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
   // `go` once these transactions have ended, or with `why`.
-  virtual void WaitFor(const std::vector<across::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
-                       const Status& why, const std::function<void(Status)>& go) {
-    go(why);
+  virtual void WaitForTransactions(const std::vector<across::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
+                       const Status& error, const std::function<void(Status)>& resume) {
+    resume(error);
   }
   // It is good, and a tenth of its life of `ttl_ms` has passed: it is to be prolonged.
   virtual void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) = 0;
 
  private:
-  struct Opinion {
-    Status may;
-    bool certain = false;  // whatever this member has not yet heard
+  struct AuthDecision {
+    Status status;
+    bool is_final = false;  // whatever this member has not yet heard
   };
 
   Result<Identity> Identify(const Credential& credential);
   Result<Identity> IdentifyToken(const TokenCredential& token);
-  Opinion Authorize(const Credential& credential, Right right);
+  AuthDecision Authorize(const Credential& credential, Privilege right);
   // `caught_up`: a read barrier has passed since the request arrived, so a refusal is not due to lag.
-  void ProposeAgain(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
+  void ProposeWithRetry(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
 
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const LeaseQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const LeasesQuery&);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const MembersQuery&);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const StatusQuery&);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const AuthQuery&);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const UserQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const RoleQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const NamesQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const PasswordQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const MayReadQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const SizeQuery& query);
-  Result<AnswerBody> EvaluateQuery(const Identity& who, const StopAwaiting& stop);
-  static Result<AnswerBody> EvaluateQuery(const Identity& who, const NodeCall& unserved);
-  std::string RestOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
-  using DoneReading = std::function<void(Result<Answer>)>;
-  void ReadNow(const Credential& credential, Query&& query, DoneReading&& done);
-  void ReadWhenFree(const RequestContext& context, Query&& query, DoneReading&& done);
-  void Run(const Identity& who, PartQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, RangeQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, TxnQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, HashQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, TokenQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, LocksQuery&& query, DoneReading&& done);
-  void Run(const Identity& who, AwaitTicket&& query, DoneReading&& done);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const LeaseQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const LeasesQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const MembersQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const StatusQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const AuthQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const UserQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const RoleQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const NamesQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const PasswordQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const MayReadQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const SizeQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const CancelAwaitTicket& stop);
+  static Result<AnswerBody> EvaluateQuery(const Identity& identity, const NodeCall& unserved);
+  std::string PageEndOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
+  using ReadCallback = std::function<void(Result<Answer>)>;
+  void ReadNow(const Credential& credential, Query&& query, ReadCallback&& done);
+  void ReadWhenUnlocked(const RequestContext& context, Query&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, PartQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, RangeQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, HashQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, TokenQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, LocksQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done);
   template <class QueryType>
-  void Run(const Identity& who, QueryType&& query, DoneReading&& done);
+  void RunQuery(const Identity& identity, QueryType&& query, ReadCallback&& done);
   // `done` with the answer and the revision at which it is given.
   template <class Response>
-  std::function<void(Result<Response>)> AtRevision(DoneReading&& done);
+  std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
-  std::map<std::string, CallHandler> calls_;
+  std::map<std::string, CallHandler> call_handlers_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -7,14 +7,14 @@
 namespace quorate::coord {
 
 // A family says only what there is to say: a kind for which it has no such function touches no key, or adds nothing.
-Touches Plan::touches() const {
-  Touches touches;
+KeyAccesses Plan::accesses() const {
+  KeyAccesses accesses;
   std::visit(
       [&](const auto& body) {
-        if constexpr (requires { AddTouches(body, &touches); }) AddTouches(body, &touches);
+        if constexpr (requires { AddKeyAccesses(body, &accesses); }) AddKeyAccesses(body, &accesses);
       },
       body_);
-  return touches;
+  return accesses;
 }
 
 bool Plan::reads_values() const {
@@ -26,7 +26,7 @@ bool Plan::reads_values() const {
       body_);
 }
 
-std::uint64_t Plan::adds_bytes() const {
+std::uint64_t Plan::added_bytes() const {
   return std::visit(
       [](const auto& body) -> std::uint64_t {
         if constexpr (requires { AddsBytes(body); }) return AddsBytes(body);
@@ -35,7 +35,7 @@ std::uint64_t Plan::adds_bytes() const {
       body_);
 }
 
-std::uint64_t Plan::reads_bytes(const store::Keyspace& keys) const {
+std::uint64_t Plan::read_bytes(const store::Keyspace& keys) const {
   return std::visit(
       [&](const auto& body) -> std::uint64_t {
         if constexpr (requires { ReadBytes(keys, body); }) return ReadBytes(keys, body);
@@ -44,10 +44,10 @@ std::uint64_t Plan::reads_bytes(const store::Keyspace& keys) const {
       body_);
 }
 
-Touches TouchesOf(const TxnRequest& txn) {
-  Touches touches;
-  AddTouches(txn, &touches);
-  return touches;
+KeyAccesses KeyAccessesOf(const TxnRequest& txn) {
+  KeyAccesses accesses;
+  AddKeyAccesses(txn, &accesses);
+  return accesses;
 }
 
 }  // namespace quorate::coord

@@ -19,34 +19,34 @@ class Keyspace;
 
 namespace quorate::coord {
 
-struct Touch {
-  enum class How : std::uint8_t {
+struct KeyAccess {
+  enum class Type : std::uint8_t {
     kReads,
     kWrites,       // or deletes; may read them as well
     kCompares,     // reads them, unless `key` stands for a lock (coord/lock/fencing.h)
     kGuards,       // has a say in who writes the keys that begin with `key`
-    kKeepsKeysOf,  // has a say in when the keys attached to `session` end, and leaves them as they are
-    kEndsKeysOf,   // deletes the keys attached to `session`
+    kKeepsSessionKeys,  // has a say in when the keys attached to `session` end, and leaves them as they are
+    kDeletesSessionKeys,   // deletes the keys attached to `session`
   };
-  How how = How::kReads;
+  Type type = Type::kReads;
   std::string_view key, end;  // as in RangeRequest
   std::int64_t session = 0;   // of the last two: a lease or native session
 };
 
-class Touches {
+class KeyAccesses {
  public:
-  void Reads(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kReads, key, end}); }
-  void Writes(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kWrites, key, end}); }
-  void Compares(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kCompares, key, end}); }
-  void Guards(std::string_view prefix) { all_.push_back({Touch::How::kGuards, prefix, {}}); }
-  void KeepsKeysOf(std::int64_t session) { all_.push_back({Touch::How::kKeepsKeysOf, {}, {}, session}); }
-  void EndsKeysOf(std::int64_t session) { all_.push_back({Touch::How::kEndsKeysOf, {}, {}, session}); }
+  void Reads(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kReads, key, end}); }
+  void Writes(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kWrites, key, end}); }
+  void Compares(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kCompares, key, end}); }
+  void Guards(std::string_view prefix) { accesses_.push_back({KeyAccess::Type::kGuards, prefix, {}}); }
+  void KeepsSessionKeys(std::int64_t session) { accesses_.push_back({KeyAccess::Type::kKeepsSessionKeys, {}, {}, session}); }
+  void DeletesSessionKeys(std::int64_t session) { accesses_.push_back({KeyAccess::Type::kDeletesSessionKeys, {}, {}, session}); }
 
-  auto begin() const { return all_.begin(); }
-  auto end() const { return all_.end(); }
+  auto begin() const { return accesses_.begin(); }
+  auto end() const { return accesses_.end(); }
 
  private:
-  absl::InlinedVector<Touch, 4> all_;
+  absl::InlinedVector<KeyAccess, 4> accesses_;
 };
 
 class Plan {
@@ -58,17 +58,17 @@ class Plan {
   const CommandBody& body() const { return body_; }
   const KindRules& kind() const { return kind_; }
   // In all branches: which one is taken may be known only after keys were read.
-  Touches touches() const;
+  KeyAccesses accesses() const;
   bool reads_values() const;         // whether it may, without a look at the state
-  std::uint64_t adds_bytes() const;  // at most, to the keyspace, as etcd estimates
+  std::uint64_t added_bytes() const;  // at most, to the keyspace, as etcd estimates
   // Of values, in all branches; of a range without its keys.
-  std::uint64_t reads_bytes(const store::Keyspace& keys) const;
+  std::uint64_t read_bytes(const store::Keyspace& keys) const;
 
  private:
   const CommandBody& body_;
   const KindRules& kind_;
 };
 
-Touches TouchesOf(const TxnRequest& txn);  // of a read that is no command
+KeyAccesses KeyAccessesOf(const TxnRequest& txn);  // of a read that is no command
 
 }  // namespace quorate::coord

@@ -17,17 +17,17 @@
 namespace quorate::coord {
 namespace {
 
-using How = Touch::How;
+using AccessType = KeyAccess::Type;
 
-bool Covers(const Touch& touch, const std::string& key) {
-  if (touch.end.empty()) return key == touch.key;
-  return key >= touch.key && (touch.end == std::string_view("\0", 1) || key < touch.end);
+bool Covers(const KeyAccess& access, const std::string& key) {
+  if (access.end.empty()) return key == access.key;
+  return key >= access.key && (access.end == std::string_view("\0", 1) || key < access.end);
 }
 
-bool Names(const CommandBody& body, const std::string& key, std::int64_t lease_of_key) {
-  for (const Touch& touch : Plan(body).touches()) {
-    const bool by_key = touch.how != How::kKeepsKeysOf && touch.how != How::kEndsKeysOf;
-    if (by_key ? Covers(touch, key) : touch.session == lease_of_key) return true;
+bool PlanIncludesKey(const CommandBody& body, const std::string& key, std::int64_t lease_of_key) {
+  for (const KeyAccess& access : Plan(body).accesses()) {
+    const bool by_key = access.type != AccessType::kKeepsSessionKeys && access.type != AccessType::kDeletesSessionKeys;
+    if (by_key ? Covers(access, key) : access.session == lease_of_key) return true;
   }
   return false;
 }
@@ -45,16 +45,16 @@ TEST(PlanTest, AKeyThatACommandDoesNotNameIsNeitherReadNorWritten) {
   std::set<std::size_t> kinds;
   EXPECT_TRUE(rc::check([&kinds] {
     MachineHarness with, without;
-    const auto both = [&](const Command& command) {
+    const auto apply_to_both = [&](const Command& command) {
       const Bytes encoded(EncodeCommand(command));
-      const std::string here = TextOf(with.ApplyEncoded(encoded));
-      RC_ASSERT(here == TextOf(without.ApplyEncoded(encoded)));
+      const std::string outcome = OutcomeToString(with.ApplyEncoded(encoded));
+      RC_ASSERT(outcome == OutcomeToString(without.ApplyEncoded(encoded)));
     };
     const std::string key = any::Key();
     const std::int64_t lease = *rc::gen::element<std::int64_t>(0, 4);
-    both({{}, RaiseFeatureLevel{kFeatureLevelMax, {{ReplicaId(1), "a", {"a"}}}}});
-    both({{}, LeaseGrantRequest{4, 60}});
-    both({{}, MachineHarness::MakePut(key, "value", lease)});
+    apply_to_both({{}, RaiseFeatureLevel{kFeatureLevelMax, {{ReplicaId(1), "a", {"a"}}}}});
+    apply_to_both({{}, LeaseGrantRequest{4, 60}});
+    apply_to_both({{}, MachineHarness::MakePut(key, "value", lease)});
     with.Put(key, "value", lease);
     without.Delete(key);
     const std::optional<store::KeyValue> before = Find(with.machine(), key);
@@ -63,9 +63,9 @@ TEST(PlanTest, AKeyThatACommandDoesNotNameIsNeitherReadNorWritten) {
       Command command{any::Sender(), *rc::gen::resize(rc::kNominalSize, rc::gen::exec(any::Body))};
       command.envelope.cluster_time_ns = static_cast<std::uint64_t>(41 - step) * kSecond;
       RC_ASSERT(Plan(command.body).reads_values() || with->ReadBytes(command.body) == 0);
-      if (Names(command.body, key, lease)) continue;
+      if (PlanIncludesKey(command.body, key, lease)) continue;
       kinds.insert(command.body.index());
-      both(command);
+      apply_to_both(command);
       RC_ASSERT(!Find(without.machine(), key).has_value());
       const std::optional<store::KeyValue> after = Find(with.machine(), key);
       RC_ASSERT(after.has_value());
@@ -80,15 +80,15 @@ CommandBody Put(std::string key, std::string value) {
 }
 
 TEST(PlanTest, ATransactionAddsWhatItsLargerBranchDoes) {
-  const std::uint64_t small = Plan(Put("k", "v")).adds_bytes();
-  const std::uint64_t large = Plan(Put("k", "value")).adds_bytes();
+  const std::uint64_t small = Plan(Put("k", "v")).added_bytes();
+  const std::uint64_t large = Plan(Put("k", "value")).added_bytes();
   EXPECT_GT(large, small);
   TxnRequest txn;
-  EXPECT_EQ(Plan(CommandBody(txn)).adds_bytes(), 0u);
+  EXPECT_EQ(Plan(CommandBody(txn)).added_bytes(), 0u);
   txn.success = {MachineHarness::MakePut("k", "v")};
   txn.failure = {std::make_shared<const TxnRequest>(txn), MachineHarness::MakePut("k", "value"),
                  std::shared_ptr<const TxnRequest>()};
-  EXPECT_EQ(Plan(CommandBody(txn)).adds_bytes(), small + large);
+  EXPECT_EQ(Plan(CommandBody(txn)).added_bytes(), small + large);
 }
 
 }  // namespace

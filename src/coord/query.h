@@ -24,19 +24,19 @@
 namespace quorate::coord {
 
 // How much of a range is read at once; 0 keys: all of it.
-struct PartLimits {
+struct PageLimits {
   std::size_t keys = 0;
   std::uint64_t bytes = 0;
 };
 struct RangeQuery {  // RangeAnswer
   RangeRequest range;
-  PartLimits part;
-  bool whole_or_nothing = false;  // what is longer than a part is not read at all
+  PageLimits page;
+  bool single_page_only = false;  // what is longer than a part is not read at all
   bool serializable = false;      // it does not wait for transactions across spaces
 };
 struct RangeAnswer {
   RangeResponse range;
-  std::string rest;  // the key from which on nothing was read; empty: the range ends here
+  std::string next_key;  // the key from which on nothing was read; empty: the range ends here
 };
 struct TxnQuery {  // TxnResponse. REQUIRES IsReadOnly(txn)
   TxnRequest txn;
@@ -44,10 +44,10 @@ struct TxnQuery {  // TxnResponse. REQUIRES IsReadOnly(txn)
 };
 // How many bytes of values are read for it; of a command refused when that is more than one may.
 struct SizeQuery {  // std::uint64_t
-  std::variant<RangeQuery, std::shared_ptr<const CommandBody>> of;
+  std::variant<RangeQuery, std::shared_ptr<const CommandBody>> request;
 };
 struct HashQuery {  // HashKv
-  Revision at = 0;  // 0 = latest
+  Revision revision = 0;  // 0 = latest
 };
 struct HashKv {
   std::uint32_t hash = 0;
@@ -69,7 +69,7 @@ struct RoleQuery {  // RoleRecord; the same
   std::string name;
 };
 struct NamesQuery {  // Names
-  enum class Of : std::uint8_t { kUsers, kRoles } of = Of::kUsers;
+  enum class Type : std::uint8_t { kUsers, kRoles } type = Type::kUsers;
 };
 // What a password is compared with, by who is about to give out a token. Never asked in a client's name.
 struct PasswordQuery {  // PasswordInfo
@@ -100,7 +100,7 @@ struct PasswordInfo {
 
 using Query = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
                            StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting, NodeCall, PartQuery>;
+                           TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, NodeCall, PartQuery>;
 using AnswerBody =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,

@@ -16,12 +16,12 @@ TEST(ReadBytesTest, EachKindOfCommandIsCountedByWhatItAnswersWith) {
   EXPECT_EQ(m->ReadBytes(CommandBody(put)), 0u);
   EXPECT_EQ(m->ReadBytes(CommandBody(erase)), 0u);
   put.prev_kv = erase.prev_kv = true;
-  const std::uint64_t of_one = m->ReadBytes(CommandBody(put)), of_two = m->ReadBytes(CommandBody(erase));
-  EXPECT_GE(of_one, 1'000u);
-  EXPECT_EQ(of_two, 2 * of_one);
+  const std::uint64_t one_key_bytes = m->ReadBytes(CommandBody(put)), two_keys_bytes = m->ReadBytes(CommandBody(erase));
+  EXPECT_GE(one_key_bytes, 1'000u);
+  EXPECT_EQ(two_keys_bytes, 2 * one_key_bytes);
   TxnRequest txn;
   txn.success = {put, erase};
-  EXPECT_EQ(m->ReadBytes(CommandBody(txn)), of_one + of_two);
+  EXPECT_EQ(m->ReadBytes(CommandBody(txn)), one_key_bytes + two_keys_bytes);
   EXPECT_EQ(m->ReadBytes(CommandBody(CompactRequest{2})), 0u);
 }
 

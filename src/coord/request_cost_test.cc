@@ -21,7 +21,7 @@ std::string NthKey(std::size_t n, const std::string& prefix = "k/") {
 }
 
 template <class Make>
-TxnRequest TxnOfEach(std::size_t count, Make make) {
+TxnRequest MakeTxn(std::size_t count, Make make) {
   TxnRequest txn;
   for (std::size_t i = 0; i < count; ++i) txn.success.emplace_back(make(i));
   return txn;
@@ -35,11 +35,11 @@ struct CostMachine : MachineHarness {
   // It has `keys` keys, all on one lease.
   explicit CostMachine(std::size_t keys = 0, const MachineOptions& options = {}) : MachineHarness(options) {
     settle = false;
-    Do(RaiseFeatureLevel{kFeatureLevelMax, {}});
-    Do(LeaseGrantRequest{kCostLease, 10});
-    Do(TxnOfEach(keys, [](std::size_t i) { return MakePut(NthKey(i), "v", kCostLease); }));
+    ApplyOk(RaiseFeatureLevel{kFeatureLevelMax, {}});
+    ApplyOk(LeaseGrantRequest{kCostLease, 10});
+    ApplyOk(MakeTxn(keys, [](std::size_t i) { return MakePut(NthKey(i), "v", kCostLease); }));
   }
-  CommandOutcome Do(CommandBody body) {
+  CommandOutcome ApplyOk(CommandBody body) {
     Command command{{}, std::move(body)};
     command.envelope.cluster_time_ns = time_ns;
     command.envelope.principal = user;
@@ -49,23 +49,23 @@ struct CostMachine : MachineHarness {
     return outcome;
   }
   Cost CostOf(CommandBody body) {
-    return MeasureCost([&] { Do(std::move(body)); });
+    return MeasureCost([&] { ApplyOk(std::move(body)); });
   }
-  void AddRoleOfAnn(const std::string& role, const std::string& key, const std::string& end = {}) {
-    if (machine().auth().FindUser("ann") == nullptr) Do(AddUser{"ann", "hash"});
-    Do(AddRole{role});
-    Do(GrantRole{"ann", role});
-    Do(GrantPermission{role, {Permission::Type::kReadWrite, key, end}});
+  void GrantNewRoleToAnn(const std::string& role, const std::string& key, const std::string& end = {}) {
+    if (machine().auth().FindUser("ann") == nullptr) ApplyOk(AddUser{"ann", "hash"});
+    ApplyOk(AddRole{role});
+    ApplyOk(GrantRole{"ann", role});
+    ApplyOk(GrantPermission{role, {Permission::Type::kReadWrite, key, end}});
   }
-  void BecomeAnn() {
-    Do(AddUser{"root", "hash"});
-    Do(GrantRole{"root", "root"});
-    Do(AuthEnable{});
+  void EnableAuthAsAnn() {
+    ApplyOk(AddUser{"root", "hash"});
+    ApplyOk(GrantRole{"root", "root"});
+    ApplyOk(AuthEnable{});
     user = "ann";
   }
   TicketInfo Acquire(const std::string& lock, LockMode mode = LockMode::kExclusive, std::uint64_t thread = 0) {
     const AcquireLock acquire{.lock = lock, .owner = "o", .session = kCostLease, .thread = thread, .mode = mode};
-    return std::get<TicketState>(Do(acquire).body).ticket;
+    return std::get<TicketState>(ApplyOk(acquire).body).ticket;
   }
 
   std::string user;
@@ -93,11 +93,11 @@ TEST(RequestCostTest, CommandsOnManyKeysAreLinear) {
 TEST(RequestCostTest, HashingAndCompactingALongHistoryAreLinear) {
   EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
     CostMachine m(n);
-    for (std::size_t i = 0; i < n; ++i) m.Do(MachineHarness::MakePut(NthKey(0), "again"));
+    for (std::size_t i = 0; i < n; ++i) m.ApplyOk(MachineHarness::MakePut(NthKey(0), "again"));
     m.Settle();
     return MeasureCost([&] {
       EXPECT_TRUE(m.machine().Hash(0).ok());
-      m.Do(CompactRequest{m.machine().revision()});
+      m.ApplyOk(CompactRequest{m.machine().revision()});
       m.Settle();
       EXPECT_EQ(m.machine().stats().keyspace.compaction_backlog, 0u);
     });
@@ -108,12 +108,12 @@ TEST(RequestCostTest, ListingLeasesAndRemovingGuardsAreLinear) {
   EXPECT_TRUE(CostGrowsLinearly(60, [](std::size_t n) {
     CostMachine m(n);
     for (std::size_t i = 0; i < n; ++i) {
-      m.Do(LeaseGrantRequest{kCostLease + 1 + static_cast<std::int64_t>(i), 10});
-      m.Do(AddGuard{NthKey(i, "lock"), "k/"});
+      m.ApplyOk(LeaseGrantRequest{kCostLease + 1 + static_cast<std::int64_t>(i), 10});
+      m.ApplyOk(AddGuard{NthKey(i, "lock"), "k/"});
     }
     return MeasureCost([&] {
       EXPECT_EQ(m.machine().Leases().size(), n + 1);
-      for (std::size_t i = 0; i < n; ++i) m.Do(RemoveGuard{NthKey(i, "lock"), "k/", "ann", "a test"});
+      for (std::size_t i = 0; i < n; ++i) m.ApplyOk(RemoveGuard{NthKey(i, "lock"), "k/", "ann", "a test"});
     });
   }));
 }
@@ -127,8 +127,8 @@ TEST(RequestCostTest, CommandsOnOneKeyOrLeaseDoNotVisitTheOtherKeysOfTheLease) {
     EXPECT_TRUE(CostStaysFlat(300,
                               [&](std::size_t n) {
                                 CostMachine m(n);
-                                m.AddRoleOfAnn("keys", "k/", "k0");
-                                m.BecomeAnn();
+                                m.GrantNewRoleToAnn("keys", "k/", "k0");
+                                m.EnableAuthAsAnn();
                                 return m.CostOf(command);
                               }))
         << "kind " << command.index();
@@ -138,9 +138,9 @@ TEST(RequestCostTest, CommandsOnOneKeyOrLeaseDoNotVisitTheOtherKeysOfTheLease) {
 TEST(RequestCostTest, ManyPutsOnALargeLeaseByAUserWithManyRolesAreLinear) {
   EXPECT_TRUE(CostGrowsLinearly(60, [](std::size_t n) {
     CostMachine m(n);
-    for (std::size_t i = 0; i < n; ++i) m.AddRoleOfAnn(NthKey(i, "role"), NthKey(i));
-    m.BecomeAnn();
-    return m.CostOf(TxnOfEach(n, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i), "w", kCostLease); }));
+    for (std::size_t i = 0; i < n; ++i) m.GrantNewRoleToAnn(NthKey(i, "role"), NthKey(i));
+    m.EnableAuthAsAnn();
+    return m.CostOf(MakeTxn(n, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i), "w", kCostLease); }));
   }));
 }
 
@@ -163,9 +163,9 @@ TEST(RequestCostTest, ChangesOfUsersAndRolesAreLinear) {
                                              DeleteUser{"ann"}};
   EXPECT_TRUE(CostGrowsLinearly(30, [&](std::size_t n) {
     CostMachine m;
-    for (std::size_t i = 0; i < n; ++i) m.AddRoleOfAnn(NthKey(i, "role"), NthKey(i));
+    for (std::size_t i = 0; i < n; ++i) m.GrantNewRoleToAnn(NthKey(i, "role"), NthKey(i));
     return MeasureCost([&] {
-      for (const CommandBody& command : commands) m.Do(command);
+      for (const CommandBody& command : commands) m.ApplyOk(command);
     });
   }));
 }
@@ -173,7 +173,7 @@ TEST(RequestCostTest, ChangesOfUsersAndRolesAreLinear) {
 TEST(RequestCostTest, ALimitedRangeBehindManyDeletionsIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(400, [](std::size_t n) {
     CostMachine m(n);
-    TxnRequest txn = TxnOfEach(n, [](std::size_t i) { return DeleteRangeRequest{NthKey(i), {}, false}; });
+    TxnRequest txn = MakeTxn(n, [](std::size_t i) { return DeleteRangeRequest{NthKey(i), {}, false}; });
     txn.success.emplace_back(RangeRequest{.key = "k/", .end = "k0", .limit = 1});
     return m.CostOf(std::move(txn));
   }));
@@ -181,7 +181,7 @@ TEST(RequestCostTest, ALimitedRangeBehindManyDeletionsIsLinear) {
 
 TEST(RequestCostTest, CheckingADeeplyNestedTransactionIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(12, [](std::size_t n) {
-    TxnRequest txn = TxnOfEach(10 * n, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i), "v"); });
+    TxnRequest txn = MakeTxn(10 * n, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i), "v"); });
     for (std::size_t depth = 0; depth < n; ++depth) {
       txn = TxnRequest{
           {},
@@ -195,8 +195,8 @@ TEST(RequestCostTest, CheckingADeeplyNestedTransactionIsLinear) {
 TEST(RequestCostTest, ATransactionThatVisitsTheSameKeysOftenIsRefusedInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
     CostMachine m(n);
-    const TxnRequest overlapping = TxnOfEach(n, [](std::size_t) { return AllKeys(); });
-    const TxnRequest disjoint = TxnOfEach(n, [](std::size_t i) {
+    const TxnRequest overlapping = MakeTxn(n, [](std::size_t) { return AllKeys(); });
+    const TxnRequest disjoint = MakeTxn(n, [](std::size_t i) {
       return DeleteRangeRequest{NthKey(i), NthKey(i + 1), false};
     });
     return MeasureCost([&] {
@@ -208,9 +208,9 @@ TEST(RequestCostTest, ATransactionThatVisitsTheSameKeysOftenIsRefusedInLinearTim
 
 TEST(RequestCostTest, DeletedKeysAndOwnPutsCountAsVisited) {
   CostMachine m(200);
-  m.Do(DeleteRangeRequest{"k/", "k0", false});
-  EXPECT_FALSE(CheckTxnCost(m.machine(), TxnOfEach(20, [](std::size_t) { return AllKeys(); }), 0).ok());
-  TxnRequest txn = TxnOfEach(200, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i, "new"), "v"); });
+  m.ApplyOk(DeleteRangeRequest{"k/", "k0", false});
+  EXPECT_FALSE(CheckTxnCost(m.machine(), MakeTxn(20, [](std::size_t) { return AllKeys(); }), 0).ok());
+  TxnRequest txn = MakeTxn(200, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i, "new"), "v"); });
   txn.success.insert(txn.success.end(), 20, RangeRequest{.key = "new", .end = "nex", .count_only = true});
   EXPECT_FALSE(CheckTxnCost(m.machine(), txn, 0).ok());
 }
@@ -228,11 +228,11 @@ TEST(RequestCostTest, ALoggedWriteWithAGigabyteOfKeysInItsAnswerIsAppliedInBound
   CostMachine m;
   m.Put("k/" + std::string(1 << 20, 'k'), "v");
   TxnRequest txn =
-      TxnOfEach(1'000, [](std::size_t) { return RangeRequest{.key = "k/", .end = "k0", .keys_only = true}; });
+      MakeTxn(1'000, [](std::size_t) { return RangeRequest{.key = "k/", .end = "k0", .keys_only = true}; });
   txn.success.emplace_back(MachineHarness::MakePut("written", "yes"));
   EXPECT_EQ(ReasonOf(CheckTxnCost(m.machine(), txn)), Reason::kReadsTooMuch);
   CommandOutcome outcome;
-  EXPECT_LT(MeasureCost([&] { outcome = m.Do(txn); }).peak_bytes, 300 << 20);
+  EXPECT_LT(MeasureCost([&] { outcome = m.ApplyOk(txn); }).peak_bytes, 300 << 20);
   EXPECT_EQ(m.Value("written"), "yes");
   const auto& last = std::get<RangeResponse>(std::get<TxnResponse>(outcome.body).responses.at(999));
   EXPECT_TRUE(last.kvs.empty() && last.more && last.count == 1);
@@ -243,11 +243,11 @@ TEST(RequestCostTest, WritingManyKeysUnderManyGuardsIsLinear) {
     EXPECT_TRUE(CostGrowsLinearly(60,
                                   [revoke](std::size_t n) {
                                     CostMachine m(n);
-                                    TxnRequest txn = TxnOfEach(
+                                    TxnRequest txn = MakeTxn(
                                         n, [](std::size_t i) { return MachineHarness::MakePut(NthKey(i), "w"); });
                                     for (std::size_t i = 0; i < n; ++i) {
                                       const std::string lock = NthKey(i, "lock");
-                                      m.Do(AddGuard{lock, "k/"});
+                                      m.ApplyOk(AddGuard{lock, "k/"});
                                       txn.compares.push_back({.target = Compare::Target::kMod,
                                                               .key = std::string(kFenceKeyPrefix) + lock,
                                                               .end = {},
@@ -266,10 +266,10 @@ TEST(RequestCostTest, GrantingAndBreakingManyTicketsIsLinear) {
     const TicketInfo writer = m.Acquire("lock");
     for (std::size_t i = 0; i < n; ++i) m.Acquire("lock", LockMode::kShared);
     return MeasureCost([&] {
-      m.Do(RenewLock{{"lock", kCostLease, writer.id}});
-      m.Do(ReleaseLock{{"lock", kCostLease, writer.id}});
+      m.ApplyOk(RenewLock{{"lock", kCostLease, writer.id}});
+      m.ApplyOk(ReleaseLock{{"lock", kCostLease, writer.id}});
       EXPECT_EQ(m->locks().List(ServerIdentity(), {"lock", "", "", 1, 1'000, true})->locks.at(0).holder_count, n);
-      m.Do(BreakLock{"lock", 0, "who", "why"});
+      m.ApplyOk(BreakLock{"lock", 0, "who", "why"});
     });
   }));
 }
@@ -283,18 +283,18 @@ TEST(RequestCostTest, FindingAndEndingALongDeadlockIsLinear) {
     leadership.role = consensus::Role::kLeader;
     m->OnLeadership(leadership, 0);
     return MeasureCost([&] {
-      for (Command& command : m->Due(kSecond)) m.Do(std::move(command.body));
+      for (Command& command : m->Due(kSecond)) m.ApplyOk(std::move(command.body));
       EXPECT_EQ(m->locks().waiters(), n - 1);
     });
   }));
 }
 
 struct CountingSink final : WatchSink {
-  void OnEvents(std::int64_t id, Revision, std::vector<WatchEvent> events) override { seen.at(id) += events.size(); }
+  void OnEvents(std::int64_t id, Revision, std::vector<WatchEvent> events) override { event_counts.at(id) += events.size(); }
   void OnCompacted(std::int64_t, Revision) override {}
   bool CanTake() const override { return true; }
 
-  std::vector<std::size_t> seen;  // by watch
+  std::vector<std::size_t> event_counts;  // by watch
 };
 
 TEST(RequestCostTest, OneLargeRevisionForManyWatchesIsDeliveredInBoundedSteps) {
@@ -304,13 +304,13 @@ TEST(RequestCostTest, OneLargeRevisionForManyWatchesIsDeliveredInBoundedSteps) {
     options.watches.deliveries = 2'000;
     CostMachine m(kKeys, options);
     CountingSink sink;
-    sink.seen.resize(watches);
+    sink.event_counts.resize(watches);
     for (std::size_t i = 0; i < watches; ++i)
       m->watches().Add({.key = "k/", .end = "k0", .id = static_cast<std::int64_t>(i)}, &sink);
-    m.Do(DeleteRangeRequest{"k/", "k0", false});
+    m.ApplyOk(DeleteRangeRequest{"k/", "k0", false});
     const Cost first_step = MeasureCost([&] { m->watches().Pump(); });
     while (m->watches().Pump()) continue;
-    EXPECT_EQ(sink.seen, std::vector<std::size_t>(watches, kKeys));
+    EXPECT_EQ(sink.event_counts, std::vector<std::size_t>(watches, kKeys));
     return first_step;
   };
   // Every watch costs a few allocations. The memory of a step must not grow with watches times events.

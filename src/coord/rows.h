@@ -26,10 +26,10 @@ template <class Value>
 std::optional<Value> DecodeFieldsRow(std::string_view row) {
   const Bytes memory = Bytes::Copy(row);
   BodyReader in(memory);
-  const bool known = in.Get8() == kFieldsRowVersion;
+  const bool known_version = in.Get8() == kFieldsRowVersion;
   Value value{};
   DecodeField(&in, &value);
-  return known && in.Done() ? std::optional(std::move(value)) : std::nullopt;
+  return known_version && in.Done() ? std::optional(std::move(value)) : std::nullopt;
 }
 
 // As the rest of a key.

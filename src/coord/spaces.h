@@ -13,9 +13,9 @@
 
 namespace quorate::coord {
 
-class Spaces {
+class SpaceProvider {
  public:
-  virtual ~Spaces() = default;
+  virtual ~SpaceProvider() = default;
   // "default" is group 1. A name that this node knows is told from inside the call; about another it asks group 1,
   // since it may be behind.
   virtual void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) = 0;

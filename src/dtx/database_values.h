@@ -32,9 +32,9 @@ struct Parameter {
 };
 
 struct Statement {
-  std::string text;                        // with the database's own marks for parameters: $1 or ?
+  std::string sql;                        // with the database's own marks for parameters: $1 or ?
   std::vector<Parameter> parameters = {};  // never part of the text
-  std::optional<std::uint64_t> rows = {};  // the number of rows that it must match
+  std::optional<std::uint64_t> expected_rows = {};  // the number of rows that it must match
 };
 
 }  // namespace quorate::dtx

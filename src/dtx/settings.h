@@ -17,22 +17,22 @@ Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path);
 
 struct Steps {
   quorate::v1::DecideRequest keys;  // with databases: those of the space that has the ledger; no id yet
-  struct OfDatabase {
+  struct DatabaseSteps {
     std::string database;
     std::vector<Statement> statements;  // in the order of the file
   };
-  std::vector<OfDatabase> databases;  // each once
-  struct OfSpace {
+  std::vector<DatabaseSteps> databases;  // each once
+  struct SpaceSteps {
     quorate::v1::Part part;  // no token yet
     std::string user;
     std::string password;
   };
-  std::vector<OfSpace> spaces;  // each once
+  std::vector<SpaceSteps> spaces;  // each once
 };
 // `own`: the space of steps that name none; empty: the port's.
 Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases,
-                        const std::string& own = {});
-std::string Summary(const Steps::OfSpace& space);  // one line for people
+                        const std::string& default_space = {});
+std::string SummarizeSteps(const Steps::SpaceSteps& space);  // one line for people
 
 // A secret of its own file, without the line end behind it.
 Result<std::string> ReadSecret(const std::string& path);

@@ -51,12 +51,12 @@ inline constexpr int kDiskErrors[] = {EMFILE, ENFILE, EACCES, EPERM, EROFS, EIO,
 // Thread rule: any thread.
 class DiskFaults {
  public:
-  static constexpr std::uint64_t kForEver = ~std::uint64_t{0};
+  static constexpr std::uint64_t kForever = ~std::uint64_t{0};
 
   // The calls `skip` + 1 to `skip` + `times` from now of this kind fail, of paths that have `part` in them.
-  void Fail(DiskCall call, int error, std::uint64_t times = kForEver, std::string part = "", std::uint64_t skip = 0) {
+  void Fail(DiskCall call, int error, std::uint64_t times = kForever, std::string path_substring = "", std::uint64_t skip = 0) {
     const std::lock_guard<std::mutex> lock(mutex_);
-    fault_ = {call, error, times, std::move(part), skip};
+    fault_ = {call, error, times, std::move(path_substring), skip};
     hits_ = 0;
   }
   void Heal() {
@@ -69,9 +69,9 @@ class DiskFaults {
     return hits_;
   }
   // The errno to fail this call with, or 0.
-  int Next(DiskCall call, std::string_view path) {
+  int NextError(DiskCall call, std::string_view path) {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (!fault_ || fault_->call != call || path.find(fault_->part) == std::string_view::npos) return 0;
+    if (!fault_ || fault_->call != call || path.find(fault_->path_substring) == std::string_view::npos) return 0;
     if (fault_->skip > 0) {
       --fault_->skip;
       return 0;
@@ -86,7 +86,7 @@ class DiskFaults {
     DiskCall call;
     int error = 0;
     std::uint64_t times = 0;
-    std::string part;
+    std::string path_substring;
     std::uint64_t skip = 0;
   };
   mutable std::mutex mutex_;
@@ -100,47 +100,47 @@ class FailingDisk final : public Disk {
   FailingDisk(Disk& real, Executor& executor, DiskFaults& faults) : real_(real), executor_(executor), faults_(faults) {}
 
   Result<std::vector<std::string>> List(const std::string& directory) const override {
-    RETURN_IF_ERROR(Pass(DiskCall::kList, directory));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kList, directory));
     return real_.List(directory);
   }
   Result<std::unique_ptr<File>> Open(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kOpen, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kOpen, path));
     return Wrap(path, real_.Open(path));
   }
   Result<std::unique_ptr<File>> Create(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kCreate, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kCreate, path));
     return Wrap(path, real_.Create(path));
   }
-  bool Exists(const std::string& path) const override { return Pass(DiskCall::kStat, path).ok() && real_.Exists(path); }
+  bool Exists(const std::string& path) const override { return MaybeFail(DiskCall::kStat, path).ok() && real_.Exists(path); }
   Status Rename(const std::string& from, const std::string& to) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kRename, to));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kRename, to));
     return real_.Rename(from, to);
   }
   Status Remove(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kRemove, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kRemove, path));
     return real_.Remove(path);
   }
   Status CreateDirectory(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kCreate, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kCreate, path));
     return real_.CreateDirectory(path);
   }
   Status SyncDirectory(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kSyncDirectory, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kSyncDirectory, path));
     return real_.SyncDirectory(path);
   }
   void InBackground(std::function<Status()> work, std::function<void(Status)> done) override {
     real_.InBackground(std::move(work), std::move(done));
   }
   Status Lock(const std::string& path) override {
-    RETURN_IF_ERROR(Pass(DiskCall::kLock, path));
+    RETURN_IF_ERROR(MaybeFail(DiskCall::kLock, path));
     return real_.Lock(path);
   }
 
  private:
   class FailingFile;
 
-  Status Pass(DiskCall call, const std::string& path) const {
-    const int error = faults_.Next(call, path);
+  Status MaybeFail(DiskCall call, const std::string& path) const {
+    const int error = faults_.NextError(call, path);
     return error == 0 ? Status::Ok() : FileFailure(path, "cannot go on", error);
   }
   Result<std::unique_ptr<File>> Wrap(const std::string& path, Result<std::unique_ptr<File>> file);
@@ -156,39 +156,39 @@ class FailingDisk::FailingFile final : public File {
       : disk_(disk), path_(std::move(path)), real_(std::move(real)) {}
 
   Result<std::uint64_t> Size() const override {
-    RETURN_IF_ERROR(disk_.Pass(DiskCall::kStat, path_));
+    RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kStat, path_));
     return real_->Size();
   }
   Result<std::string> Read(std::uint64_t offset, std::uint64_t length) const override {
-    RETURN_IF_ERROR(disk_.Pass(DiskCall::kRead, path_));
+    RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kRead, path_));
     return real_->Read(offset, length);
   }
   Status Write(std::uint64_t offset, std::string_view data) override {
-    if (Status passed = disk_.Pass(DiskCall::kWrite, path_); !passed.ok()) {
+    if (Status status = disk_.MaybeFail(DiskCall::kWrite, path_); !status.ok()) {
       (void)real_->Write(offset, data.substr(0, data.size() / 2));
-      return passed;
+      return status;
     }
     return real_->Write(offset, data);
   }
   Status Sync() override {
-    RETURN_IF_ERROR(disk_.Pass(DiskCall::kSync, path_));
+    RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kSync, path_));
     return real_->Sync();
   }
   Status Truncate(std::uint64_t size) override {
-    RETURN_IF_ERROR(disk_.Pass(DiskCall::kTruncate, path_));
+    RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kTruncate, path_));
     return real_->Truncate(size);
   }
   Status Preallocate(std::uint64_t size) override {
-    RETURN_IF_ERROR(disk_.Pass(DiskCall::kAllocate, path_));
+    RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kAllocate, path_));
     return real_->Preallocate(size);
   }
   void WriteAndSync(std::uint64_t offset, std::string data, Written done) override {
-    Status written = disk_.Pass(DiskCall::kWrite, path_);
-    if (written.ok()) written = disk_.Pass(DiskCall::kSync, path_);
-    if (written.ok()) return real_->WriteAndSync(offset, std::move(data), std::move(done));
+    Status status = disk_.MaybeFail(DiskCall::kWrite, path_);
+    if (status.ok()) status = disk_.MaybeFail(DiskCall::kSync, path_);
+    if (status.ok()) return real_->WriteAndSync(offset, std::move(data), std::move(done));
     (void)real_->Write(offset, std::string_view(data).substr(0, data.size() / 2));
     disk_.executor_.Post(
-        [done = std::move(done), written = std::move(written), data = std::move(data)] { done(written, data); });
+        [done = std::move(done), status = std::move(status), data = std::move(data)] { done(status, data); });
   }
 
  private:

@@ -12,11 +12,11 @@ namespace quorate::env {
 namespace {
 
 constexpr std::string_view kMagic = "QRTSTAR1";  // the last character is the format version
-const std::string kName = "starts";
+const std::string kStartsFileName = "starts";
 
-Result<PastStarts> Read(Disk& disk) {
-  if (!disk.Exists(kName)) return PastStarts();
-  const Result<std::unique_ptr<File>> file = disk.Open(kName);
+Result<StartHistory> ReadStartHistory(Disk& disk) {
+  if (!disk.Exists(kStartsFileName)) return StartHistory();
+  const Result<std::unique_ptr<File>> file = disk.Open(kStartsFileName);
   if (!file.ok()) return file.status();
   const Result<std::uint64_t> size = (*file)->Size();
   if (!size.ok()) return size.status();
@@ -24,46 +24,46 @@ Result<PastStarts> Read(Disk& disk) {
   if (!content.ok()) return content.status();
   std::string_view body = *content;
   if (body.starts_with(kMagic) && body.size() >= kMagic.size() + 4) {
-    Reader sum(body.substr(body.size() - 4));
+    Reader checksum(body.substr(body.size() - 4));
     body.remove_suffix(4);
     Reader r(body.substr(kMagic.size()));
-    PastStarts starts = GetPastStarts(&r);
-    if (sum.Get32() == Crc32c(body) && r.Done()) return starts;
+    StartHistory starts = GetStartHistory(&r);
+    if (checksum.Get32() == Crc32c(body) && r.Done()) return starts;
   }
-  LogWarn("the file \"" + kName + "\" in the data directory is damaged, and made anew");
-  return PastStarts();
+  LogWarn("the file \"" + kStartsFileName + "\" in the data directory is damaged, and made anew");
+  return StartHistory();
 }
 
 }  // namespace
 
-void PutPastStarts(const PastStarts& starts, Writer* w) {
+void PutStartHistory(const StartHistory& starts, Writer* w) {
   w->PutVarint(starts.size());
-  for (const PastStart& start : starts) {
+  for (const StartRecord& start : starts) {
     w->PutId(start.incarnation);
-    w->PutVarint(start.found);
+    w->PutVarint(start.log_position);
   }
 }
 
-PastStarts GetPastStarts(Reader* r) {
-  PastStarts starts;
-  for (std::size_t left = r->GetCount(2); left > 0 && starts.size() < kPastStartsMax; --left) {
-    PastStart& start = starts.emplace_back();
+StartHistory GetStartHistory(Reader* r) {
+  StartHistory starts;
+  for (std::size_t left = r->GetCount(2); left > 0 && starts.size() < kStartHistoryMax; --left) {
+    StartRecord& start = starts.emplace_back();
     start.incarnation = r->GetId<Incarnation>();
-    start.found = r->GetVarint();
+    start.log_position = r->GetVarint();
   }
   return starts;
 }
 
-Result<PastStarts> NoteStart(Disk& disk, const PastStart& start) {
-  Result<PastStarts> starts = Read(disk);
+Result<StartHistory> RecordStart(Disk& disk, const StartRecord& start) {
+  Result<StartHistory> starts = ReadStartHistory(disk);
   if (!starts.ok()) return starts.status();
-  if (starts->size() == kPastStartsMax) starts->erase(starts->begin());
+  if (starts->size() == kStartHistoryMax) starts->erase(starts->begin());
   starts->push_back(start);
   Writer w;
   w.PutRaw(kMagic);
-  PutPastStarts(*starts, &w);
+  PutStartHistory(*starts, &w);
   w.Put32(Crc32c(w.str()));
-  const std::string temporary = kName + ".new";
+  const std::string temporary = kStartsFileName + ".new";
   if (disk.Exists(temporary)) RETURN_IF_ERROR(disk.Remove(temporary));
   {
     const Result<std::unique_ptr<File>> file = disk.Create(temporary);
@@ -71,7 +71,7 @@ Result<PastStarts> NoteStart(Disk& disk, const PastStart& start) {
     RETURN_IF_ERROR((*file)->Write(0, std::move(w).Take()));
     RETURN_IF_ERROR((*file)->Sync());
   }
-  RETURN_IF_ERROR(disk.Rename(temporary, kName));
+  RETURN_IF_ERROR(disk.Rename(temporary, kStartsFileName));
   RETURN_IF_ERROR(disk.SyncDirectory(""));
   return starts;
 }

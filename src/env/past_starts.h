@@ -16,18 +16,18 @@
 
 namespace quorate::env {
 
-struct PastStart {
+struct StartRecord {
   Incarnation incarnation;
-  std::uint64_t found = 0;  // the last write in the log
-  friend bool operator==(const PastStart&, const PastStart&) = default;
+  std::uint64_t log_position = 0;  // the last write in the log
+  friend bool operator==(const StartRecord&, const StartRecord&) = default;
 };
-using PastStarts = std::vector<PastStart>;  // oldest first, the present one last
-inline constexpr std::size_t kPastStartsMax = 16;
+using StartHistory = std::vector<StartRecord>;  // oldest first, the present one last
+inline constexpr std::size_t kStartHistoryMax = 16;
 
 // Durable when it returns. A file that is damaged counts as none.
-Result<PastStarts> NoteStart(Disk& disk, const PastStart& start);
+Result<StartHistory> RecordStart(Disk& disk, const StartRecord& start);
 
-void PutPastStarts(const PastStarts& starts, Writer* w);
-PastStarts GetPastStarts(Reader* r);  // at most kPastStartsMax; the reader says whether all was well
+void PutStartHistory(const StartHistory& starts, Writer* w);
+StartHistory GetStartHistory(Reader* r);  // at most kPastStartsMax; the reader says whether all was well
 
 }  // namespace quorate::env

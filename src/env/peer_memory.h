@@ -25,24 +25,24 @@ namespace quorate::env {
 // What a member says of itself when it calls.
 struct IncarnationInfo {
   Incarnation incarnation;
-  std::optional<std::uint64_t> found;  // the last write in its log at its start; empty: its build does not say
-  std::uint64_t start = 0;             // random: tells two starts from the same state apart, should they get one number
-  PastStarts starts = {};              // this one last
+  std::optional<std::uint64_t> start_position;  // the last write in its log at its start; empty: its build does not say
+  std::uint64_t nonce = 0;             // random: tells two starts from the same state apart, should they get one number
+  StartHistory starts = {};              // this one last
 };
 
 struct KnownPeer {
   Incarnation incarnation;             // the highest that was linked
-  std::optional<std::uint64_t> found;  // of that life
+  std::optional<std::uint64_t> start_position;  // of that life
   std::uint64_t position = 0;          // the highest that it has said is durable, in any life
   bool rolled_back = false;
-  std::uint64_t start = 0;  // of the highest life
+  std::uint64_t nonce = 0;  // of the highest life
   friend bool operator==(const KnownPeer&, const KnownPeer&) = default;
 };
 using KnownPeers = std::map<ReplicaId, KnownPeer>;
 
 enum class PeerVerdict : std::uint8_t {
-  kWelcome,
-  kOver,     // a life before the one that is known: its last call comes late, or it was set back and lives
+  kAccepted,
+  kStale,     // a life before the one that is known: its last call comes late, or it was set back and lives
   kRolledBack,  // it has less than it had said is durable
 };
 PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info);
@@ -51,21 +51,21 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
 void PutKnownPeers(const KnownPeers& peers, Writer* w);
 std::optional<KnownPeers> GetKnownPeers(Reader* r);
 
-class PeerMemory {
+class IncarnationTracker {
  public:
   // `keep` is to make all of it durable, soon; may be empty.
-  explicit PeerMemory(KnownPeers known = {}, std::function<void(const KnownPeers&)> persist = nullptr)
+  explicit IncarnationTracker(KnownPeers known = {}, std::function<void(const KnownPeers&)> persist = nullptr)
       : known_(std::move(known)), persist_(std::move(persist)) {}
 
-  KnownPeer of(ReplicaId peer) const;
+  KnownPeer Get(ReplicaId peer) const;
   const KnownPeers& all() const { return known_; }
 
   // It is linked. REQUIRES that it is welcome.
-  void Met(ReplicaId peer, const IncarnationInfo& info);
+  void OnConnected(ReplicaId peer, const IncarnationInfo& info);
   void OnPosition(ReplicaId peer, std::uint64_t position);
-  void Condemn(ReplicaId peer);
+  void MarkRolledBack(ReplicaId peer);
   // What another member remembers. So a newcomer, and one that has lost its memory, know as much as whom they talk to.
-  void Learn(const KnownPeers& others);
+  void Merge(const KnownPeers& reported);
   // Now and then: what was told since the last time is kept.
   void PersistIfChanged();
 

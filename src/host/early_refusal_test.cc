@@ -43,7 +43,7 @@ TEST(EarlyRefusalTest, UnauthorizedCommandsDoNotEnterTheLog) {
 
 TEST(EarlyRefusalTest, AGrantThatIsAppliedBeforeTheReadBarrierPassesCounts) {
   MemberWithUsers member;
-  member.Begin(coord::GrantPermission{"writer", {coord::Permission::Type::kWrite, "k", {}}});
+  member.ProposeAsync(coord::GrantPermission{"writer", {coord::Permission::Type::kWrite, "k", {}}});
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), member.ann), "ok");
 }
 
@@ -52,13 +52,13 @@ TEST(EarlyRefusalTest, UnauthorizedReadsAreNotWeighed) {
   const coord::RangeRequest range{.key = "a", .end = "z"};
   const auto txn = std::make_shared<const coord::CommandBody>(coord::TxnRequest{{}, {range}, {}});
   for (const coord::SizeQuery& query : {coord::SizeQuery{coord::RangeQuery{range, {}}}, coord::SizeQuery{txn}}) {
-    std::vector<bool> weighed;
-    for (const coord::Credential& who : {member.ann, coord::Credential(coord::ServerIdentity())}) {
-      member.backend.Read({.who = who}, query, [&](const Result<coord::Answer>& answer) {
-        weighed.push_back(std::get<std::uint64_t>(answer->body) > 0);
+    std::vector<bool> has_size;
+    for (const coord::Credential& credential : {member.ann, coord::Credential(coord::ServerIdentity())}) {
+      member.backend.Read({.who = credential}, query, [&](const Result<coord::Answer>& answer) {
+        has_size.push_back(std::get<std::uint64_t>(answer->body) > 0);
       });
     }
-    EXPECT_EQ(weighed, std::vector({false, true}));
+    EXPECT_EQ(has_size, std::vector({false, true}));
   }
 }
 

@@ -10,24 +10,24 @@
 namespace quorate::host {
 namespace {
 
-std::vector<coord::InitialMember> FirstMembers(const HostOptions& options) {
-  std::vector<coord::InitialMember> first;
-  if (!options.follows_table) return first;
-  for (const coord::MemberInfo& member : options.startup_members) first.push_back({member.id, member.name, member.peer_urls});
-  return first;
+std::vector<coord::InitialMember> InitialMembers(const HostOptions& options) {
+  std::vector<coord::InitialMember> initial_members;
+  if (!options.follows_member_table) return initial_members;
+  for (const coord::MemberInfo& member : options.startup_members) initial_members.push_back({member.id, member.name, member.peer_urls});
+  return initial_members;
 }
 
 }  // namespace
 
 FeatureLevelRaiser::FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, const env::Clock& clock,
-                                       std::function<Common()> common)
+                                       std::function<MemberSupport()> get_support)
     : self_(options.self.id),
-      first_(FirstMembers(options)),
-      known_(options.feature_level_max),
+      initial_members_(InitialMembers(options)),
+      max_level_(options.feature_level_max),
       delay_ns_(options.feature_level_delay_ns),
       backend_(backend),
       clock_(clock),
-      common_(std::move(common)),
+      get_support_(std::move(get_support)),
       alive_(std::make_shared<const bool>(true)) {}
 
 // Below the members' level a cluster is new, whatever was written while it waited for its last first member.
@@ -37,8 +37,8 @@ bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
   return delay_ns_ != 0 && has_data && !restored_ && machine.feature_level() >= coord::kMembersLevel;
 }
 
-bool FeatureLevelRaiser::HasWaitedFor(std::uint32_t level) {
-  if (std::exchange(awaited_, level) != level) {
+bool FeatureLevelRaiser::HasDelayElapsed(std::uint32_t level) {
+  if (std::exchange(pending_level_, level) != level) {
     due_ns_ = clock_.MonotonicNs() + delay_ns_;
     LogInfo("every member knows feature level " + std::to_string(level) + ": the cluster stays at " +
             std::to_string(backend_.machine().feature_level()) + " until " +
@@ -48,37 +48,37 @@ bool FeatureLevelRaiser::HasWaitedFor(std::uint32_t level) {
   return clock_.MonotonicNs() >= due_ns_;
 }
 
-std::optional<std::uint64_t> FeatureLevelRaiser::RisesInNs() const {
-  if (awaited_ <= backend_.machine().feature_level()) return std::nullopt;
+std::optional<std::uint64_t> FeatureLevelRaiser::TimeUntilRaiseNs() const {
+  if (pending_level_ <= backend_.machine().feature_level()) return std::nullopt;
   return due_ns_ - std::min(due_ns_, clock_.MonotonicNs());
 }
 
-Status FeatureLevelRaiser::Check(std::uint32_t level) const {
+Status FeatureLevelRaiser::ValidateRaise(std::uint32_t level) const {
   if (level <= backend_.machine().feature_level()) return Status::Ok();
-  const Common common = common_();
+  const MemberSupport support = get_support_();
   // The first rise enters the members, and so is the leader's.
-  if (level > common.level || backend_.machine().feature_level() < coord::kMembersLevel)
+  if (level > support.level || backend_.machine().feature_level() < coord::kMembersLevel)
     return coord::errors::NotCapable();
-  return common.linked ? Status::Ok() : coord::errors::UnhealthyCluster();
+  return support.all_linked ? Status::Ok() : coord::errors::UnhealthyCluster();
 }
 
 void FeatureLevelRaiser::Tick() {
   const coord::Machine& machine = backend_.machine();
-  const std::uint32_t now = machine.feature_level();
-  const bool unknown_members = now >= coord::kMembersLevel && !first_.empty() && machine.members().empty();
-  if (now >= coord::kFeatureLevelMax && !unknown_members) return;
-  const auto [common, linked] = common_();
-  restored_ = unknown_members || (restored_ && (common == 0 || common > now));
-  if (common <= now && !unknown_members) {
-    awaited_ = 0;
+  const std::uint32_t current_level = machine.feature_level();
+  const bool unknown_members = current_level >= coord::kMembersLevel && !initial_members_.empty() && machine.members().empty();
+  if (current_level >= coord::kFeatureLevelMax && !unknown_members) return;
+  const auto [common_level, linked] = get_support_();
+  restored_ = unknown_members || (restored_ && (common_level == 0 || common_level > current_level));
+  if (common_level <= current_level && !unknown_members) {
+    pending_level_ = 0;
     return;
   }
-  if (NeedsDowngradeWindow() && !(HasWaitedFor(common) && linked)) return;
+  if (NeedsDowngradeWindow() && !(HasDelayElapsed(common_level) && linked)) return;
   if (raising_ || backend_.cluster().leader != self_) return;
   raising_ = true;
-  if (common > now)
-    LogInfo("every member knows feature level " + std::to_string(common) + ": raising the cluster to it");
-  backend_.Propose({}, coord::Command{{}, coord::RaiseFeatureLevel{common, first_}},
+  if (common_level > current_level)
+    LogInfo("every member knows feature level " + std::to_string(common_level) + ": raising the cluster to it");
+  backend_.Propose({}, coord::Command{{}, coord::RaiseFeatureLevel{common_level, initial_members_}},
                    [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>&) {
                      if (!alive.expired()) raising_ = false;
                    });

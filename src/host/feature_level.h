@@ -21,32 +21,32 @@ namespace quorate::host {
 class FeatureLevelRaiser {
  public:
   // Of all members of the group.
-  struct Common {
+  struct MemberSupport {
     std::uint32_t level = 0;  // the highest that they understand; 0 while that of one is not known
-    bool linked = true;       // one that is away may be about to start with an older build
+    bool all_linked = true;       // one that is away may be about to start with an older build
   };
   FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, const env::Clock& clock,
-                     std::function<Common()> common);
+                     std::function<MemberSupport()> get_support);
   void Tick();
 
   // Whether a person may have it rise to `level` now.
-  Status Check(std::uint32_t level) const;
-  std::uint32_t known() const { return known_; }   // the highest that this member goes to
-  std::optional<std::uint64_t> RisesInNs() const;  // nothing: no rise waits
+  Status ValidateRaise(std::uint32_t level) const;
+  std::uint32_t max_level() const { return max_level_; }   // the highest that this member goes to
+  std::optional<std::uint64_t> TimeUntilRaiseNs() const;  // nothing: no rise waits
 
  private:
   bool NeedsDowngradeWindow() const;
-  bool HasWaitedFor(std::uint32_t level);
+  bool HasDelayElapsed(std::uint32_t level);
 
   const ReplicaId self_;
-  const std::vector<coord::InitialMember> first_;
-  const std::uint32_t known_;
+  const std::vector<coord::InitialMember> initial_members_;
+  const std::uint32_t max_level_;
   const std::uint64_t delay_ns_;
   GroupBackend& backend_;
   const env::Clock& clock_;
-  const std::function<Common()> common_;
+  const std::function<MemberSupport()> get_support_;
   bool restored_ = false;      // its table was empty, and it has yet to reach the level of all its members
-  std::uint32_t awaited_ = 0;  // the level whose time runs; 0 = none
+  std::uint32_t pending_level_ = 0;  // the level whose time runs; 0 = none
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;
   std::shared_ptr<const bool> alive_;

@@ -12,12 +12,12 @@ namespace {
 constexpr std::uint64_t kHour = 3600 * kSecond;
 constexpr std::uint32_t kNewest = coord::kFeatureLevelMax;
 
-struct Upgraded {
-  explicit Upgraded(std::uint32_t level = kNewest - 1, bool data = true) : member(level) {
-    if (data) member.ProposeAndWait(TestMember::Put("k", 1));
+struct UpgradedCluster {
+  explicit UpgradedCluster(std::uint32_t level = kNewest - 1, bool has_data = true) : member(level) {
+    if (has_data) member.ProposeAndWait(TestMember::Put("k", 1));
   }
-  static HostOptions WithADay() {
-    HostOptions options = OptionsOfThree();
+  static HostOptions OptionsWithOneDayDelay() {
+    HostOptions options = ThreeMemberOptions();
     options.feature_level_delay_ns = 24 * kHour;
     return options;
   }
@@ -29,42 +29,42 @@ struct Upgraded {
     return member.machine->feature_level();
   }
   TestMember member;
-  FeatureLevelRaiser::Common common{kNewest};
-  FeatureLevelRaiser raiser{WithADay(), member.backend, member.clock, [this] { return common; }};
+  FeatureLevelRaiser::MemberSupport support{kNewest};
+  FeatureLevelRaiser raiser{OptionsWithOneDayDelay(), member.backend, member.clock, [this] { return support; }};
 };
 
 TEST(FeatureLevelRaiserTest, WithDataItRisesADayAfterTheLastMemberCame) {
-  Upgraded cluster;
+  UpgradedCluster cluster;
   EXPECT_EQ(cluster.LevelAfter(23), kNewest - 1);
-  cluster.common.level = kNewest - 1;  // one goes back
+  cluster.support.level = kNewest - 1;  // one goes back
   EXPECT_EQ(cluster.LevelAfter(100), kNewest - 1);
-  EXPECT_EQ(cluster.raiser.RisesInNs(), std::nullopt);
-  cluster.common.level = kNewest;
+  EXPECT_EQ(cluster.raiser.TimeUntilRaiseNs(), std::nullopt);
+  cluster.support.level = kNewest;
   EXPECT_EQ(cluster.LevelAfter(23), kNewest - 1);
-  EXPECT_EQ(cluster.raiser.RisesInNs(), kHour);
+  EXPECT_EQ(cluster.raiser.TimeUntilRaiseNs(), kHour);
   EXPECT_EQ(cluster.LevelAfter(1), kNewest);
-  EXPECT_EQ(cluster.raiser.RisesInNs(), std::nullopt);
+  EXPECT_EQ(cluster.raiser.TimeUntilRaiseNs(), std::nullopt);
 }
 
 TEST(FeatureLevelRaiserTest, NeitherTimeNorAPersonRaisesItPastAMemberThatIsAwayOrOlder) {
-  Upgraded cluster;
-  cluster.common.linked = false;
+  UpgradedCluster cluster;
+  cluster.support.all_linked = false;
   EXPECT_EQ(cluster.LevelAfter(25), kNewest - 1);
-  EXPECT_EQ(cluster.raiser.Check(kNewest), coord::errors::UnhealthyCluster());
-  cluster.common.linked = true;
-  EXPECT_EQ(cluster.raiser.Check(kNewest + 1), coord::errors::NotCapable());
-  EXPECT_TRUE(cluster.raiser.Check(kNewest).ok());
+  EXPECT_EQ(cluster.raiser.ValidateRaise(kNewest), coord::errors::UnhealthyCluster());
+  cluster.support.all_linked = true;
+  EXPECT_EQ(cluster.raiser.ValidateRaise(kNewest + 1), coord::errors::NotCapable());
+  EXPECT_TRUE(cluster.raiser.ValidateRaise(kNewest).ok());
   EXPECT_EQ(cluster.LevelAfter(0), kNewest);
 }
 
 TEST(FeatureLevelRaiserTest, ANewAnEmptyAndARestoredClusterHaveTheNewestAtOnce) {
-  EXPECT_EQ(Upgraded(coord::kFeatureLevelMin).LevelAfter(0), kNewest);
-  EXPECT_EQ(Upgraded(kNewest - 1, /*data=*/false).LevelAfter(0), kNewest);
-  Upgraded restored(coord::kFeatureLevelMin);
-  restored.member.group.Execute(coord::EncodeCommand({{}, coord::RaiseFeatureLevel{kNewest - 1, {}}}));
-  restored.common.level = 0;  // its last member starts later
+  EXPECT_EQ(UpgradedCluster(coord::kFeatureLevelMin).LevelAfter(0), kNewest);
+  EXPECT_EQ(UpgradedCluster(kNewest - 1, /*data=*/false).LevelAfter(0), kNewest);
+  UpgradedCluster restored(coord::kFeatureLevelMin);
+  restored.member.group.ApplyCommand(coord::EncodeCommand({{}, coord::RaiseFeatureLevel{kNewest - 1, {}}}));
+  restored.support.level = 0;  // its last member starts later
   EXPECT_EQ(restored.LevelAfter(0), kNewest - 1);
-  restored.common.level = kNewest;
+  restored.support.level = kNewest;
   EXPECT_EQ(restored.LevelAfter(0), kNewest);
 }
 

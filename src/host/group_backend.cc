@@ -39,12 +39,12 @@ Status FromFate(replica::Fate fate) {
   return Status::Internal("no such fate");
 }
 
-constexpr std::uint64_t kGoneTurnNs = 20'000'000;
-constexpr std::uint64_t kCapableTurnNs = 20'000'000;
-constexpr int kCapableTurnsMax = 100;  // two seconds: etcdctl waits for five
-constexpr int kGoneTurnsMax = 200;     // four seconds, within the clients' patience
+constexpr std::uint64_t kRemovalPollIntervalNs = 20'000'000;
+constexpr std::uint64_t kLevelPollIntervalNs = 20'000'000;
+constexpr int kLevelPollsMax = 100;  // two seconds: etcdctl waits for five
+constexpr int kRemovalPollsMax = 200;     // four seconds, within the clients' patience
 
-std::uint32_t LevelOf(const coord::Command& command) {
+std::uint32_t RequiredFeatureLevel(const coord::Command& command) {
   const bool fenced = !command.envelope.fences.empty() || command.envelope.force;
   return std::max(coord::RulesOf(command.body).level, fenced ? coord::kLocksLevel : coord::kFeatureLevelMin);
 }
@@ -58,9 +58,9 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
 // Who asks what became of its transaction is told, whatever is full. This member may be behind, so it asks first.
 void AdmitRepeatOnly(GroupBackend& backend, const std::weak_ptr<const bool>& alive, std::uint64_t deadline_ns,
                      const coord::CommandBody& part, const std::function<void(Status)>& done) {
-  backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& passed) {
-    if (alive.expired() || !passed.ok()) return done(coord::errors::NoLeader());
-    backend.machine().participant().WhetherRepeat(
+  backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& barrier_status) {
+    if (alive.expired() || !barrier_status.ok()) return done(coord::errors::NoLeader());
+    backend.machine().participant().CheckIsRetry(
         part, [done](bool repeat) { done(repeat ? Status() : coord::errors::OutcomesOverQuota()); });
   });
 }
@@ -88,40 +88,40 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
         Propose({}, coord::Command{{}, coord::RenewTokens{std::move(used)}}, [](const auto&) {});
       }) {}
 
-void GroupBackend::ProposeAs(const coord::Identity& who, const coord::RequestContext& context, coord::Command&& command,
+void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
                              Done&& done) {
   command.envelope.group = group_id_;
-  command.envelope.principal = who.principal;
-  command.envelope.auth_revision = who.auth_revision;
+  command.envelope.principal = identity.principal;
+  command.envelope.auth_revision = identity.auth_revision;
   command.envelope.trace_id = context.trace_id;
-  WhenCapable(context.deadline_ns, std::move(command), kCapableTurnsMax, std::move(done));
+  ProposeWhenSupported(context.deadline_ns, std::move(command), kLevelPollsMax, std::move(done));
 }
 
-bool GroupBackend::IsCapable(std::uint32_t level) const {
+bool GroupBackend::SupportsLevel(std::uint32_t level) const {
   if (level == coord::kFeatureLevelMin) return true;  // every put passes here
-  return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.now());
+  return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.caught_up());
 }
 
 // A cluster begins at the lowest level and rises as soon as all first members were linked, which takes a moment after
 // the first start: what needs more waits for that, and is refused when it does not come. Changes of members
 // also wait until this member knows who they are now.
-void GroupBackend::WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done) {
-  if (IsCapable(LevelOf(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
-  if (turns == 0) return ProposeIfKnown(deadline_ns, std::move(command), std::move(done));
-  executor_.After(kCapableTurnNs, [this, deadline_ns, command = std::move(command), turns, done = std::move(done),
+void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done) {
+  if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
+  executor_.After(kLevelPollIntervalNs, [this, deadline_ns, command = std::move(command), polls_left, done = std::move(done),
                                    alive = std::weak_ptr<const bool>(alive_)]() mutable {
-    if (!alive.expired()) WhenCapable(deadline_ns, std::move(command), turns - 1, std::move(done));
+    if (!alive.expired()) ProposeWhenSupported(deadline_ns, std::move(command), polls_left - 1, std::move(done));
   });
 }
 
 // What every released build can read is left to apply. Anything newer must stay out of the log: an older member would
 // halt at it, or pass over its fence. This member may merely be behind, so it asks first.
-void GroupBackend::ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  if (LevelOf(command) <= coord::kAuthLevel) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
+  if (RequiredFeatureLevel(command) <= coord::kAuthLevel) return ProposeNow(deadline_ns, std::move(command), std::move(done));
   group_.ReadBarrier(deadline_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
                                    alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) mutable {
     if (alive.expired() || fate != replica::Fate::kApplied) return done(coord::errors::NoLeader());
-    if (!IsCapable(LevelOf(command))) return done(coord::errors::NotCapable());
+    if (!SupportsLevel(RequiredFeatureLevel(command))) return done(coord::errors::NotCapable());
     ProposeNow(deadline_ns, std::move(command), std::move(done));
   });
 }
@@ -134,17 +134,17 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   if (const ReplicaId leaving = LeavingMember(command.body); leaving && leaving != self_.id) {
     done = [this, leaving, done = std::move(done)](Result<coord::CommandOutcome> outcome) {
       if (!outcome.ok() || !outcome->status.ok()) return done(std::move(outcome));
-      WhenGone(leaving, kGoneTurnsMax, [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
+      WaitUntilRemoved(leaving, kRemovalPollsMax, [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
   }
   if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
-      machine_.participant().MeetsOutcomeQuota(command.body, quota_bytes_)) {
+      machine_.participant().ExceedsOutcomeQuota(command.body, quota_bytes_)) {
     const std::weak_ptr<const bool> alive = alive_;
-    auto go = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
+    auto resume = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
       if (!admitted.ok()) return done(admitted);
       if (!alive.expired()) Submit({deadline_ns}, std::move(command), std::move(done));
     };
-    return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(go));
+    return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(resume));
   }
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
   // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
@@ -163,13 +163,13 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
 
 // As etcd's answer does, this one means that the member's vote is needed no more: whoever reads it may stop the
 // process.
-void GroupBackend::WhenGone(ReplicaId member, int turns, std::function<void()> done) {
-  const consensus::Membership& now = group_.membership();
-  const bool gone = now.outgoing.empty() && !consensus::IsVoter(now, member);
-  if (gone || turns == 0) return done();
-  executor_.After(kGoneTurnNs,
-                  [this, member, turns, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)]() mutable {
-                    if (!alive.expired()) WhenGone(member, turns - 1, std::move(done));
+void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done) {
+  const consensus::Membership& membership = group_.membership();
+  const bool removed = membership.outgoing.empty() && !consensus::IsVoter(membership, member);
+  if (removed || polls_left == 0) return done();
+  executor_.After(kRemovalPollIntervalNs,
+                  [this, member, polls_left, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)]() mutable {
+                    if (!alive.expired()) WaitUntilRemoved(member, polls_left - 1, std::move(done));
                   });
 }
 
@@ -180,20 +180,20 @@ bool GroupBackend::OverQuota(std::uint64_t cost) const {
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   const coord::Alarm alarm{self_.id, coord::AlarmType::kNoSpace};
   const std::vector<coord::Alarm> active = machine_.alarms();
-  if (raising_ || std::find(active.begin(), active.end(), alarm) != active.end()) {
+  if (raising_alarm_ || std::find(active.begin(), active.end(), alarm) != active.end()) {
     return executor_.Post(std::move(done));
   }
   QUORATE_PROBE(host_quota_met);
-  raising_ = true;
-  const std::string reached = group_id_ == GroupId(1) ? "the keyspace has reached --quota-backend-bytes"
+  raising_alarm_ = true;
+  const std::string message = group_id_ == GroupId(1) ? "the keyspace has reached --quota-backend-bytes"
                                                       : "space " + self_.name + " has reached its quota";
-  LogWarn(reached + " (" + std::to_string(quota_bytes_) +
+  LogWarn(message + " (" + std::to_string(quota_bytes_) +
           "): raising the alarm NOSPACE. To write again: compact or delete, then quorate alarm disarm");
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;
   Submit({}, std::move(raise), [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
-    raising_ = false;
+    raising_alarm_ = false;
     done();
   });
 }
@@ -212,47 +212,47 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                    // Callers treat a command that came too late (cluster_time.h) like any lost proposal.
                    if (coord::ReasonOf(outcome->status) == coord::Reason::kLeaderLost) return done(outcome->status);
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
-                     return SubmitWhenFree(options, *outcome, done);
+                     return ResubmitWhenUnlocked(options, *outcome, done);
                    }
-                   if (options.adds && outcome->status.ok() && OverQuota(0))
+                   if (options.uses_quota && outcome->status.ok() && OverQuota(0))
                      RaiseNoSpace([] {});  // several passed at once
                    outcome->index = result.index;
                    done(std::move(*outcome));
                  });
 }
 
-void GroupBackend::SubmitWhenFree(SubmitOptions options, const coord::CommandOutcome& refused, Done done) {
-  auto turned = *coord::across::Decode<coord::across::TurnedAway>(std::get<coord::PartReply>(refused.body).bytes);
-  const Bytes command(std::move(turned.command));
-  if (options.limit_ns == 0) options.limit_ns = waiting().LimitFor(options.deadline_ns);
-  auto go = [this, options, command, done = std::move(done)](const Status& free) mutable {
-    if (!free.ok()) return done(free);
-    coord::Command again = *coord::DecodeCommand(command);
-    again.envelope.leader = {};  // who leads now stamps it
-    Submit(options, std::move(again), std::move(done));
+void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done) {
+  auto rejection = *coord::across::Decode<coord::across::BlockedCommand>(std::get<coord::PartReply>(refused.body).bytes);
+  const Bytes command(std::move(rejection.command));
+  if (options.wait_deadline_ns == 0) options.wait_deadline_ns = blocked_requests().WaitDeadline(options.deadline_ns);
+  auto resume = [this, options, command, done = std::move(done)](const Status& wait_status) mutable {
+    if (!wait_status.ok()) return done(wait_status);
+    coord::Command retry = *coord::DecodeCommand(command);
+    retry.envelope.leader = {};  // who leads now stamps it
+    Submit(options, std::move(retry), std::move(done));
   };
-  waiting().Add(options.limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
+  blocked_requests().Add(options.wait_deadline_ns, {{rejection.blocker}, refused.status, std::move(resume), command.size()});
 }
 
-void GroupBackend::WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,
-                           const Status& why, const std::function<void(Status)>& go) {
-  waiting().Add(waiting().LimitFor(deadline_ns), {holders, why, go});
+void GroupBackend::WaitForTransactions(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,
+                           const Status& blocked_status, const std::function<void(Status)>& resume) {
+  blocked_requests().Add(blocked_requests().WaitDeadline(deadline_ns), {holders, blocked_status, resume});
 }
 
-Waiting& GroupBackend::waiting() {
-  if (!waiting_) waiting_ = std::make_shared<Waiting>(machine_, executor_, clock_);
-  return *waiting_;
+BlockedRequests& GroupBackend::blocked_requests() {
+  if (!blocked_requests_) blocked_requests_ = std::make_shared<BlockedRequests>(machine_, executor_, clock_);
+  return *blocked_requests_;
 }
 
 void GroupBackend::OnApplied() {
-  if (waiting_) waiting_->SchedulePoll();
+  if (blocked_requests_) blocked_requests_->SchedulePoll();
 }
 
-void GroupBackend::StopWaiting() {
-  waiting().Close();
+void GroupBackend::FailBlockedRequests() {
+  blocked_requests().Close();
 }
 
-bool GroupBackend::Leads() const {
+bool GroupBackend::IsLeader() const {
   return group_.leadership().role == consensus::Role::kLeader;
 }
 
@@ -272,7 +272,7 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query query
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
   group_.ReadBarrier(context.deadline_ns,
                      [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
-                       if (fate == replica::Fate::kApplied && !alive.expired()) catch_up_state_.Passed();
+                       if (fate == replica::Fate::kApplied && !alive.expired()) catch_up_state_.OnReadBarrierPassed();
                        done(FromFate(fate));
                      });
 }
@@ -308,7 +308,7 @@ std::vector<coord::MemberInfo> GroupBackend::members() const {
 // Until its table was once of the present, a member has something newer: what it was told at its start.
 std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
-  if (catch_up_state_.once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
+  if (catch_up_state_.caught_up_once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
   std::vector<coord::MemberInfo> out;
   for (coord::MemberInfo info : startup_members_) {
     for (const coord::MemberInfo& published : table) {
@@ -322,22 +322,22 @@ std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
 }
 
 void GroupBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) {
-  const auto later = [&](Status status) {
+  const auto post_result = [&](Status status) {
     executor_.Post([done = std::move(done), status = std::move(status)] { done(status); });
   };
-  const Status bad = coord::errors::BadTransferee();
-  if (!Leads()) return later(coord::errors::NotLeader());
-  const std::vector<coord::MemberInfo> known = members();
-  const bool may = std::any_of(known.begin(), known.end(),
+  const Status bad_transferee = coord::errors::BadTransferee();
+  if (!IsLeader()) return post_result(coord::errors::NotLeader());
+  const std::vector<coord::MemberInfo> all_members = members();
+  const bool is_voter = std::any_of(all_members.begin(), all_members.end(),
                                [to](const coord::MemberInfo& member) { return member.id == to && !member.learner; });
-  if (!may) return later(bad);
-  if (to == self_.id) return later(Status::Ok());
-  group_.TransferLeadership(to, context.deadline_ns, [done = std::move(done), bad](replica::Fate fate) {
+  if (!is_voter) return post_result(bad_transferee);
+  if (to == self_.id) return post_result(Status::Ok());
+  group_.TransferLeadership(to, context.deadline_ns, [done = std::move(done), bad_transferee](replica::Fate fate) {
     switch (fate) {
       case replica::Fate::kNoLeader:
         return done(coord::errors::NotLeader());
       case replica::Fate::kRefused:
-        return done(bad);
+        return done(bad_transferee);
       case replica::Fate::kTimedOut:
       case replica::Fate::kLeaderLost:
         return done(coord::errors::TransferTimedOut());

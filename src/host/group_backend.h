@@ -25,7 +25,7 @@
 
 namespace quorate::host {
 
-class Waiting;
+class BlockedRequests;
 
 class GroupBackend final : public coord::MachineBackend {
  public:
@@ -33,20 +33,20 @@ class GroupBackend final : public coord::MachineBackend {
                env::Executor& executor, const env::Clock& clock, std::function<std::vector<std::string>()> problems,
                QuorumGuards& guards, SnapshotDownloads& downloads);
   // Delivers what watches are due, soon.
-  void PumpWatchesBy(std::function<void()> pump) { pump_watches_ = std::move(pump); }
+  void SetWatchPump(std::function<void()> pump) { pump_watches_ = std::move(pump); }
   // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
   // Who says true calls ResumeWatches later.
-  void PaceWatchesBy(std::function<bool()> lag) { sinks_lag_ = std::move(lag); }
+  void SetWatchBackpressure(std::function<bool()> sinks_lag) { sinks_lag_ = std::move(sinks_lag); }
   void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
   bool asleep() const { return group_.asleep(); }
-  bool Leads() const;
+  bool IsLeader() const;
   const replica::Group& group() const { return group_; }
-  std::set<ReplicaId> Linked() const { return guards_.Linked(); }
+  std::set<ReplicaId> LinkedMembers() const { return guards_.LinkedMembers(); }
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   // For the requests that wait for transactions across spaces.
   void OnApplied();
-  void StopWaiting();
+  void FailBlockedRequests();
 
   // Queries that may visit many keys in one step share time slices, so that a burst of them delays no heartbeat.
   void Read(const coord::RequestContext& context, coord::Query query,
@@ -65,26 +65,26 @@ class GroupBackend final : public coord::MachineBackend {
  private:
   struct SubmitOptions {  // of a command on its way
     std::uint64_t deadline_ns = 0;
-    std::uint64_t limit_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
-    bool adds = false;           // to what the quota counts
+    std::uint64_t wait_deadline_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
+    bool uses_quota = false;           // to what the quota counts
   };
 
-  void ProposeAs(const coord::Identity& who, const coord::RequestContext& context, coord::Command&& command,
+  void ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
                  Done&& done) override;
   void Post(std::function<void()> task) override { executor_.Post(std::move(task)); }
-  void WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns, const Status& why,
-               const std::function<void(Status)>& go) override;
-  void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.Note(token, ttl_ms); }
+  void WaitForTransactions(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns, const Status& blocked_status,
+               const std::function<void(Status)>& resume) override;
+  void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.RecordUse(token, ttl_ms); }
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // to the cluster
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  bool IsCapable(std::uint32_t level) const;
-  void ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
+  bool SupportsLevel(std::uint32_t level) const;
+  void ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
+  void ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done);
   void Submit(SubmitOptions options, coord::Command&& command, Done&& done);
-  void SubmitWhenFree(SubmitOptions options, const coord::CommandOutcome& refused, Done done);
-  Waiting& waiting();
-  void WhenGone(ReplicaId member, int turns, std::function<void()> done);
+  void ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done);
+  BlockedRequests& blocked_requests();
+  void WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
 
@@ -105,8 +105,8 @@ class GroupBackend final : public coord::MachineBackend {
   env::Pacer long_reads_{executor_, clock_};
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;
-  std::shared_ptr<Waiting> waiting_;  // null until somebody has to
-  bool raising_ = false;
+  std::shared_ptr<BlockedRequests> blocked_requests_;  // null until somebody has to
+  bool raising_alarm_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

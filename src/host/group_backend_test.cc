@@ -41,7 +41,7 @@ TEST(GroupBackendTest, TheAlarmIsRaisedWheneverTheQuotaIsMet) {
 void CompactWithoutRemoving(TestMember& member) {
   for (const char* key : {"a", "b"}) EXPECT_EQ(member.ProposeAndWait(TestMember::Put(key, 40'000)), "ok");
   EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "z", false}), "ok");
-  member.group.Execute(coord::EncodeCommand({{}, coord::CompactRequest{member.machine->revision()}}));
+  member.group.ApplyCommand(coord::EncodeCommand({{}, coord::CompactRequest{member.machine->revision()}}));
   ASSERT_NE(member.machine->stats().keyspace.compaction_backlog, 0u);
 }
 
@@ -65,9 +65,9 @@ TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedRaisesTheAlarm) 
 TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAlarm) {
   TestMember member;
   std::vector<std::shared_ptr<std::string>> results;
-  for (const char* key : {"a", "b", "c"}) results.push_back(member.Begin(TestMember::Put(key, 40'000)));
+  for (const char* key : {"a", "b", "c"}) results.push_back(member.ProposeAsync(TestMember::Put(key, 40'000)));
   member.executor.RunFor(kSecond);
-  for (const auto& one : results) EXPECT_EQ(*one, "ok");
+  for (const auto& result : results) EXPECT_EQ(*result, "ok");
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
@@ -89,7 +89,7 @@ TEST(GroupBackendTest, WithAuthOnWhoAsksIsToldAndTheServersOwnCommandsPass) {
 
 TEST(GroupBackendTest, WhatFreesSpaceIsTakenOverTheQuota) {
   TestMember member;
-  for (const char* key : {"a", "b", "c"}) member.Begin(TestMember::Put(key, 40'000));
+  for (const char* key : {"a", "b", "c"}) member.ProposeAsync(TestMember::Put(key, 40'000));
   member.executor.RunFor(kSecond);
   EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "", false}), "ok");
 }
@@ -97,7 +97,7 @@ TEST(GroupBackendTest, WhatFreesSpaceIsTakenOverTheQuota) {
 TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
   struct Case {
     replica::Fate fate;
-    const char* text;
+    const char* message;
     bool may_have_happened;
   };
   const Case cases[] = {
@@ -116,9 +116,9 @@ TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
     member.backend.Propose({}, {{}, TestMember::Put("k", 1)}, [&](const auto& answer) { written = answer.status(); });
     member.backend.ReadBarrier({}, [&](const Status& status) { read = status; });
     member.executor.RunDue();
-    EXPECT_EQ(written.message(), one.text);
-    EXPECT_EQ(read.message(), one.text);
-    EXPECT_EQ(coord::MayHaveHappened(written), one.may_have_happened) << one.text;
+    EXPECT_EQ(written.message(), one.message);
+    EXPECT_EQ(read.message(), one.message);
+    EXPECT_EQ(coord::MayHaveHappened(written), one.may_have_happened) << one.message;
   }
 }
 
@@ -126,7 +126,7 @@ TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
 TEST(GroupBackendTest, LateCommandOfAFormerLeaderFailsLikeALostProposal) {
   TestMember member;
   const auto put_as = [&member](std::uint64_t ballot) {
-    consensus::Leadership leadership = member.group.now.leadership;
+    consensus::Leadership leadership = member.group.current_status.leadership;
     leadership.may_come_late = true;
     leadership.ballot = {ballot, kSelf};
     member.machine->OnLeadership(leadership, member.clock.now_ns);
@@ -144,7 +144,7 @@ TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
   const ReplicaId other(5);
   const std::vector<std::string> url = {"http://h5:2380"};
   struct Case {
-    const char* what;
+    const char* description;
     std::set<ReplicaId> linked;
     coord::CommandBody change;
     std::string expected;
@@ -169,7 +169,7 @@ TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
     TestMember member;
     member.AddLearner(learner);
     member.linked = one.linked;
-    EXPECT_EQ(member.ProposeAndWait(one.change), one.expected) << one.what;
+    EXPECT_EQ(member.ProposeAndWait(one.change), one.expected) << one.description;
   }
 }
 
@@ -184,7 +184,7 @@ TEST(GroupBackendTest, ALearnerIsPromotedOnceItHasCaughtUp) {
 
   TestMember follower;
   follower.AddLearner(learner);
-  follower.group.now.leadership.role = consensus::Role::kFollower;
+  follower.group.current_status.leadership.role = consensus::Role::kFollower;
   follower.caught_up = {learner};
   EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), kNotInSync) << "elsewhere it has to be reached";
   follower.linked.insert(learner);
@@ -193,7 +193,7 @@ TEST(GroupBackendTest, ALearnerIsPromotedOnceItHasCaughtUp) {
 
 TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
   TestMember member;
-  const auto result = member.Begin(coord::RemoveMember{ReplicaId(3)});
+  const auto result = member.ProposeAsync(coord::RemoveMember{ReplicaId(3)});
   member.executor.RunFor(kSecond);
   EXPECT_EQ(*result, "not answered");
   member.group.members.voters.pop_back();
@@ -205,7 +205,7 @@ TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
   EXPECT_EQ(*result, "ok");
 
   TestMember slow;
-  const auto slow_result = slow.Begin(coord::RemoveMember{ReplicaId(3)});
+  const auto slow_result = slow.ProposeAsync(coord::RemoveMember{ReplicaId(3)});
   slow.executor.RunFor(3 * kSecond);
   EXPECT_EQ(*slow_result, "not answered");
   slow.executor.RunFor(2 * kSecond);
@@ -214,22 +214,22 @@ TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
 
 TEST(GroupBackendTest, ANewClusterIsGivenAMomentToRiseToWhatARequestNeeds) {
   const coord::AddMember add{ReplicaId(5), {"http://h5:2380"}, true};
-  TestMember soon(coord::kFeatureLevelMin);
-  const auto result = soon.Begin(add);
-  soon.executor.RunFor(kSecond);
+  TestMember raised_soon(coord::kFeatureLevelMin);
+  const auto result = raised_soon.ProposeAsync(add);
+  raised_soon.executor.RunFor(kSecond);
   EXPECT_EQ(*result, "not answered");
-  soon.Raise(coord::kFeatureLevelMax);
-  soon.executor.RunFor(kSecond / 10);
+  raised_soon.RaiseLevel(coord::kFeatureLevelMax);
+  raised_soon.executor.RunFor(kSecond / 10);
   EXPECT_EQ(*result, "ok");
 
-  TestMember never(coord::kFeatureLevelMin);
-  EXPECT_EQ(never.ProposeAndWait(TestMember::Put("k", 1)), "ok");
-  EXPECT_EQ(never.ProposeAndWait(add), "etcdserver: not capable");
+  TestMember never_raised(coord::kFeatureLevelMin);
+  EXPECT_EQ(never_raised.ProposeAndWait(TestMember::Put("k", 1)), "ok");
+  EXPECT_EQ(never_raised.ProposeAndWait(add), "etcdserver: not capable");
 }
 
 TEST(GroupBackendTest, BeforeThereIsATableTheMembersAreThoseOfTheFlags) {
   TestMember member(coord::kFeatureLevelMin);
-  member.group.Execute(
+  member.group.ApplyCommand(
       coord::EncodeCommand({{}, coord::PublishMember{ReplicaId(2), "n2", {"http://h2:2380"}, {"http://c2:2379"}}}));
   const std::vector<coord::MemberInfo> members = member.backend.members();
   ASSERT_EQ(members.size(), 3u);
@@ -256,7 +256,7 @@ TEST(GroupBackendTest, LeadershipMovesToVotersAlone) {
   EXPECT_EQ(move(ReplicaId(2)), "etcdserver: request timed out, leader transfer took too long");
   member.group.fate = replica::Fate::kRefused;
   EXPECT_EQ(move(ReplicaId(2)), bad);
-  member.group.now.leadership.role = consensus::Role::kFollower;
+  member.group.current_status.leadership.role = consensus::Role::kFollower;
   EXPECT_EQ(move(ReplicaId(2)), "etcdserver: not leader");
 }
 
@@ -283,7 +283,7 @@ TEST(GroupBackendTest, ADownloadGivesItsPlaceBack) {
               StatusCode::kResourceExhausted);
     open.clear();
   }
-  member.group.now.installing = true;
+  member.group.current_status.installing = true;
   EXPECT_EQ(member.backend.OpenSnapshot(coord::SnapshotFormat::kEtcd).status().code(), StatusCode::kUnavailable);
 }
 

@@ -30,27 +30,27 @@ class GroupHostImpl final : public GroupHost {
         node_(node),
         hooks_(std::move(hooks)),
         machine_(std::move(machine)),
-        observed_(hooks_.observe ? hooks_.observe(*machine_) : nullptr) {}
+        wrapped_machine_(hooks_.wrap_machine ? hooks_.wrap_machine(*machine_) : nullptr) {}
 
-  Status Begin() {
+  Status Init() {
     Result<std::unique_ptr<replica::Group>> group =
         replica::Group::Start(MakeGroupOptions(), node_.log, node_.transport, node_.executor, node_.clock,
-                              observed_ ? *observed_ : *machine_);
+                              wrapped_machine_ ? *wrapped_machine_ : *machine_);
     if (!group.ok()) return group.status();
     group_ = *std::move(group);
     control_.emplace(*group_);
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
     guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
-    downloads_.emplace(Maker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
+    downloads_.emplace(MakeSnapshotMaker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
     backend_.emplace(options_, *group_, *machine_, *catch_up_state_, node_.executor, node_.clock, hooks_.problems,
                      *guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
     raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
     if (options_.feature_level_delay_ns != 0)
-      guards_->CheckRisesBy([this](std::uint32_t level) { return raiser_->Check(level); });
+      guards_->SetLevelRaiseValidator([this](std::uint32_t level) { return raiser_->ValidateRaise(level); });
     auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
     housekeeping_.emplace(options_, *backend_, *catch_up_state_, node_.executor, node_.clock, [this] { Tick(); });
-    backend_->PumpWatchesBy([this] {
+    backend_->SetWatchPump([this] {
       if (housekeeping_) housekeeping_->PumpSoon();  // it goes first
     });
     return Status::Ok();
@@ -65,11 +65,11 @@ class GroupHostImpl final : public GroupHost {
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
     HandOver(
         *group_, node_.executor, node_.clock, timeout_ns,
-        [this, done = std::move(done)]() mutable { machine_->FlushAll(std::move(done)); }, options_.of_a_space());
+        [this, done = std::move(done)]() mutable { machine_->FlushAll(std::move(done)); }, options_.is_space_group());
   }
 
   void Close() override {
-    backend_->StopWaiting();
+    backend_->FailBlockedRequests();
     housekeeping_.reset();
     group_.reset();
   }
@@ -77,7 +77,7 @@ class GroupHostImpl final : public GroupHost {
  private:
   ReplicaId self() const { return options_.group.core.self; }
 
-  replica::SnapshotMaker Maker() const {
+  replica::SnapshotMaker MakeSnapshotMaker() const {
     return {options_.cluster,
             options_.group.group,
             self(),
@@ -89,14 +89,14 @@ class GroupHostImpl final : public GroupHost {
   replica::GroupOptions MakeGroupOptions() {
     replica::GroupOptions options = options_.group;
     options.make_snapshots = [this](replica::SnapshotHost& host, replica::StateMachine& machine) {
-      replica::MemberSnapshotsOptions snapshots{Maker(), options_.sender, options_.receiver};
+      replica::MemberSnapshotsOptions snapshots{MakeSnapshotMaker(), options_.sender, options_.receiver};
       snapshots.receiver.content_check = MakeStateHashCheck;
       return replica::MakeMemberSnapshots(snapshots, node_.disk, node_.executor, node_.clock, host, machine);
     };
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
     options.may_sleep = [this] {
-      const bool informed = catch_up_state_->now() || !group_->leadership().leader;
-      return informed && (!options_.group.may_sleep || options_.group.may_sleep());
+      const bool caught_up_or_leaderless = catch_up_state_->caught_up() || !group_->leadership().leader;
+      return caught_up_or_leaderless && (!options_.group.may_sleep || options_.group.may_sleep());
     };
     options.on_wake = [this] {
       if (housekeeping_) housekeeping_->OnWake();
@@ -116,34 +116,34 @@ class GroupHostImpl final : public GroupHost {
     }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
                            backend_->cluster().leader == self());
-    if (options_.of_a_space() || !catch_up_state_->now()) return;
+    if (options_.is_space_group() || !catch_up_state_->caught_up()) return;
     // What is done by the member table, and only while it is of the present.
     raiser_->Tick();
-    if (options_.follows_table && machine_->feature_level() >= coord::kMembersLevel) {
+    if (options_.follows_member_table && machine_->feature_level() >= coord::kMembersLevel) {
       reconfiguration_->Tick(machine_->members());
     }
   }
 
   // Of all that take part in the group, also those that are to leave it.
-  FeatureLevelRaiser::Common CommonFeatureLevel() const {
-    FeatureLevelRaiser::Common common{options_.feature_level_max};
-    const std::set<ReplicaId> linked = hooks_.linked();
+  FeatureLevelRaiser::MemberSupport CommonFeatureLevel() const {
+    FeatureLevelRaiser::MemberSupport support{options_.feature_level_max};
+    const std::set<ReplicaId> linked = hooks_.linked_members();
     const consensus::Membership& members = group_->membership();
-    for (const auto* part : {&members.voters, &members.outgoing, &members.learners}) {
-      for (const ReplicaId id : *part) {
+    for (const auto* ids : {&members.voters, &members.outgoing, &members.learners}) {
+      for (const ReplicaId id : *ids) {
         if (id == self()) continue;
-        common.level = std::min(common.level, hooks_.knows_level(id));
-        common.linked = common.linked && linked.contains(id);
+        support.level = std::min(support.level, hooks_.max_feature_level(id));
+        support.all_linked = support.all_linked && linked.contains(id);
       }
     }
-    return common;
+    return support;
   }
 
   void Compact(Revision revision) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
     backend_->Propose(context, coord::Command{{}, coord::CompactRequest{revision}},
-                      [revision, quiet = options_.of_a_space()](const auto& outcome) {
+                      [revision, quiet = options_.is_space_group()](const auto& outcome) {
                         if (!quiet && outcome.ok() && outcome->status.ok())
                           LogInfo("forgot the revisions before " + std::to_string(revision));
                       });
@@ -153,7 +153,7 @@ class GroupHostImpl final : public GroupHost {
   const GroupServices node_;
   const HostHooks hooks_;
   const std::unique_ptr<coord::Machine> machine_;
-  const std::unique_ptr<replica::StateMachine> observed_;  // null: the group has the machine itself
+  const std::unique_ptr<replica::StateMachine> wrapped_machine_;  // null: the group has the machine itself
   std::unique_ptr<replica::Group> group_;
   std::optional<members::GroupControl> control_;
   std::optional<members::CatchUpState> catch_up_state_;
@@ -171,7 +171,7 @@ class GroupHostImpl final : public GroupHost {
 Result<std::unique_ptr<GroupHost>> GroupHost::Start(HostOptions options, GroupServices node, HostHooks hooks,
                                                     std::unique_ptr<coord::Machine> machine) {
   auto host = std::make_unique<GroupHostImpl>(std::move(options), node, std::move(hooks), std::move(machine));
-  RETURN_IF_ERROR(host->Begin());
+  RETURN_IF_ERROR(host->Init());
   return std::unique_ptr<GroupHost>(std::move(host));
 }
 

@@ -9,20 +9,20 @@ namespace {
 
 TEST(HandOverTest, WhoEndsAsksTheNextOneToLeadAndEndsWhateverCameOfIt) {
   TestMember member;
-  const auto ends = [&member] {
+  const auto transfer_completes = [&member] {
     bool done = false;
     HandOver(member.group, member.executor, member.clock, kSecond, [&done] { done = true; });
     EXPECT_FALSE(done) << "called from inside the call";
     member.executor.RunDue();
     return done;
   };
-  EXPECT_TRUE(ends()) << "there is nobody to ask";
+  EXPECT_TRUE(transfer_completes()) << "there is nobody to ask";
   EXPECT_FALSE(member.group.transferred_to.has_value());
   member.group.successor = ReplicaId(2);
-  EXPECT_TRUE(ends());
+  EXPECT_TRUE(transfer_completes());
   EXPECT_EQ(member.group.transferred_to, ReplicaId(2));
   member.group.fate = replica::Fate::kTimedOut;
-  EXPECT_TRUE(ends());
+  EXPECT_TRUE(transfer_completes());
 }
 
 }  // namespace

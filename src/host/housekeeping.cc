@@ -21,7 +21,7 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
                            env::Executor& executor, const env::Clock& clock, std::function<void()> chores)
     : published_(options.self),
       joined_(!IsVoter(options.group.core.initial, options.self.id)),
-      of_a_space_(options.of_a_space()),
+      of_a_space_(options.is_space_group()),
       phase_ns_(options.group.phase_ns),
       election_ns_(options.group.core.election_ticks * options.group.tick_ns),
       chores_(std::move(chores)),
@@ -51,7 +51,7 @@ void Housekeeping::OnWake() {
 
 // All groups at the same moments, at which they tick too: the node wakes once.
 void Housekeeping::ScheduleTick() {
-  dozing_ = of_a_space_ && backend_.asleep() && !(backend_.Leads() && backend_.machine().HasChores());
+  dozing_ = of_a_space_ && backend_.asleep() && !(backend_.IsLeader() && backend_.machine().HasChores());
   const std::uint64_t every_ns = dozing_ ? kDozeNs : kTickNs;
   const std::uint64_t now_ns = clock_.MonotonicNs();
   const std::uint64_t into_ns = (now_ns + phase_ns_ + kBetweenNs) % kTickNs;
@@ -72,9 +72,9 @@ void Housekeeping::Tick() {
 }
 
 void Housekeeping::ObserveMembers() {
-  if (!backend_.Leads() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
+  if (!backend_.IsLeader() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
   if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_);
-  grace_->Observe(backend_.group(), backend_.Linked(), clock_.MonotonicNs());
+  grace_->Observe(backend_.group(), backend_.LinkedMembers(), clock_.MonotonicNs());
 }
 
 // A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for
@@ -108,7 +108,7 @@ void Housekeeping::ProposeDue() {
 }
 
 void Housekeeping::Publish() {
-  if (of_a_space_ || publishing_ || !present_.now()) return;
+  if (of_a_space_ || publishing_ || !present_.caught_up()) return;
   const std::vector<coord::MemberInfo> known = backend_.machine().members();
   const auto self = std::find_if(known.begin(), known.end(),
                                  [this](const coord::MemberInfo& member) { return member.id == published_.id; });

@@ -17,7 +17,7 @@ namespace quorate::host {
 namespace {
 
 // Takes as much as the test gives it room for.
-class Listener final : public coord::WatchSink {
+class RecordingSink final : public coord::WatchSink {
  public:
   void OnEvents(std::int64_t, Revision, std::vector<coord::WatchEvent> events) override {
     for (const coord::WatchEvent& event : events) keys.push_back(event.event.kv.key.ToString());
@@ -29,14 +29,14 @@ class Listener final : public coord::WatchSink {
 };
 
 struct HousekeepingFixture {
-  explicit HousekeepingFixture(TestMember& member, const HostOptions& options = OptionsOfThree())
+  explicit HousekeepingFixture(TestMember& member, const HostOptions& options = ThreeMemberOptions())
       : housekeeping(options, member.backend, member.catch_up_state, member.executor, member.clock, [this] { ++periodic_task_runs; }) {}
   int periodic_task_runs = 0;
   Housekeeping housekeeping;
 };
 
-std::vector<std::string> UrlsOf(TestMember& member, std::size_t which) {
-  return member.machine->members().at(which).client_urls;
+std::vector<std::string> UrlsOf(TestMember& member, std::size_t index) {
+  return member.machine->members().at(index).client_urls;
 }
 
 TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
@@ -44,13 +44,13 @@ TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
   const HousekeepingFixture fixture(member);
   for (const std::int64_t id : {1, 2, 3}) {
     EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{id, 10}), "ok");
-    member.Pass(5 * kSecond);
+    member.AdvanceTime(5 * kSecond);
     EXPECT_EQ(member.machine->Leases(), std::vector{id});
     member.group.fate = replica::Fate::kTimedOut;
-    member.Pass(10 * kSecond);
+    member.AdvanceTime(10 * kSecond);
     EXPECT_EQ(member.machine->Leases(), std::vector{id}) << "nothing was decided";
     member.group.fate = replica::Fate::kApplied;
-    member.Pass(2 * kSecond);
+    member.AdvanceTime(2 * kSecond);
     EXPECT_TRUE(member.machine->Leases().empty()) << id;
   }
   EXPECT_GT(fixture.periodic_task_runs, 100);
@@ -59,18 +59,18 @@ TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
 // Lets time pass as in one long step of the event loop: the next tick is late.
 void Stall(TestMember& member, std::uint64_t ns) {
   member.clock.now_ns += ns;
-  member.Pass(kSecond / 10);
+  member.AdvanceTime(kSecond / 10);
 }
 
 TEST(HousekeepingTest, RenewalThatWaitedForAStalledLeaderSavesItsLease) {
   TestMember member;
   const HousekeepingFixture fixture(member);
   for (const std::int64_t id : {1, 2}) EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{id, 4}), "ok");
-  member.Pass(kSecond);
+  member.AdvanceTime(kSecond);
   Stall(member, 4 * kSecond);
-  member.Pass(2 * kSecond);
-  member.Begin(coord::LeaseRenewRequest{1});
-  member.Pass(3 * kSecond);
+  member.AdvanceTime(2 * kSecond);
+  member.ProposeAsync(coord::LeaseRenewRequest{1});
+  member.AdvanceTime(3 * kSecond);
   EXPECT_EQ(member.machine->Leases(), std::vector<std::int64_t>{1});
 }
 
@@ -85,31 +85,31 @@ TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsAgainAndAgain) {
 TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) {
   TestMember member;
   const HousekeepingFixture fixture(member);
-  const std::vector<std::string> own = {"http://a:2379"};
+  const std::vector<std::string> own_urls = {"http://a:2379"};
   member.group.fate = replica::Fate::kLeaderLost;
-  member.Pass(kSecond);
+  member.AdvanceTime(kSecond);
   EXPECT_TRUE(UrlsOf(member, 0).empty());
   member.group.fate = replica::Fate::kApplied;
-  member.Pass(kSecond);
-  EXPECT_EQ(UrlsOf(member, 0), own);
+  member.AdvanceTime(kSecond);
+  EXPECT_EQ(UrlsOf(member, 0), own_urls);
   // As a snapshot of before would have it.
-  member.group.Execute(coord::EncodeCommand({{}, coord::PublishMember{kSelf, "old", {}, {"http://old:2379"}}}));
-  member.Pass(kSecond);
-  EXPECT_EQ(UrlsOf(member, 0), own);
+  member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kSelf, "old", {}, {"http://old:2379"}}}));
+  member.AdvanceTime(kSecond);
+  EXPECT_EQ(UrlsOf(member, 0), own_urls);
   EXPECT_EQ(member.machine->members().front().name, "n1");
-  member.group.Execute(coord::EncodeCommand({{}, coord::PublishMember{kSelf, "renamed", {}, own}}));
-  member.Pass(kSecond);
+  member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kSelf, "renamed", {}, own_urls}}));
+  member.AdvanceTime(kSecond);
   EXPECT_EQ(member.machine->members().front().name, "n1") << "the name alone was another";
-  const LogIndex settled = member.machine->applied();
-  member.Pass(kSecond / 2);
-  EXPECT_EQ(member.machine->applied(), settled) << "what is known is not said again";
+  const LogIndex applied_before = member.machine->applied();
+  member.AdvanceTime(kSecond / 2);
+  EXPECT_EQ(member.machine->applied(), applied_before) << "what is known is not said again";
 }
 
 TEST(HousekeepingTest, WhatNobodyAnswersIsAskedOnce) {
   TestMember member;
-  member.group.silent = true;
+  member.group.drop_proposals = true;
   const HousekeepingFixture fixture(member);
-  member.Pass(5 * kSecond);
+  member.AdvanceTime(5 * kSecond);
   EXPECT_EQ(member.group.proposals, 1);
 }
 
@@ -117,42 +117,42 @@ TEST(HousekeepingTest, WhereAMemberIsReachedByTheOthersIsForTheTableToSay) {
   for (const std::uint32_t level : {coord::kMembersLevel, coord::kFeatureLevelMax}) {
     TestMember member(level);
     const HousekeepingFixture fixture(member);
-    member.Pass(kSecond);
-    member.group.Execute(coord::EncodeCommand({{}, coord::UpdateMember{kSelf, {"http://elsewhere:2380"}}}, level));
-    const LogIndex settled = member.machine->applied();
-    member.Pass(kSecond);
-    EXPECT_EQ(member.machine->applied(), settled) << "it contradicts, again and again";
+    member.AdvanceTime(kSecond);
+    member.group.ApplyCommand(coord::EncodeCommand({{}, coord::UpdateMember{kSelf, {"http://elsewhere:2380"}}}, level));
+    const LogIndex applied_before = member.machine->applied();
+    member.AdvanceTime(kSecond);
+    EXPECT_EQ(member.machine->applied(), applied_before) << "it contradicts, again and again";
     EXPECT_EQ(member.machine->members().front().peer_urls, std::vector<std::string>{"http://elsewhere:2380"});
   }
 }
 
 TEST(HousekeepingTest, ANewcomerIsSilentUntilItsTableHasIt) {
   TestMember member;
-  HostOptions options = OptionsOfThree();
+  HostOptions options = ThreeMemberOptions();
   options.self = {ReplicaId(4), "n4", {"http://h4:2380"}, {}};
   const HousekeepingFixture fixture(member, options);
-  member.Pass(kSecond);
+  member.AdvanceTime(kSecond);
   EXPECT_EQ(member.machine->members().size(), 3u);
-  member.group.Execute(coord::EncodeCommand({{}, coord::AddMember{options.self.id, {"http://h4:2380"}, true}}));
-  member.Pass(kSecond);
+  member.group.ApplyCommand(coord::EncodeCommand({{}, coord::AddMember{options.self.id, {"http://h4:2380"}, true}}));
+  member.AdvanceTime(kSecond);
   EXPECT_EQ(member.machine->members().back().name, "n4");
 }
 
 TEST(HousekeepingTest, EventsArriveWithoutAnotherWrite) {
   TestMember member;
   HousekeepingFixture fixture(member);
-  Listener listener;
-  member.machine->watches().Add({.key = "k", .end = "l"}, &listener);
+  RecordingSink sink;
+  member.machine->watches().Add({.key = "k", .end = "l"}, &sink);
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k1", 1)), "ok");
   fixture.housekeeping.OnApplied();
-  EXPECT_EQ(listener.keys, std::vector<std::string>{"k1"});
-  listener.open = false;
+  EXPECT_EQ(sink.keys, std::vector<std::string>{"k1"});
+  sink.open = false;
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k2", 1)), "ok");
   fixture.housekeeping.OnApplied();
-  EXPECT_EQ(listener.keys.size(), 1u);
-  listener.open = true;
-  member.Pass(kSecond);
-  EXPECT_EQ(listener.keys, (std::vector<std::string>{"k1", "k2"}));
+  EXPECT_EQ(sink.keys.size(), 1u);
+  sink.open = true;
+  member.AdvanceTime(kSecond);
+  EXPECT_EQ(sink.keys, (std::vector<std::string>{"k1", "k2"}));
 }
 
 }  // namespace

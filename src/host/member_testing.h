@@ -35,14 +35,14 @@ class FakeGroup final : public replica::IdleGroup {
  public:
   FakeGroup(coord::Machine& machine, env::ManualExecutor& executor, const TestClock& clock)
       : machine_(machine), executor_(executor), clock_(clock) {
-    now.leadership.role = consensus::Role::kLeader;
-    now.leadership.leader = kSelf;
-    now.leadership.established = true;
-    machine_.OnLeadership(now.leadership, clock_.now_ns);
+    current_status.leadership.role = consensus::Role::kLeader;
+    current_status.leadership.leader = kSelf;
+    current_status.leadership.established = true;
+    machine_.OnLeadership(current_status.leadership, clock_.now_ns);
     members.voters = {ReplicaId(1), ReplicaId(2), ReplicaId(3)};
   }
 
-  std::unique_ptr<replica::Outcome> Execute(std::string command) {
+  std::unique_ptr<replica::Outcome> ApplyCommand(std::string command) {
     machine_.Stamp(command, clock_.now_ns, 0);
     consensus::Entry entry;
     entry.index = machine_.applied().Next();
@@ -52,10 +52,10 @@ class FakeGroup final : public replica::IdleGroup {
   }
   void Propose(std::string command, std::uint64_t, std::function<void(replica::ProposeResult)> done) override {
     ++proposals;
-    if (silent) return;
+    if (drop_proposals) return;
     executor_.Post([this, command = std::move(command), done = std::move(done)] {
       if (fate != replica::Fate::kApplied) return done({fate, {}, nullptr});
-      auto outcome = Execute(command);
+      auto outcome = ApplyCommand(command);
       done({fate, machine_.applied(), std::move(outcome)});
     });
   }
@@ -68,7 +68,7 @@ class FakeGroup final : public replica::IdleGroup {
   }
 
   replica::Fate fate = replica::Fate::kApplied;
-  bool silent = false;  // without a quorum: nobody answers
+  bool drop_proposals = false;  // without a quorum: nobody answers
   int proposals = 0;
   std::optional<ReplicaId> transferred_to;
 
@@ -78,7 +78,7 @@ class FakeGroup final : public replica::IdleGroup {
   const TestClock& clock_;
 };
 
-inline HostOptions OptionsOfThree() {
+inline HostOptions ThreeMemberOptions() {
   HostOptions options;
   options.cluster = ClusterId(7);
   options.group.core.self = kSelf;
@@ -94,30 +94,30 @@ inline HostOptions OptionsOfThree() {
 
 struct TestMember {
   explicit TestMember(std::uint32_t level = coord::kFeatureLevelMax) {
-    if (level > coord::kFeatureLevelMin) Raise(level);
+    if (level > coord::kFeatureLevelMin) RaiseLevel(level);
     catch_up_state.Poll();
     executor.RunDue();
   }
-  void Raise(std::uint32_t level) {
+  void RaiseLevel(std::uint32_t level) {
     coord::RaiseFeatureLevel raise{level, {}};
     for (const std::uint64_t id : {1, 2, 3}) {
       raise.members.push_back({ReplicaId(id), "n" + std::to_string(id), {"http://h" + std::to_string(id) + ":2380"}});
     }
-    group.Execute(coord::EncodeCommand({{}, raise}));
+    group.ApplyCommand(coord::EncodeCommand({{}, raise}));
   }
   // Its end is where the answer comes; "not answered" until then.
-  std::shared_ptr<std::string> Begin(coord::CommandBody body, coord::Credential who = coord::ServerIdentity()) {
+  std::shared_ptr<std::string> ProposeAsync(coord::CommandBody body, coord::Credential credential = coord::ServerIdentity()) {
     auto result = std::make_shared<std::string>("not answered");
     coord::RequestContext context;
-    context.who = std::move(who);
+    context.who = std::move(credential);
     backend.Propose(context, {{}, std::move(body)}, [result](const Result<coord::CommandOutcome>& outcome) {
       const Status status = outcome.ok() ? outcome->status : outcome.status();
       *result = status.ok() ? "ok" : status.message();
     });
     return result;
   }
-  std::string ProposeAndWait(coord::CommandBody body, coord::Credential who = coord::ServerIdentity()) {
-    const auto result = Begin(std::move(body), std::move(who));
+  std::string ProposeAndWait(coord::CommandBody body, coord::Credential credential = coord::ServerIdentity()) {
+    const auto result = ProposeAsync(std::move(body), std::move(credential));
     executor.RunFor(10 * kSecond);
     return *result;
   }
@@ -129,14 +129,14 @@ struct TestMember {
   }
   // A learner that has started.
   void AddLearner(ReplicaId id) {
-    group.Execute(coord::EncodeCommand({{}, coord::AddMember{id, {"http://h4:2380"}, true}}));
-    group.Execute(coord::EncodeCommand({{}, coord::PublishMember{id, "n4", {"http://h4:2380"}, {}}}));
+    group.ApplyCommand(coord::EncodeCommand({{}, coord::AddMember{id, {"http://h4:2380"}, true}}));
+    group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{id, "n4", {"http://h4:2380"}, {}}}));
   }
 
   // Time for the clock and the timers alike.
-  void Pass(std::uint64_t ns) {
+  void AdvanceTime(std::uint64_t ns) {
     constexpr std::uint64_t kStep = kSecond / 20;
-    for (std::uint64_t passed = 0; passed < ns; passed += kStep) {
+    for (std::uint64_t elapsed_ns = 0; elapsed_ns < ns; elapsed_ns += kStep) {
       clock.now_ns += kStep;
       executor.RunFor(kStep);
     }
@@ -154,24 +154,24 @@ struct TestMember {
   HostHooks hooks = MakeHooks();
   QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
-  GroupBackend backend{OptionsOfThree(),      group,  *machine, catch_up_state, executor, clock,
+  GroupBackend backend{ThreeMemberOptions(),      group,  *machine, catch_up_state, executor, clock,
                        hooks.problems, guards, downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {
    public:
-    explicit EmptyDownload(std::shared_ptr<const bool> place) : place_(std::move(place)) {}
+    explicit EmptyDownload(std::shared_ptr<const bool> slot) : slot_(std::move(slot)) {}
     std::uint64_t size_estimate_bytes() const override { return 0; }
     void Next(std::function<void(Result<Piece>)>) override {}
 
    private:
-    const std::shared_ptr<const bool> place_;
+    const std::shared_ptr<const bool> slot_;
   };
   HostHooks MakeHooks() {
     HostHooks result;
-    result.linked = [this] { return linked; };
-    result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> place) {
-      return std::make_unique<EmptyDownload>(std::move(place));
+    result.linked_members = [this] { return linked; };
+    result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> slot) {
+      return std::make_unique<EmptyDownload>(std::move(slot));
     };
     return result;
   }

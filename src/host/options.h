@@ -36,7 +36,7 @@ struct HostOptions {
   coord::PublishMember self;  // what the cluster is to know of this member
   members::MemberList startup_members;   // who the members are, this one too, as the data directory has it
   // The group's members follow the member table. Without, somebody else changes them (Group::ChangeMembers).
-  bool follows_table = true;
+  bool follows_member_table = true;
   std::int64_t quota_bytes = 0;                               // of the keyspace; 0 = no limit
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
   std::uint64_t feature_level_delay_ns = 0;  // for which a cluster with data stays below what all its members know
@@ -45,7 +45,7 @@ struct HostOptions {
   replica::SnapshotReceiverOptions receiver;
 
   // It has no member table, and its feature level is not its own to choose: spaces/replicas/steering.h.
-  bool of_a_space() const { return group.group != GroupId(1); }
+  bool is_space_group() const { return group.group != GroupId(1); }
 };
 
 // What a group works with. All of it outlives the host.
@@ -65,7 +65,7 @@ struct NodeServices {
   env::Executor& executor;
   const env::Clock& clock;
 
-  GroupServices Whole() const { return {log, transport, disk, executor, clock}; }  // for group 1
+  GroupServices ForSystemGroup() const { return {log, transport, disk, executor, clock}; }  // for group 1
 };
 
 // A pinned state as etcd's database file. `place` counts as taken while it is held.
@@ -73,17 +73,17 @@ using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
     std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)>;
 
 struct HostHooks {
-  std::function<std::set<ReplicaId>()> linked;          // the members that can be reached now
-  std::function<std::uint32_t(ReplicaId)> knows_level;  // up to which feature level its build does; 0: nobody can say
-  std::function<Status()> prepare_to_grow = [] { return Status::Ok(); };  // before the first other member is added
-  std::function<Status(ReplicaId)> let_leave = [](ReplicaId) { return Status::Ok(); };  // before one is removed
+  std::function<std::set<ReplicaId>()> linked_members;          // the members that can be reached now
+  std::function<std::uint32_t(ReplicaId)> max_feature_level;  // up to which feature level its build does; 0: nobody can say
+  std::function<Status()> before_add_member = [] { return Status::Ok(); };  // before the first other member is added
+  std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };  // before one is removed
   std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };  // status names them
   std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
   std::function<void()> on_caught_up = [] {};  // the tables say what is so now (host/membership/present.h)
   std::function<void()> periodic_tasks = [] {};      // about every 100 ms, while the group is awake
   OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.
-  std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> observe;
+  std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> wrap_machine;
 };
 
 }  // namespace quorate::host

@@ -20,14 +20,14 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
   std::vector<ReplicaId> dialled, removed, written;
   const auto ids = [](const members::MemberList& list) {
     std::vector<ReplicaId> out;
-    for (const coord::MemberInfo& one : list) out.push_back(one.id);
+    for (const coord::MemberInfo& info : list) out.push_back(info.id);
     return out;
   };
   members::PeerTable table(kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state,
                            member.executor,
-                           {[&](const members::MemberList& peers, const std::vector<ReplicaId>& gone) {
+                           {[&](const members::MemberList& peers, const std::vector<ReplicaId>& removed_ids) {
                               dialled = ids(peers);
-                              removed = gone;
+                              removed = removed_ids;
                               return Status::Ok();
                             },
                             [&](const members::MemberList& members) {
@@ -39,7 +39,7 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
     member.executor.RunDue();
   };
   const auto remove = [&](ReplicaId id) {
-    member.group.Execute(coord::EncodeCommand({{}, coord::RemoveMember{id}}));
+    member.group.ApplyCommand(coord::EncodeCommand({{}, coord::RemoveMember{id}}));
     sync_table();
   };
   sync_table();
@@ -47,11 +47,11 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
   EXPECT_THAT(written, ElementsAre(kSelf, two, three));
   EXPECT_THAT(removed, IsEmpty());
 
-  member.group.now.leadership.leader.reset();
+  member.group.current_status.leadership.leader.reset();
   member.AddLearner(four);
   sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three)) << "who leads may know more than this member";
-  member.group.now.leadership.leader = kSelf;
+  member.group.current_status.leadership.leader = kSelf;
   sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three, four));
   EXPECT_THAT(written, ElementsAre(kSelf, two, three, four));

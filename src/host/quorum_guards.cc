@@ -12,14 +12,14 @@ namespace quorate::host {
 namespace {
 
 // Copies end with their member's id, and only a majority of a space's can make new ones.
-Status SpacesOutlive(ReplicaId leaving, const std::vector<coord::MemberInfo>& members, const coord::SpaceTable& table) {
-  const auto depend = [&](const std::vector<ReplicaId>& replicas) {
-    const auto left =
+Status CheckSpacesKeepQuorum(ReplicaId leaving, const std::vector<coord::MemberInfo>& members, const coord::SpaceTable& table) {
+  const auto loses_quorum = [&](const std::vector<ReplicaId>& replicas) {
+    const auto remaining =
         std::ranges::count_if(members, [&](const auto& m) { return m.id != leaving && coord::ReplicaOnNode(m.id, replicas); });
-    return coord::ReplicaOnNode(leaving, replicas) && 2 * left <= std::ssize(replicas);
+    return coord::ReplicaOnNode(leaving, replicas) && 2 * remaining <= std::ssize(replicas);
   };
   for (const auto& [group, space] : table.all()) {
-    if (space.phase != coord::Space::Phase::kServing || (!depend(space.voters) && !depend(space.wanted))) continue;
+    if (space.phase != coord::Space::Phase::kServing || (!loses_quorum(space.voters) && !loses_quorum(space.desired))) continue;
     return Status::FailedPrecondition(
         "quorate: space " + space.name +
         " has no majority without this member: let its moves end, or empty the member "
@@ -35,33 +35,33 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
     : self_(self), group_(group), machine_(machine), hooks_(hooks), caught_up_(std::move(caught_up)) {}
 
 Status QuorumGuards::Check(const coord::CommandBody& body) const {
-  const auto* rise = std::get_if<coord::RaiseFeatureLevel>(&body);
-  if (rise != nullptr && rise->members.empty() && check_rise_) return check_rise_(rise->level);
+  const auto* raise = std::get_if<coord::RaiseFeatureLevel>(&body);
+  if (raise != nullptr && raise->members.empty() && validate_raise_) return validate_raise_(raise->level);
   if (!coord::NeedsMembers(body)) return Status::Ok();                       // every put passes here
   if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // apply has the word for that
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
-    return CanGrow(members, ReplicaId());
+    return CanAdd(members, ReplicaId());
   }
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) {
-    const bool runs = replace->old_id == self_ || hooks_.linked().contains(replace->old_id);
-    if (runs) RETURN_IF_ERROR(SpacesOutlive(replace->old_id, members, machine_.spaces()));
-    return CanGrow(members, replace->old_id);
+    const bool is_running = replace->old_id == self_ || hooks_.linked_members().contains(replace->old_id);
+    if (is_running) RETURN_IF_ERROR(CheckSpacesKeepQuorum(replace->old_id, members, machine_.spaces()));
+    return CanAdd(members, replace->old_id);
   }
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) {
     RETURN_IF_ERROR(CanRemove(members, remove->id));
-    RETURN_IF_ERROR(hooks_.let_leave(remove->id));
-    return SpacesOutlive(remove->id, members, machine_.spaces());
+    RETURN_IF_ERROR(hooks_.before_remove_member(remove->id));
+    return CheckSpacesKeepQuorum(remove->id, members, machine_.spaces());
   }
   if (const auto* promote = std::get_if<coord::PromoteMember>(&body)) return CanPromote(members, promote->id);
   return Status::Ok();
 }
 
 // Every voter but the one that leaves must be there.
-Status QuorumGuards::CanGrow(const Members& members, ReplicaId leaving) const {
-  RETURN_IF_ERROR(hooks_.prepare_to_grow());
-  const std::set<ReplicaId> linked = hooks_.linked();
+Status QuorumGuards::CanAdd(const Members& members, ReplicaId leaving) const {
+  RETURN_IF_ERROR(hooks_.before_add_member());
+  const std::set<ReplicaId> linked = hooks_.linked_members();
   for (const coord::MemberInfo& member : members) {
     if (member.learner || member.id == leaving || member.id == self_) continue;
     if (!linked.contains(member.id)) return coord::errors::UnhealthyCluster();
@@ -74,7 +74,7 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == leaving; });
   if (found == members.end() || found->learner) return Status::Ok();
   if (!coord::EnoughStarted(members, 0, 0, leaving)) return coord::errors::NotEnoughStarted();
-  const std::set<ReplicaId> linked = hooks_.linked();
+  const std::set<ReplicaId> linked = hooks_.linked_members();
   if (leaving != self_ && !linked.contains(leaving)) return Status::Ok();
   std::size_t voters = 0;
   std::size_t active = 0;
@@ -91,8 +91,8 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
 Status QuorumGuards::CanPromote(const Members& members, ReplicaId learner) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == learner; });
   if (found == members.end() || !found->learner) return Status::Ok();
-  const bool leads = group_.leadership().role == consensus::Role::kLeader;
-  const bool ready = leads ? caught_up_().contains(learner) : hooks_.linked().contains(learner);
+  const bool is_leader = group_.leadership().role == consensus::Role::kLeader;
+  const bool ready = is_leader ? caught_up_().contains(learner) : hooks_.linked_members().contains(learner);
   return ready ? Status::Ok() : coord::errors::LearnerNotReady();
 }
 

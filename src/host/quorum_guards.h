@@ -25,16 +25,16 @@ class QuorumGuards {
                const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up);
 
   // For a rise of the feature level that names no members, as a person's does.
-  void CheckRisesBy(std::function<Status(std::uint32_t level)> check) { check_rise_ = std::move(check); }
+  void SetLevelRaiseValidator(std::function<Status(std::uint32_t level)> validator) { validate_raise_ = std::move(validator); }
 
-  std::set<ReplicaId> Linked() const { return hooks_.linked(); }
+  std::set<ReplicaId> LinkedMembers() const { return hooks_.linked_members(); }
 
   // Ok for every other command that changes no members.
   Status Check(const coord::CommandBody& body) const;
 
  private:
   using Members = std::vector<coord::MemberInfo>;
-  Status CanGrow(const Members& members, ReplicaId leaving) const;
+  Status CanAdd(const Members& members, ReplicaId leaving) const;
   Status CanRemove(const Members& members, ReplicaId leaving) const;
   Status CanPromote(const Members& members, ReplicaId learner) const;
 
@@ -43,7 +43,7 @@ class QuorumGuards {
   const coord::Machine& machine_;
   const HostHooks& hooks_;
   const std::function<std::set<ReplicaId>()> caught_up_;
-  std::function<Status(std::uint32_t)> check_rise_;
+  std::function<Status(std::uint32_t)> validate_raise_;
 };
 
 }  // namespace quorate::host

@@ -16,7 +16,7 @@ constexpr std::uint64_t kGraceNsPerMs = 1'000'000;
 
 // Zab's leader is the slowest to notice that it is alone. Its quorum check takes up to four election timeouts.
 SessionGrace::SessionGrace(std::uint64_t election_ns)
-    : cut_off_serves_ns_(4 * election_ns + coord::ZnodeLeaderlessNs(election_ns)) {}
+    : cut_off_serves_ns_(4 * election_ns + coord::ZnodeLeaderlessTimeoutNs(election_ns)) {}
 
 void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns) {
   recent_commits_.push_back(group.decided());
@@ -25,10 +25,10 @@ void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId
   std::map<ReplicaId, Contact> before = std::exchange(contacts_, {});
   for (const auto& [id, progress] : group.progress()) {
     // A member that lags may still serve clients, so the later loss of its link counts again.
-    const Contact now = contacts_[id] = {linked.contains(id), progress.match >= expected && linked.contains(id)};
-    const Contact was = before[id];
+    const Contact current = contacts_[id] = {linked.contains(id), progress.match >= expected && linked.contains(id)};
+    const Contact previous = before[id];
     before.erase(id);
-    if (now.linked < was.linked || now.acknowledges < was.acknowledges) lost_ns_ = now_ns;
+    if (current.linked < previous.linked || current.acknowledges < previous.acknowledges) lost_ns_ = now_ns;
   }
   if (!before.empty()) lost_ns_ = now_ns;  // A member was removed.
 }
@@ -48,13 +48,13 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
     if (auto* expire = std::get_if<coord::ExpireRequest>(&command.body)) std::erase_if(expire->leases, hold_back);
   }
   ScheduleExpiries(group);
-  coord::ExpireRequest over;  // Apply skips the sessions that were renewed in the meantime.
+  coord::ExpireRequest expired;  // Apply skips the sessions that were renewed in the meantime.
   while (!postponed_until_.empty() && postponed_until_.begin()->first <= now_ns &&
-         over.leases.size() < coord::Expiry::kLeasesMax) {
-    over.leases.push_back(postponed_until_.extract(postponed_until_.begin()).value().second);
-    held_back_.erase(over.leases.back());
+         expired.leases.size() < coord::Expiry::kLeasesMax) {
+    expired.leases.push_back(postponed_until_.extract(postponed_until_.begin()).value().second);
+    held_back_.erase(expired.leases.back());
   }
-  if (!over.leases.empty()) due->push_back({{}, std::move(over)});
+  if (!expired.leases.empty()) due->push_back({{}, std::move(expired)});
 }
 
 void SessionGrace::ScheduleExpiries(const replica::Group& group) {

@@ -14,46 +14,46 @@ struct LeaderWithSessions : TestMember {
   LeaderWithSessions() {
     group.peers[ReplicaId(2)].match = LogIndex(99);
     group.peers[kLostMember].match = LogIndex(5);
-    Begin(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
-    Begin(coord::LeaseGrantRequest{1, 10});
+    ProposeAsync(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
+    ProposeAsync(coord::LeaseGrantRequest{1, 10});
   }
   bool SessionIsAlive() const { return machine->LastSequence(kGracedSession).has_value(); }
 
-  Housekeeping housekeeping{OptionsOfThree(), backend, catch_up_state, executor, clock, [] {}};
+  Housekeeping housekeeping{ThreeMemberOptions(), backend, catch_up_state, executor, clock, [] {}};
 };
 
 TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
   LeaderWithSessions leader;
-  leader.Pass(10 * kSecond + kSecond / 2);
+  leader.AdvanceTime(10 * kSecond + kSecond / 2);
   EXPECT_FALSE(leader.SessionIsAlive());
 }
 
 TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEndAsBefore) {
   for (const bool silent : {false, true}) {
     LeaderWithSessions leader;
-    leader.Pass(4 * kSecond);
+    leader.AdvanceTime(4 * kSecond);
     if (silent) {
-      leader.group.now.commit = LogIndex(9);
+      leader.group.current_status.commit = LogIndex(9);
     } else {
       leader.linked.erase(kLostMember);
     }
-    leader.Pass(12 * kSecond + kSecond * 7 / 10);
+    leader.AdvanceTime(12 * kSecond + kSecond * 7 / 10);
     EXPECT_TRUE(leader.SessionIsAlive());
     EXPECT_TRUE(leader.machine->Leases().empty());
-    leader.Pass(kSecond);
+    leader.AdvanceTime(kSecond);
     EXPECT_FALSE(leader.SessionIsAlive());
   }
 }
 
 TEST(SessionGraceTest, AMemberThatFellSilentInAnIdleGroupIsNoticedBeforeASessionEnds) {
   LeaderWithSessions leader;
-  leader.group.now.commit = LogIndex(5);
-  leader.Pass(10 * kSecond + kSecond / 5);
+  leader.group.current_status.commit = LogIndex(5);
+  leader.AdvanceTime(10 * kSecond + kSecond / 5);
   EXPECT_TRUE(leader.SessionIsAlive());
-  leader.group.now.commit = LogIndex(6);  // The entry that the silent member does not acknowledge.
-  leader.Pass(12 * kSecond + kSecond * 7 / 10);
+  leader.group.current_status.commit = LogIndex(6);  // The entry that the silent member does not acknowledge.
+  leader.AdvanceTime(12 * kSecond + kSecond * 7 / 10);
   EXPECT_TRUE(leader.SessionIsAlive());
-  leader.Pass(kSecond);
+  leader.AdvanceTime(kSecond);
   EXPECT_FALSE(leader.SessionIsAlive());
 }
 
@@ -61,7 +61,7 @@ TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
   LeaderWithSessions leader;
   for (int second = 0; second < 24; ++second) {
     if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);
-    leader.Pass(kSecond);
+    leader.AdvanceTime(kSecond);
   }
   EXPECT_FALSE(leader.SessionIsAlive());
 }

@@ -32,8 +32,8 @@ class SnapshotDownloads {
   env::Executor& executor_;
   const env::Clock& clock_;
   const OpenEtcdFile open_etcd_file_;
-  std::uint64_t made_ = 0;
-  const std::shared_ptr<const bool> place_;  // its holders besides this one are those that are being read
+  std::uint64_t next_id_ = 0;
+  const std::shared_ptr<const bool> slot_;  // its holders besides this one are those that are being read
 };
 
 }  // namespace quorate::host

@@ -6,15 +6,15 @@
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kGatherNs = 1'000'000'000;
+constexpr std::uint64_t kBatchDelayNs = 1'000'000'000;
 constexpr std::uint64_t kNsPerTenthOfMs = 100'000;
 
 }  // namespace
 
-void TokenRenewals::Note(LogIndex token, std::uint64_t ttl_ms) {
+void TokenRenewals::RecordUse(LogIndex token, std::uint64_t ttl_ms) {
   used_.insert(token);
   if (timer_ != 0) return;
-  timer_ = executor_.After(std::min(kGatherNs, ttl_ms * kNsPerTenthOfMs), [this] {
+  timer_ = executor_.After(std::min(kBatchDelayNs, ttl_ms * kNsPerTenthOfMs), [this] {
     timer_ = 0;
     const std::set<LogIndex> used = std::exchange(used_, {});
     renew_({used.begin(), used.end()});

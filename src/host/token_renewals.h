@@ -25,7 +25,7 @@ class TokenRenewals {
   TokenRenewals& operator=(const TokenRenewals&) = delete;
 
   // When it fails, the next use asks again. `ttl_ms`: the token's whole life; a tenth of it is the longest to wait.
-  void Note(LogIndex token, std::uint64_t ttl_ms);
+  void RecordUse(LogIndex token, std::uint64_t ttl_ms);
 
  private:
   env::Executor& executor_;

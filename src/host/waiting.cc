@@ -13,62 +13,62 @@ constexpr std::uint64_t kClaimRetryNs = 250'000'000;  // only a command finds th
 
 }  // namespace
 
-std::uint64_t Waiting::LimitFor(std::uint64_t deadline_ns) const {
+std::uint64_t BlockedRequests::WaitDeadline(std::uint64_t deadline_ns) const {
   const std::uint64_t now = clock_.MonotonicNs();
   if (deadline_ns == 0) return now + kTimeoutNs;
   return now + std::min(kTimeoutNs, (std::max(deadline_ns, now) - now) / 5 * 4);
 }
 
-void Waiting::Add(std::uint64_t limit_ns, Request request) {
-  if (closed_ || by_limit_.size() >= kMost || bytes_ >= kBytesMost) return request.go(request.why);
+void BlockedRequests::Add(std::uint64_t wait_deadline_ns, Request request) {
+  if (closed_ || by_deadline_.size() >= kRequestsMax || bytes_ >= kBytesMax) return request.resume(request.error);
   request.since_ns = clock_.MonotonicNs();
   bytes_ += request.bytes;
-  by_limit_.emplace(limit_ns, std::move(request));
+  by_deadline_.emplace(wait_deadline_ns, std::move(request));
   SchedulePoll();
 }
 
-void Waiting::SchedulePoll() {
-  if (by_limit_.empty() || std::exchange(posted_, true)) return;
+void BlockedRequests::SchedulePoll() {
+  if (by_deadline_.empty() || std::exchange(poll_posted_, true)) return;
   executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
-    posted_ = false;
+    poll_posted_ = false;
     Poll();
   });
 }
 
-void Waiting::Close() {
+void BlockedRequests::Close() {
   closed_ = true;
   SchedulePoll();
 }
 
-bool Waiting::MayGo(Request& request) const {
-  auto& left = request.obstacles;
-  while (!left.empty() && !machine_.participant().IsBlocking(left.back())) left.pop_back();
-  return left.empty() || (!left.back().node && clock_.MonotonicNs() >= request.since_ns + kClaimRetryNs);
+bool BlockedRequests::CanResume(Request& request) const {
+  auto& remaining = request.blockers;
+  while (!remaining.empty() && !machine_.participant().IsBlocking(remaining.back())) remaining.pop_back();
+  return remaining.empty() || (!remaining.back().node && clock_.MonotonicNs() >= request.since_ns + kClaimRetryNs);
 }
 
-void Waiting::Poll() {
+void BlockedRequests::Poll() {
   const std::uint64_t now = clock_.MonotonicNs();
-  std::vector<Request> leaving;
-  for (auto it = by_limit_.begin(); it != by_limit_.end();) {
+  std::vector<Request> finished;
+  for (auto it = by_deadline_.begin(); it != by_deadline_.end();) {
     Request& request = it->second;
-    const bool free = MayGo(request);
-    const bool over = closed_ || it->first <= now;
-    if (!free && !over) {
+    const bool unblocked = CanResume(request);
+    const bool expired = closed_ || it->first <= now;
+    if (!unblocked && !expired) {
       ++it;
       continue;
     }
-    if (!over) request.why = {};
-    if (!free && request.obstacles.back().node) request.why = machine_.participant().LockedError(request.obstacles.back());
+    if (!expired) request.error = {};
+    if (!unblocked && request.blockers.back().node) request.error = machine_.participant().LockedError(request.blockers.back());
     bytes_ -= request.bytes;
-    leaving.push_back(std::move(request));
-    it = by_limit_.erase(it);
+    finished.push_back(std::move(request));
+    it = by_deadline_.erase(it);
   }
-  for (const Request& request : leaving) request.go(request.why);
-  if (by_limit_.empty() || std::exchange(timed_, true)) return;
+  for (const Request& request : finished) request.resume(request.error);
+  if (by_deadline_.empty() || std::exchange(timer_armed_, true)) return;
   executor_.After(kBlockedPollIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
-    timed_ = false;
+    timer_armed_ = false;
     Poll();
   });
 }

@@ -9,15 +9,15 @@
 
 namespace quorate::net {
 
-struct Address {  // of Listener::Add
+struct ListenAddress {  // of Listener::Add
   std::string label;
   std::atomic<bool> removed = false;
 };
 
 struct ConnectionOrigin {
-  std::shared_ptr<const Address> address = nullptr;  // null: one of Listener::Bind
+  std::shared_ptr<const ListenAddress> address = nullptr;  // null: one of Listener::Bind
   std::string server_name = {};                      // that the client has named in TLS
-  std::shared_ptr<const void> place = nullptr;       // among the listener's connections, of one that it does not serve
+  std::shared_ptr<const void> connection_slot = nullptr;       // among the listener's connections, of one that it does not serve
 };
 
 }  // namespace quorate::net

@@ -9,17 +9,17 @@
 namespace quorate::net {
 namespace {
 
-constexpr std::string_view kBeforeIpv4{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};
+constexpr std::string_view kIpv4MappedPrefix{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};
 
 std::optional<IpNetwork> ParseNetwork(std::string_view text) {
   const std::size_t slash = text.find('/');
   const std::optional<IpAddress> address = IpAddress::Parse(text.substr(0, slash));
   if (!address) return std::nullopt;
-  const auto all = static_cast<unsigned>(8 * address->bytes().size());
-  unsigned bits = all;
+  const auto address_bits = static_cast<unsigned>(8 * address->bytes().size());
+  unsigned bits = address_bits;
   if (slash != std::string_view::npos) {
     const auto [end, error] = std::from_chars(text.begin() + slash + 1, text.end(), bits);
-    if (error != std::errc() || end != text.end() || bits > all) return std::nullopt;
+    if (error != std::errc() || end != text.end() || bits > address_bits) return std::nullopt;
   }
   return IpNetwork{address->Prefix(bits), bits};
 }
@@ -28,34 +28,34 @@ std::optional<IpNetwork> ParseNetwork(std::string_view text) {
 
 std::optional<IpAddress> IpAddress::Parse(std::string_view text) {
   if (text.find('\0') != std::string_view::npos) return std::nullopt;
-  const std::string whole(text);
+  const std::string terminated(text);
   char bytes[16];
-  if (::inet_pton(AF_INET, whole.c_str(), bytes) == 1) return OfBytes({bytes, 4});
-  if (::inet_pton(AF_INET6, whole.c_str(), bytes) == 1) return OfBytes({bytes, 16});
+  if (::inet_pton(AF_INET, terminated.c_str(), bytes) == 1) return FromBytes({bytes, 4});
+  if (::inet_pton(AF_INET6, terminated.c_str(), bytes) == 1) return FromBytes({bytes, 16});
   return std::nullopt;
 }
 
-std::optional<IpAddress> IpAddress::OfBytes(std::string_view bytes) {
+std::optional<IpAddress> IpAddress::FromBytes(std::string_view bytes) {
   if (bytes.size() != 4 && bytes.size() != 16) return std::nullopt;
   IpAddress address;
-  kBeforeIpv4.copy(address.bytes_.data(), kBeforeIpv4.size());
+  kIpv4MappedPrefix.copy(address.bytes_.data(), kIpv4MappedPrefix.size());
   bytes.copy(address.bytes_.end() - bytes.size(), bytes.size());
   return address;
 }
 
-IpAddress IpAddress::OfSocket(const sockaddr& socket) {
-  const auto of = [](const auto& raw) { return *OfBytes({reinterpret_cast<const char*>(&raw), sizeof raw}); };
-  if (socket.sa_family == AF_INET) return of(reinterpret_cast<const sockaddr_in&>(socket).sin_addr);
-  if (socket.sa_family == AF_INET6) return of(reinterpret_cast<const sockaddr_in6&>(socket).sin6_addr);
+IpAddress IpAddress::FromSockaddr(const sockaddr& socket) {
+  const auto from_raw = [](const auto& raw) { return *FromBytes({reinterpret_cast<const char*>(&raw), sizeof raw}); };
+  if (socket.sa_family == AF_INET) return from_raw(reinterpret_cast<const sockaddr_in&>(socket).sin_addr);
+  if (socket.sa_family == AF_INET6) return from_raw(reinterpret_cast<const sockaddr_in6&>(socket).sin6_addr);
   return {};
 }
 
 bool IpAddress::v4() const {
-  return std::string_view(bytes_.data(), kBeforeIpv4.size()) == kBeforeIpv4;
+  return std::string_view(bytes_.data(), kIpv4MappedPrefix.size()) == kIpv4MappedPrefix;
 }
 
 std::string_view IpAddress::bytes() const {
-  return {bytes_.begin() + (v4() ? kBeforeIpv4.size() : 0), bytes_.end()};
+  return {bytes_.begin() + (v4() ? kIpv4MappedPrefix.size() : 0), bytes_.end()};
 }
 
 std::string IpAddress::ToString() const {

@@ -15,14 +15,14 @@ class SharedSum {
  public:
   static constexpr std::uint64_t kStep = 64 * 1024;
 
-  void Join(const SharedSum& other) { sum_ = other.sum_; }  // before either is used
+  void ShareWith(const SharedSum& other) { sum_ = other.sum_; }  // before either is used
   // The sum, now that this reactor has `own`.
-  std::uint64_t With(std::uint64_t own) {
-    if (own >= published_ + kStep || own + kStep <= published_) {
-      *sum_ += own - published_;  // modulo 2^64: it may be less
-      published_ = own;
+  std::uint64_t Update(std::uint64_t local) {
+    if (local >= published_ + kStep || local + kStep <= published_) {
+      *sum_ += local - published_;  // modulo 2^64: it may be less
+      published_ = local;
     }
-    return *sum_ - published_ + own;
+    return *sum_ - published_ + local;
   }
 
  private:

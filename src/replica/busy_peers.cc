@@ -15,10 +15,10 @@ bool BusyPeers::OnTicks(std::uint64_t ticks, const consensus::Leadership& leader
 }
 
 bool BusyPeers::TakeNotices(ReplicaId peer) {
-  Peer& known = peers_[peer];
+  Peer& state = peers_[peer];
   const std::uint64_t notices = options_.busy_notices(peer);
-  if (std::exchange(known.notices, notices) >= notices) return false;
-  known.notice_tick = now_ticks_;
+  if (std::exchange(state.notices, notices) >= notices) return false;
+  state.notice_tick = now_ticks_;
   return true;
 }
 
@@ -35,8 +35,8 @@ bool BusyPeers::WaitsForVoters(const consensus::Membership& members) {
     for (const ReplicaId voter : *voters) any_is_busy |= TakeNotices(voter);
   }
   const auto is_alive = [this](ReplicaId voter) {
-    const Peer& known = peers_[voter];
-    const std::uint64_t silent_ticks = now_ticks_ - std::max(known.message_tick, known.notice_tick);
+    const Peer& state = peers_[voter];
+    const std::uint64_t silent_ticks = now_ticks_ - std::max(state.message_tick, state.notice_tick);
     return voter == options_.core.self || silent_ticks <= options_.core.election_ticks ? 1 : 0;
   };
   return any_is_busy && consensus::Agreed<int>(members, is_alive) != 0;

@@ -8,18 +8,18 @@
 namespace quorate::replica {
 namespace {
 
-const consensus::Origin kPinnedOrigin{ReplicaId(2), Incarnation(300), ProposalId(5)};
-const consensus::Membership kPinnedMembers{{ReplicaId(1), ReplicaId(300)}, {ReplicaId(4)}, {ReplicaId(3)}};
+const consensus::Origin kGoldenOrigin{ReplicaId(2), Incarnation(300), ProposalId(5)};
+const consensus::Membership kGoldenMembers{{ReplicaId(1), ReplicaId(300)}, {ReplicaId(4)}, {ReplicaId(3)}};
 
 TEST(PeerBytes, PeerMessagesAreFixed) {
-  const consensus::Membership target{kPinnedMembers.voters, {}, kPinnedMembers.learners};
+  const consensus::Membership target{kGoldenMembers.voters, {}, kGoldenMembers.learners};
   const ProposalRefused refused{Incarnation(300), ProposalId(5), consensus::FailureReason::kNotLeader};
   ProposalRefused full{Incarnation(300), ProposalId(5), consensus::FailureReason::kDropped};
   full.why = ProposalRefused::Why::kNoRoom;
-  ExpectPinned<PeerMessage>(
+  ExpectGoldenBytes<PeerMessage>(
       {{CoreMessage{Bytes("core")}, "01ac0201636f7265"},
-       {ForwardedProposal{kPinnedOrigin, Bytes("command")}, "01ac020202ac0205636f6d6d616e64"},
-       {ForwardedChange{kPinnedOrigin, target}, "01ac020502ac02050201ac020103"},
+       {ForwardedProposal{kGoldenOrigin, Bytes("command")}, "01ac020202ac0205636f6d6d616e64"},
+       {ForwardedChange{kGoldenOrigin, target}, "01ac020502ac02050201ac020103"},
        {refused, "01ac0203ac020501"},
        {full, "01ac0203ac02050201"},
        {SnapshotFrame{Bytes("piece")}, "01ac02047069656365"}},
@@ -28,8 +28,8 @@ TEST(PeerBytes, PeerMessagesAreFixed) {
 }
 
 TEST(PeerBytes, SnapshotMessagesAreFixed) {
-  const consensus::SnapshotMeta meta{300, LogIndex(301), {302, ReplicaId(2)}, kPinnedMembers};
-  ExpectPinned<SnapshotMessage>({{SnapshotWanted{}, "01"},
+  const consensus::SnapshotMeta meta{300, LogIndex(301), {302, ReplicaId(2)}, kGoldenMembers};
+  ExpectGoldenBytes<SnapshotMessage>({{SnapshotWanted{}, "01"},
                                  {SnapshotOffer{meta, 303, 304, true}, "02ac02ad02ae02020201ac0201040103af02b00201"},
                                  {SnapshotAccept{300, 1000}, "03ac02e807"},
                                  {SnapshotRefused{300, "why"}, "04ac0203776879"},

@@ -58,7 +58,7 @@ struct Beginning {
   std::vector<std::pair<LogIndex, std::uint64_t>> applied;  // entries of the log that are executed, and their sizes
 };
 
-class GroupImpl final : public Group, private DriverListener, private SnapshotHost, private Sleeper {
+class GroupImpl final : public Group, private DriverListener, private SnapshotHost, private QuiescerHost {
  public:
   GroupImpl(GroupOptions options, DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex log_start,
             Incarnation incarnation)
@@ -309,7 +309,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     sleep_.Wake();
     if (snapshots_ != nullptr && !snapshots_->OnFrame(peer, message.payload)) ++messages_dropped_;
   }
-  void OnMessage(ReplicaId peer, LinkId, Lull) { sleep_.OnLull(peer); }
+  void OnMessage(ReplicaId peer, LinkId, Lull) { sleep_.OnQuiesceRequest(peer); }
   void OnMessage(ReplicaId peer, LinkId, Rouse) {
     sleep_.Wake();
     if (options_.busy_notices && leadership_.role != consensus::Role::kLeader) Send(peer, NotLeading{});
@@ -401,7 +401,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       reads_.ServeUpTo(applied);
     }
     sleep_.AfterPump();
-    ticker_.RingWithin(TicksToRest());
+    ticker_.FireWithin(TicksToRest());
   }
 
   struct Executed {  // of this member's clients, in this turn

@@ -23,11 +23,11 @@ class IdleGroup : public Group {
   void Quarantine() override {}
   bool quarantined() const override { return false; }
   std::vector<HashPoint> StateHashes() const override { return {}; }
-  GroupStatus status() const override { return now; }
-  const consensus::Leadership& leadership() const override { return now.leadership; }
-  LogIndex decided() const override { return now.commit; }
-  bool asleep() const override { return now.asleep; }
-  bool installing() const override { return now.installing; }
+  GroupStatus status() const override { return current_status; }
+  const consensus::Leadership& leadership() const override { return current_status.leadership; }
+  LogIndex decided() const override { return current_status.commit; }
+  bool asleep() const override { return current_status.asleep; }
+  bool installing() const override { return current_status.installing; }
   const consensus::Membership& membership() const override { return members; }
   std::map<ReplicaId, PeerProgress> progress() const override { return peers; }
   std::optional<ReplicaId> Successor() const override { return successor; }
@@ -40,7 +40,7 @@ class IdleGroup : public Group {
   void OnFrame(ReplicaId, LinkId, Bytes) override {}
 
   // What it says when it is asked.
-  GroupStatus now;
+  GroupStatus current_status;
   consensus::Membership members;
   std::map<ReplicaId, PeerProgress> peers;
   std::optional<ReplicaId> successor;

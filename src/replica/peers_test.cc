@@ -21,15 +21,15 @@ TEST(PeersTest, WhoWasLostCountsForAWhile) {
 
 TEST(PeersTest, WhatComesTwiceOrLateIsARepeat) {
   Peers peers(10);
-  const auto repeats = [&](std::uint64_t incarnation, std::uint64_t proposal) {
+  const auto is_repeat = [&](std::uint64_t incarnation, std::uint64_t proposal) {
     return peers.IsRepeat({kPeer, Incarnation(incarnation), ProposalId(proposal)});
   };
-  EXPECT_FALSE(repeats(1, 5));
-  EXPECT_TRUE(repeats(1, 5));
-  EXPECT_TRUE(repeats(1, 4));
-  EXPECT_FALSE(repeats(1, 6));
-  EXPECT_FALSE(repeats(2, 1)) << "a new life counts anew";
-  EXPECT_TRUE(repeats(1, 7));
+  EXPECT_FALSE(is_repeat(1, 5));
+  EXPECT_TRUE(is_repeat(1, 5));
+  EXPECT_TRUE(is_repeat(1, 4));
+  EXPECT_FALSE(is_repeat(1, 6));
+  EXPECT_FALSE(is_repeat(2, 1)) << "a new life counts anew";
+  EXPECT_TRUE(is_repeat(1, 7));
 }
 
 }  // namespace

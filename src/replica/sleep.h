@@ -17,9 +17,9 @@
 
 namespace quorate::replica {
 
-class Sleeper {
+class QuiescerHost {
  public:
-  virtual ~Sleeper() = default;
+  virtual ~QuiescerHost() = default;
   virtual const consensus::Leadership& leadership() const = 0;
   virtual const consensus::Membership& membership() const = 0;
   virtual bool IsIdle() const = 0;  // nothing outside the core waits for a tick
@@ -30,46 +30,46 @@ class Sleeper {
 class Quiescer {
  public:
   // `after_ticks` without work; 0: never.
-  Quiescer(ReplicaId self, std::uint64_t after_ticks, Driver& driver, Sleeper& group)
-      : self_(self), after_ticks_(after_ticks), driver_(driver), group_(group) {}
+  Quiescer(ReplicaId self, std::uint64_t quiesce_after_ticks, Driver& driver, QuiescerHost& group)
+      : self_(self), quiesce_after_ticks_(quiesce_after_ticks), driver_(driver), group_(group) {}
 
   bool quiesced() const { return quiesced_; }
   void Wake() {
-    quiet_ticks_ = 0;
+    idle_ticks_ = 0;
     if (!quiesced_) return;
-    Rise();
-    RouseLeader();
+    Unquiesce();
+    WakeLeader();
   }
   // A leader that speaks is awake. Roused all the same, over a long way it would hear that when it sleeps again.
   void OnMessage(ReplicaId from) {
-    if (quiesced_ && group_.leadership().leader == from) Rise();
+    if (quiesced_ && group_.leadership().leader == from) Unquiesce();
   }
 
   void OnTicks(std::uint64_t ticks);
-  void OnLull(ReplicaId from);
+  void OnQuiesceRequest(ReplicaId from);
   void OnLinkChanged(ReplicaId peer);  // before the core hears of it
   void OnReady(bool may_quiesce) {
-    agreed_ = may_quiesce;
+    core_agreed_ = may_quiesce;
     if (quiesced_) Wake();
   }
   void AfterPump() {
-    if (trying_ != Trying::kNot) Conclude();
+    if (attempt_ != Attempt::kNone) FinishAttempt();
   }
 
  private:
-  enum class Trying : std::uint8_t { kNot, kAsLeader, kAsFollower, kAlone };
-  void Conclude();
-  void Rise();
-  void RouseLeader();
-  bool HasLinksToAQuorum() const;
+  enum class Attempt : std::uint8_t { kNone, kAsLeader, kAsFollower, kIsolated };
+  void FinishAttempt();
+  void Unquiesce();
+  void WakeLeader();
+  bool HasLinksToQuorum() const;
 
   const ReplicaId self_;
-  const std::uint64_t after_ticks_;
+  const std::uint64_t quiesce_after_ticks_;
   Driver& driver_;
-  Sleeper& group_;
-  std::uint64_t quiet_ticks_ = 0;
-  Trying trying_ = Trying::kNot;  // in this turn
-  bool agreed_ = false;           // the core has, with its last word
+  QuiescerHost& group_;
+  std::uint64_t idle_ticks_ = 0;
+  Attempt attempt_ = Attempt::kNone;  // in this turn
+  bool core_agreed_ = false;           // the core has, with its last word
   bool quiesced_ = false;
 };
 

@@ -23,12 +23,12 @@ class Ticker {
   struct Grid {
     std::uint64_t tick_ns = 0;
     std::uint64_t phase_ns = 0;    // by which it is ahead of the clock
-    std::uint64_t rest_ticks = 1;  // it rings at every multiple of these
+    std::uint64_t max_wait_ticks = 1;  // it rings at every multiple of these
   };
-  using Ring = std::function<void(std::uint64_t ticks)>;  // with those that were not taken
+  using Callback = std::function<void(std::uint64_t ticks)>;  // with those that were not taken
 
-  Ticker(Grid grid, env::Executor& executor, const env::Clock& clock, Ring ring)
-      : grid_(grid), executor_(executor), clock_(clock), ring_(std::move(ring)) {}
+  Ticker(Grid grid, env::Executor& executor, const env::Clock& clock, Callback callback)
+      : grid_(grid), executor_(executor), clock_(clock), callback_(std::move(callback)) {}
   ~Ticker() { Stop(); }
   Ticker(const Ticker&) = delete;
   Ticker& operator=(const Ticker&) = delete;
@@ -38,7 +38,7 @@ class Ticker {
   // The ticks that have passed, but for the one at which it rings.
   std::uint64_t TakeElapsed();
   // At the latest so many ticks after the last that was handed out. After Start and after each ring it waits for this.
-  void RingWithin(std::uint64_t ticks);
+  void FireWithin(std::uint64_t ticks);
 
  private:
   std::uint64_t NowNs() const { return clock_.MonotonicNs() + grid_.phase_ns; }
@@ -47,11 +47,11 @@ class Ticker {
   const Grid grid_;
   env::Executor& executor_;
   const env::Clock& clock_;
-  const Ring ring_;
+  const Callback callback_;
   bool running_ = false;
   env::TimerId timer_ = 0;
-  std::uint64_t given_ = 0;  // the number of the last tick that was handed out
-  std::uint64_t due_ = 0;    // of the one that the timer is set for
+  std::uint64_t delivered_tick_ = 0;  // the number of the last tick that was handed out
+  std::uint64_t due_tick_ = 0;    // of the one that the timer is set for
 };
 
 }  // namespace quorate::replica

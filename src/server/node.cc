@@ -66,14 +66,14 @@ class Node {
   Node(ServeConfig config, NodeParts parts)
       : config_(std::move(config)),
         parts_(std::move(parts)),
-        edges_(config_.reactors.value_or(ReactorsFor(UsableCores()))),
+        edges_(config_.worker_threads.value_or(WorkerThreadsFor(UsableCores()))),
         descriptors_(PlanDescriptors(RaiseDescriptorLimit(), edges_)),
         reactor_(executor_.context(), net::Reactor::SystemCalls::kShared) {}
 
   Status Start() {
-    const ServiceManager::AtWork starting(manager_);
-    RETURN_IF_ERROR(serving_.ReadFiles());  // before anything is touched
-    if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::FindOutWhetherToJoin(&config_));
+    const ServiceManager::TimeoutExtender starting(manager_);
+    RETURN_IF_ERROR(serving_.LoadFlagFiles());  // before anything is touched
+    if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::DetectExistingEnsemble(&config_));
     early_port_.emplace(config_);
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
@@ -98,20 +98,20 @@ class Node {
 
   Status Run() {
     boost::asio::signal_set signals(executor_.context(), SIGTERM, SIGINT);
-    std::optional<ServiceManager::AtWork> stopping;
+    std::optional<ServiceManager::TimeoutExtender> stopping;
     signals.async_wait([this, &stopping](const boost::system::error_code& error, int signal) {
       if (error) return;
       if (parts_.on_signal) parts_.on_signal(signal);
-      manager_.Stopping();
+      manager_.NotifyStopping();
       stopping.emplace(manager_);
       if (!std::exchange(restarts_, false)) Stop();
     });
-    serving_.Announce();
+    serving_.LogServing();
     leader_report_->Poll(clock_.MonotonicNs());
-    manager_.Ready();
-    manager_.Watch(executor_);
+    manager_.NotifyReady();
+    manager_.StartWatchdog(executor_);
     serving_.reactors().MonitorStalls(config_.heartbeat_ns,
-                                      [this] { transport_->BroadcastOutOfBand(fleet::Router::BusyNotice()); });
+                                      [this] { transport_->BroadcastOutOfBand(fleet::PeerRouter::BusyNotice()); });
     executor_.Run();
     spaces_->backends().SetWorkers({});
     serving_.reactors().Stop();
@@ -131,7 +131,7 @@ class Node {
  private:
   void Stop() {
     stopping_ = true;
-    serving_.EndDrivers();
+    serving_.StopDrivers();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
     spaces_->manager().replicas().Stop(patience_ns, [this, patience_ns] {
       host_->Stop(patience_ns, [this](const Status& status) {
@@ -186,15 +186,15 @@ class Node {
     };
     options.on_forgotten = [this] { OnForgotten(); };
     options.on_removed = [this] { BeganInVain() ? OnForgotten() : Leave(); };
-    options.superseded = SupersededBy(config_.token);
+    options.superseded = SupersededClusters(config_.token);
     options.on_superseded = [this] {
       Return("belongs to a cluster that was given up: another member went on without it, by quorate recover");
     };
-    options.other_addresses = OtherAddresses(config_);
+    options.other_addresses = AlternatePeerAddresses(config_);
     memory_.emplace(directory_->lives(), [this](const env::KnownPeers& peers) { directory_->KeepLives(peers); });
     options.memory = &*memory_;
     options.found = log_->found();
-    Result<env::PastStarts> starts = env::NoteStart(*disk_, {log_->incarnation(), log_->found()});
+    Result<env::StartHistory> starts = env::RecordStart(*disk_, {log_->incarnation(), log_->found()});
     if (!starts.ok()) return starts.status();
     options.starts = *std::move(starts);
     options.position = [this] { return log_->position(); };
@@ -207,7 +207,7 @@ class Node {
     options.tls = *std::move(tls);
     options.on_join = [this](std::string_view request) {
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
-      if (joiner) serving_.NoteJoiner(joiner->peer);
+      if (joiner) serving_.OnMemberJoining(joiner->peer);
       return reception_->HandleRequest(request);
     };
     Result<std::unique_ptr<env::TcpTransport>> transport =
@@ -289,7 +289,7 @@ class Node {
     const auto peer = peers.find(member);
     const std::uint32_t said = peer == peers.end() ? 0 : peer->second.feature_level;
     const bool founding = machine().feature_level() == coord::kFeatureLevelMin && !directory_->peers().contains(member);
-    if (said == 0 && founding && consul::Port::IsWanted(config_)) return coord::kConsulLevel;
+    if (said == 0 && founding && consul::Port::IsEnabled(config_)) return coord::kConsulLevel;
     return said == 0 && founding && config_.zookeeper ? coord::kZnodesLevel : said;
   }
 
@@ -317,7 +317,7 @@ class Node {
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
     options.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
-    if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_every_ms * 1'000'000;
+    if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_interval_ms * 1'000'000;
     options.open_progress = [this, said_ns = clock_.MonotonicNs()](std::uint64_t records, std::uint64_t of) mutable {
       if (clock_.MonotonicNs() < said_ns + kProgressNs) return;
       said_ns = clock_.MonotonicNs();
@@ -375,10 +375,10 @@ class Node {
     const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
     const host::HostHooks around = AroundTheGroup();
     Result<std::unique_ptr<host::GroupHost>> host =
-        host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
+        host::GroupHost::Start(options, services.ForSystemGroup(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
-    spaces_.emplace(spaces::SpaceNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0,
+    spaces_.emplace(spaces::SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
                                              std::bind_front(&Node::RestartInQuarantine, this)},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
@@ -424,10 +424,10 @@ class Node {
 
   host::HostHooks AroundTheGroup() {
     host::HostHooks around;
-    around.linked = [this] { return Linked(); };
-    around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
-    around.prepare_to_grow = [this] { return ListenToPeers(); };
-    around.let_leave = [this](ReplicaId member) { return spaces_->manager().admin().LetLeave(member); };
+    around.linked_members = [this] { return Linked(); };
+    around.max_feature_level = [this](ReplicaId member) { return LevelOf(member); };
+    around.before_add_member = [this] { return ListenToPeers(); };
+    around.before_remove_member = [this](ReplicaId member) { return spaces_->manager().admin().DrainBeforeRemoval(member); };
     around.problems = [this] {
       std::vector<std::string> all = set_back_->Problems();
       std::ranges::move(serving_.Problems(), std::back_inserter(all));
@@ -461,17 +461,17 @@ class Node {
       positions_kept_ns_ = now;
       memory_->PersistIfChanged();
     }
-    transport_->AdmitUnknown(!host_->catch_up_state().now());
+    transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
   }
 
   // Who the others are, and how they are.
   void FollowMembers() {
     set_back_.emplace(*memory_, machine(), host_->group(), random_);
     const auto met = [this](ReplicaId id) {
-      return id == config_.self || directory_->peers().contains(id) || memory_->of(id).incarnation;
+      return id == config_.self || directory_->peers().contains(id) || memory_->Get(id).incarnation;
     };
     reception_.emplace(config_, *host_, *set_back_,
-                       JoinHandler::Peers{[this](ReplicaId id) { return Linked().contains(id); }, met});
+                       JoinHandler::PeerHooks{[this](ReplicaId id) { return Linked().contains(id); }, met});
     relocation_.emplace(config_, *host_);
     leader_report_.emplace(config_, host_->group(), host_->backend(), *transport_, manager_);
     // Who was removed stays so, whatever is still to be executed.
@@ -513,7 +513,7 @@ class Node {
   std::unique_ptr<env::Disk> disk_;
   std::optional<DataDirectory> directory_;
   std::unique_ptr<wal::Log> log_;
-  std::optional<env::PeerMemory> memory_;
+  std::optional<env::IncarnationTracker> memory_;
   std::uint64_t positions_kept_ns_ = 0;
   std::unique_ptr<env::TcpTransport> transport_;
   std::unique_ptr<env::Transport> wrapped_transport_;  // the group's way to it, when there is one
@@ -525,17 +525,17 @@ class Node {
   std::optional<spaces::SpaceNode> spaces_;
   std::optional<MemberReplacer> set_back_;
   std::optional<JoinHandler> reception_;
-  std::optional<Relocation> relocation_;
-  std::optional<LeaderReport> leader_report_;
+  std::optional<PeerUrlUpdater> relocation_;
+  std::optional<LeaderReporter> leader_report_;
   std::unique_ptr<members::PeerTable> peer_table_;
-  std::optional<EarlyPort> early_port_;
-  Serving serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
+  std::optional<StartupProbeServer> early_port_;
+  ClientEndpoints serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
 };
 
 }  // namespace
 
 Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performance-unnecessary-value-param)
-  ActAsFirstProcess();
+  SetUpSignalsIfPid1();
   const Status logs = SetUpLog(config.log);
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
   LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + frontend::etcd::Options().server_version +

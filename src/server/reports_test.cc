@@ -31,7 +31,7 @@ using testing::HasSubstr;
 using testing::Not;
 
 // Dashboards and alerts ask for them by name.
-constexpr const char* kNumbers = R"(
+constexpr const char* kMetricNames = R"(
 etcd_cluster_version etcd_debugging_mvcc_compact_revision etcd_debugging_mvcc_current_revision
 etcd_debugging_mvcc_db_total_size_in_bytes etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watch_stream_total
 etcd_debugging_mvcc_watcher_total etcd_disk_backend_commit_duration_seconds etcd_disk_wal_fsync_duration_seconds
@@ -74,10 +74,10 @@ struct ReportsTest : testing::Test {
     log_options.identity = {ClusterId(7), kSelf, consensus::Protocol::kRaft};
     log = wal::Log::Open(disk, member.executor, std::move(log_options)).value();
   }
-  std::string Numbers(net::Listener* clients) {
+  std::string Metrics(net::Listener* clients) {
     const Reactors reactors(member.backend, member.executor, clients);
-    const host::FeatureLevelRaiser level(host::OptionsOfThree(), member.backend, member.clock,
-                                         [] { return host::FeatureLevelRaiser::Common{}; });
+    const host::FeatureLevelRaiser level(host::ThreeMemberOptions(), member.backend, member.clock,
+                                         [] { return host::FeatureLevelRaiser::MemberSupport{}; });
     return RenderMetrics({kSelf, member.group, level, *transport, *log, *member.machine, host::kQuota, [] { return 1; },
                           times, frontend, recovery, reactors});
   }
@@ -90,31 +90,31 @@ struct ReportsTest : testing::Test {
   std::unique_ptr<wal::Log> log;
   PeerTimes times;
   frontend::etcd::EtcdFrontend frontend{member.backend, member.executor, random};
-  std::string recovers;
-  RecoveryReport recovery{[this](const std::function<void(std::string_view)>& done) { done(recovers); }};
+  std::string recovery_state;
+  RecoveryReport recovery{[this](const std::function<void(std::string_view)>& done) { done(recovery_state); }};
 };
 
 TEST_F(ReportsTest, WithoutAPortForClientsThereAreAllNumbersButThePorts) {
-  const std::string alone = Numbers(nullptr);
-  EXPECT_THAT(alone, HasSubstr("\nquorate_is_leader 1\n"));
-  EXPECT_THAT(alone, HasSubstr("\nprocess_open_fds "));
-  EXPECT_THAT(alone, Not(HasSubstr("quorate_etcd_connections")));
+  const std::string without_port = Metrics(nullptr);
+  EXPECT_THAT(without_port, HasSubstr("\nquorate_is_leader 1\n"));
+  EXPECT_THAT(without_port, HasSubstr("\nprocess_open_fds "));
+  EXPECT_THAT(without_port, Not(HasSubstr("quorate_etcd_connections")));
   net::Reactor reactor(loop.context());
   net::Listener clients(reactor, {}, &frontend, &frontend);
-  const std::string all = Numbers(&clients);
+  const std::string all = Metrics(&clients);
   EXPECT_THAT(all, HasSubstr("\nquorate_etcd_connections 0\n"));
-  std::istringstream names(kNumbers);
+  std::istringstream names(kMetricNames);
   for (std::string name; names >> name;) EXPECT_THAT(all, HasSubstr("\n# TYPE " + name + " "));
 }
 
 TEST_F(ReportsTest, RecoveryHasNumbersForEachDatabase) {
-  EXPECT_THAT(Numbers(nullptr), HasSubstr("\nquorate_transactions_recovery 0\n"));
-  recovers = txn::EncodeReport({"n2", {{"orders", 3, 1'000, 2, ""}, {"stock", 0, 0, 0, "connection refused"}}});
-  const std::string numbers = Numbers(nullptr);
+  EXPECT_THAT(Metrics(nullptr), HasSubstr("\nquorate_transactions_recovery 0\n"));
+  recovery_state = txn::EncodeReport({"n2", {{"orders", 3, 1'000, 2, ""}, {"stock", 0, 0, 0, "connection refused"}}});
+  const std::string metrics = Metrics(nullptr);
   for (const char* line :
        {"recovery 1", "prepared{database=\"orders\"} 3", "for_people{database=\"orders\"} 2",
         "trouble{database=\"orders\"} 0", "prepared{database=\"stock\"} 0", "trouble{database=\"stock\"} 1"}) {
-    EXPECT_THAT(numbers, HasSubstr("\nquorate_transactions_" + std::string(line) + "\n"));
+    EXPECT_THAT(metrics, HasSubstr("\nquorate_transactions_" + std::string(line) + "\n"));
   }
 }
 
@@ -126,10 +126,10 @@ TEST_F(ReportsTest, WhatWaitsForAMomentOnEveryBusyMemberIsNotCalledBehind) {
   ServiceManager manager;
   ServeConfig config;
   config.self = kSelf;
-  LeaderReport report(config, member.group, member.backend, *transport, manager);
+  LeaderReporter report(config, member.group, member.backend, *transport, manager);
   std::uint64_t now_ns = 0;
-  const auto log_with_backlog = [&](std::uint64_t waiting) {
-    member.group.now.apply_queue_entries = waiting;
+  const auto log_with_backlog = [&](std::uint64_t backlog) {
+    member.group.current_status.apply_queue_entries = backlog;
     for (const std::uint64_t end = now_ns + 10 * kSecond; now_ns < end; now_ns += kSecond) report.Poll(now_ns);
     std::ifstream file(path);
     return std::string(std::istreambuf_iterator<char>(file), {});

@@ -144,7 +144,7 @@ class Simulation {
   // without faults. Such a run continues under the same load with fast flushes, and must then do enough.
   bool MakeUpForMissingEffort() {
     const auto missing = [this] {
-      return !MissingEffort().empty() || !zookeeper_.HaveDoneEnough() || !consul_.HaveDoneEnough();
+      return !MissingEffort().empty() || !zookeeper_.HasEnoughCoverage() || !consul_.HasEnoughCoverage();
     };
     for (; extra_turns_ < kExtraTurnsMax && missing(); ++extra_turns_) {
       for (const auto& member : cluster_.members()) member->set_flush_max_ns(kMillisecond);
@@ -376,7 +376,7 @@ class Simulation {
   SessionClients sessions_;
   LockClients locks_;
   zookeeper::Clients zookeeper_;
-  Tenants tenants_;
+  SpaceWorkload tenants_;
   consul::Clients consul_;
   across::Clients transactions_;
   Churn churn_;

@@ -27,10 +27,10 @@ namespace quorate::fleet {
 
 class SpaceManager;
 
-class Backends final : public coord::Spaces {
+class SpaceBackends final : public coord::SpaceProvider {
  public:
-  explicit Backends(SpaceManager& manager);
-  ~Backends() override;
+  explicit SpaceBackends(SpaceManager& manager);
+  ~SpaceBackends() override;
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
   std::shared_ptr<coord::Backend> Find(GroupId group) override;  // whose calls keep the space at home
@@ -40,7 +40,7 @@ class Backends final : public coord::Spaces {
     edge::FastPath& fast_path;
     edge::MainThreadHub* hub;  // null: there are no reactors
   };
-  Handle Reach(GroupId group);  // REQUIRES another than group 1
+  Handle OpenHandle(GroupId group);  // REQUIRES another than group 1
 
   // In the place of the former ones, from which all is recalled. REQUIRES FleetOptions::has_reactors, or none.
   void SetWorkers(std::vector<env::Executor*> reactors);
@@ -49,16 +49,16 @@ class Backends final : public coord::Spaces {
   // The node whose copy a backend that is held asks now; 0: none.
   ReplicaId ServedBy(GroupId group) const;
   // The URLs at which a node leads to a space, for its member list. Without, that names none.
-  using Addresses = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
-  void NameAddressesBy(Addresses addresses);
+  using AddressResolver = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
+  void SetAddressResolver(AddressResolver resolver);
   // `changed` is called when a backend's cluster() or its node may have, before the answers that would show it; not
   // while the space is lent.
-  void OnViews(std::function<void(GroupId)> changed);
+  void SetViewListener(std::function<void(GroupId)> on_change);
   Accounts accounts() const;  // all are 0 when nobody asks or watches
 
  private:
-  class Parts;
-  const std::unique_ptr<Parts> parts_;
+  class Impl;
+  const std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace quorate::fleet

@@ -128,7 +128,7 @@ void Compactor::Judge(std::shared_ptr<std::vector<Row>> rows, std::size_t from) 
       }
     }
     for (const Point& point : gone) {
-      parts_.size_bytes -= KeyspaceParts::SizeOf(point);
+      parts_.size_bytes -= KeyspaceState::SizeOf(point);
       if (point.revision < first_) step->older.push_back(EncodeRecordKey(point.key()));
     }
     bool keep = history != nullptr && history->Contains(row.key);

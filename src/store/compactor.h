@@ -26,7 +26,7 @@ class Compactor {
   // second, more than can be written.
   static constexpr std::uint64_t kPauseNs = 2'000'000;
 
-  explicit Compactor(KeyspaceParts& parts) : parts_(parts), timeline_(parts.timeline) {}
+  explicit Compactor(KeyspaceState& parts) : parts_(parts), timeline_(parts.timeline) {}
 
   // Something is to be done, or may be.
   void Wake();
@@ -51,8 +51,8 @@ class Compactor {
   void Retry(std::function<void()> what);
   std::function<void()> Guarded(std::function<void()> what);
 
-  KeyspaceParts& parts_;
-  TimelineParts& timeline_;
+  KeyspaceState& parts_;
+  TimelineState& timeline_;
   bool running_ = false;
   Revision first_ = 0;  // the pass covers the records of [first_, at_]
   Revision at_ = 0;

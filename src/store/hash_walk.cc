@@ -21,7 +21,7 @@ Status HashWalk::ReadChunk(ImageReader& reader, std::size_t most, Cursor* cursor
                           std::to_string(written) + " were written");
 }
 
-void HashWalk::Count(const KeyspaceParts& parts, Revision compacted, Revision at, const Rows& rows,
+void HashWalk::Count(const KeyspaceState& parts, Revision compacted, Revision at, const Rows& rows,
                      std::uint32_t* crc) {
   for (const auto& [table_key, row] : rows) {
     const RecordKey key = DecodeRecordKey(table_key);
@@ -37,7 +37,7 @@ void HashWalk::Count(const KeyspaceParts& parts, Revision compacted, Revision at
   }
 }
 
-Result<std::uint32_t> HashWalk::Blocking(const KeyspaceParts& parts, Revision at) {
+Result<std::uint32_t> HashWalk::Blocking(const KeyspaceState& parts, Revision at) {
   ImageReader reader(parts.timeline.buffer.Pin());
   std::uint32_t crc = 0;
   Cursor cursor;
@@ -50,7 +50,7 @@ Result<std::uint32_t> HashWalk::Blocking(const KeyspaceParts& parts, Revision at
 }
 
 void HashWalk::Start() {
-  if (at_ < parts_.compact_revision) return done_(std::optional<Keyspace::Hashed>());
+  if (at_ < parts_.compact_revision) return done_(std::optional<Keyspace::HashResult>());
   compacted_ = parts_.compact_revision;
   reader_ = std::make_shared<ImageReader>(timeline_.buffer.Pin());
   cursor_ = std::make_shared<Cursor>();
@@ -76,7 +76,7 @@ void HashWalk::ReadNext() {
 void HashWalk::OnRows(const Rows& rows) {
   if (compacted_ != parts_.compact_revision) return Start();  // what is kept has changed
   Count(parts_, compacted_, at_, rows, &crc_);
-  if (rows.size() < timeline_.rows.hash_chunk) return done_(std::optional<Keyspace::Hashed>({crc_, compacted_}));
+  if (rows.size() < timeline_.rows.hash_chunk) return done_(std::optional<Keyspace::HashResult>({crc_, compacted_}));
   ReadNext();
 }
 

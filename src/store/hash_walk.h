@@ -20,14 +20,14 @@ namespace quorate::store {
 
 class HashWalk : public std::enable_shared_from_this<HashWalk> {
  public:
-  using Done = std::function<void(Result<std::optional<Keyspace::Hashed>>)>;
+  using Done = std::function<void(Result<std::optional<Keyspace::HashResult>>)>;
 
-  HashWalk(const KeyspaceParts& parts, Revision at, Done done)
+  HashWalk(const KeyspaceState& parts, Revision at, Done done)
       : parts_(parts), timeline_(parts.timeline), at_(at), done_(std::move(done)) {}
 
   void Start();
   // The same at once.
-  static Result<std::uint32_t> Blocking(const KeyspaceParts& parts, Revision at);
+  static Result<std::uint32_t> Blocking(const KeyspaceState& parts, Revision at);
 
  private:
   using Rows = std::vector<std::pair<std::string, std::string>>;
@@ -37,12 +37,12 @@ class HashWalk : public std::enable_shared_from_this<HashWalk> {
   };
 
   static Status ReadChunk(ImageReader& reader, std::size_t most, Cursor* cursor, Rows* rows);
-  static void Count(const KeyspaceParts& parts, Revision compacted, Revision at, const Rows& rows, std::uint32_t* crc);
+  static void Count(const KeyspaceState& parts, Revision compacted, Revision at, const Rows& rows, std::uint32_t* crc);
   void ReadNext();
   void OnRows(const Rows& rows);
 
-  const KeyspaceParts& parts_;
-  TimelineParts& timeline_;
+  const KeyspaceState& parts_;
+  TimelineState& timeline_;
   const Revision at_;
   Done done_;
   Revision compacted_ = 0;

@@ -38,7 +38,7 @@ struct ReadSet {
   std::vector<RecordKey> missing;
   absl::btree_map<RecordKey, Bytes> loaded;
   std::uint64_t loaded_bytes = 0;
-  bool keeps = false;  // also what the cache has: the transaction that reads it later may push it out before
+  bool retain_cache_hits = false;  // also what the cache has: the transaction that reads it later may push it out before
 
   const Bytes* Find(RecordKey key) const {
     const auto found = loaded.find(key);
@@ -48,12 +48,12 @@ struct ReadSet {
 
 // How many bytes of records reads may still bring together. One that finds too little left takes nothing more.
 struct ReadBudget {
-  std::uint64_t left = 0;
+  std::uint64_t remaining = 0;
   bool exceeded = false;
 
   bool TryConsume(std::uint64_t bytes) {
-    exceeded = exceeded || bytes > left;
-    if (!exceeded) left -= bytes;
+    exceeded = exceeded || bytes > remaining;
+    if (!exceeded) remaining -= bytes;
     return !exceeded;
   }
 };
@@ -104,14 +104,14 @@ class Keyspace {
                                std::int64_t limit = 0) const = 0;
   // Where a read of the range may stop so as to look at no more than so many keys and about so many bytes: the first
   // key that is left for later. Empty: nothing is.
-  virtual std::string StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
+  virtual std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                              std::uint64_t max_bytes) const = 0;
 
   // A hint: fetches what puts of these keys will touch into the processor's cache.
-  virtual void ExpectPuts(std::span<const std::string_view> keys) const = 0;
+  virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;
   // Both REQUIRE a transaction of the timeline to be open. `own` is the model's, and stays empty for etcd's.
-  virtual void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own = {}) = 0;
-  virtual bool Delete(std::string_view key, std::string_view own = {}) = 0;  // false: there is none
+  virtual void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data = {}) = 0;
+  virtual bool Delete(std::string_view key, std::string_view model_data = {}) = 0;  // false: there is none
 
   // REQUIRES compact_revision() < at <= revision(). Only says so, to the tables too; the work is done later.
   virtual void Compact(Revision at) = 0;
@@ -119,12 +119,12 @@ class Keyspace {
   // CRC-32C over the rows of kKv (which name the values' checksums) that compaction at compact_revision() keeps, up to
   // `at`. Independent of how far the removal is.
   virtual std::uint32_t Hash(Revision at) const = 0;  // blocks
-  struct Hashed {
+  struct HashResult {
     std::uint32_t hash = 0;
     Revision compact_revision = 0;
   };
   // In pieces, in the pool. Nothing: `at` was compacted meanwhile.
-  virtual void StartHash(Revision at, std::function<void(Result<std::optional<Hashed>>)> done) = 0;
+  virtual void StartHash(Revision at, std::function<void(Result<std::optional<HashResult>>)> done) = 0;
 
   virtual std::uint64_t size_bytes() const = 0;         // retained history; depends on how far the removal is
   virtual std::uint64_t size_in_use_bytes() const = 0;  // live keys

@@ -140,7 +140,7 @@ void ModelTest::Transact() {
       EXPECT_EQ(Text(*read), now.at(key).AsKv());
     }
   }
-  EXPECT_EQ(store_.timeline().wrote(), !expected.empty());
+  EXPECT_EQ(store_.timeline().has_writes(), !expected.empty());
   EXPECT_EQ(store_.Commit().size(), expected.size());
   late_.Commit();
   if (!expected.empty()) ++model_.revision;

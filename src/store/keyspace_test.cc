@@ -26,7 +26,7 @@ TEST(KeyspaceRevision, OnePerTransactionHoweverManyOperations) {
   h.timeline().Begin();
   h->Put("a", Value("1"), 0);
   h->Put("b", Value("2"), 0);
-  EXPECT_TRUE(h.timeline().wrote());
+  EXPECT_TRUE(h.timeline().has_writes());
   EXPECT_EQ(h->revision(), 1);
   const std::vector<Event> events = h.Commit();
   EXPECT_EQ(h->revision(), 2);
@@ -40,7 +40,7 @@ TEST(KeyspaceRevision, NoneForAnEmptyTransactionOrADeletionOfNothing) {
   Harness h;
   h.timeline().Begin();
   EXPECT_FALSE(h->Delete("a"));
-  EXPECT_FALSE(h.timeline().wrote());
+  EXPECT_FALSE(h.timeline().has_writes());
   EXPECT_TRUE(h.Commit().empty());
   EXPECT_EQ(h->revision(), 1);
   h.Put("a", "1");
@@ -123,10 +123,10 @@ TEST(KeyspaceRange, TheCountIsOfAllKeysWhateverTheLimit) {
 TEST(KeyspaceRange, ALongOneIsReadInPartsOfSoManyKeysOrBytes) {
   Harness h;
   for (const char* key : {"a", "b", "c"}) h.Put(key, std::string(100, 'x'));
-  EXPECT_EQ(h->StopOf("a", "z", 2, 1'000'000), "c");
-  EXPECT_EQ(h->StopOf("a", "z", 1'000, 150), "c");
-  EXPECT_EQ(h->StopOf("a", "z", 1'000, 1), "b") << "one at least";
-  EXPECT_EQ(h->StopOf("a", "z", 3, 1'000'000), "");
+  EXPECT_EQ(h->FindChunkEnd("a", "z", 2, 1'000'000), "c");
+  EXPECT_EQ(h->FindChunkEnd("a", "z", 1'000, 150), "c");
+  EXPECT_EQ(h->FindChunkEnd("a", "z", 1'000, 1), "b") << "one at least";
+  EXPECT_EQ(h->FindChunkEnd("a", "z", 3, 1'000'000), "");
 }
 
 TEST(KeyspaceRange, CountOnlyBringsNoKeysAndKeysOnlyNoValues) {

@@ -12,7 +12,7 @@ namespace quorate::store {
 namespace {
 
 constexpr std::uint64_t kResponseOverheadBytes = 80;  // a key in an answer, besides its texts
-constexpr std::size_t kExpectedAtOnce = 32;
+constexpr std::size_t kPrefetchBatchSize = 32;
 
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
@@ -23,23 +23,23 @@ std::string CompactRevisionKey(Model model) {
 }  // namespace
 
 Status ModelKeyspace::Load(const EngineView& view) {
-  return LoadRevision(view, CompactRevisionKey(parts_.model), &parts_.compact_revision);
+  return LoadRevision(view, CompactRevisionKey(state_.model), &state_.compact_revision);
 }
 
 // The newest revision a read can name is an open transaction's own, once it wrote.
 void ModelKeyspace::CheckReadable(Revision at) const {
   const Revision newest = timeline().revision + (timeline().transaction.events.empty() ? 0 : 1);
-  CHECK(parts_.compact_revision <= at && at <= newest)
-      << "read at revision " << at << ", readable are " << parts_.compact_revision << " to " << newest;
+  CHECK(state_.compact_revision <= at && at <= newest)
+      << "read at revision " << at << ", readable are " << state_.compact_revision << " to " << newest;
 }
 
 std::optional<KeyValue> ModelKeyspace::Get(std::string_view key, Revision at, ReadSet* reads) const {
   if (at != 0) CheckReadable(at);
-  const KeyHistory* history = parts_.index.Find(key);
+  const KeyHistory* history = state_.index.Find(key);
   if (history == nullptr) return std::nullopt;
   const Point* point = at == 0 ? &history->newest() : history->At(at);
   if (point == nullptr || point->tombstone != 0) return std::nullopt;
-  const std::optional<Bytes> record = timeline().RecordOf(*history, *point, reads);
+  const std::optional<Bytes> record = timeline().FindRecord(*history, *point, reads);
   if (!record) return std::nullopt;
   return MustDecodePut(*record);
 }
@@ -51,7 +51,7 @@ std::optional<KeyValue> ModelKeyspace::KeyOnly(const KeyHistory& history, const 
   if (meta != nullptr) {
     return KeyValue{Bytes::Copy(history.key()), {}, meta->create, point.revision, meta->version, meta->lease, {}};
   }
-  const std::optional<Bytes> record = timeline().RecordOf(history, point, reads);
+  const std::optional<Bytes> record = timeline().FindRecord(history, point, reads);
   if (!record) return std::nullopt;
   KeyValue kv = MustDecodePut(*record);
   kv.value = Bytes();
@@ -63,7 +63,7 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
                                  ReadSet* reads) const {
   if (options.revision != 0) CheckReadable(options.revision);
   RangeResult result;
-  parts_.index.ForEach(key, end, [&](const KeyHistory& history) {
+  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     const Point* point = options.revision == 0 ? &history.newest() : history.At(options.revision);
     if (point == nullptr || point->tombstone != 0) return;
     ++result.count;
@@ -72,7 +72,7 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
     if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return;
     if (options.keys_only) {
       if (std::optional<KeyValue> kv = KeyOnly(history, *point, reads)) result.kvs.push_back(*std::move(kv));
-    } else if (const std::optional<Bytes> record = timeline().RecordOf(history, *point, reads)) {
+    } else if (const std::optional<Bytes> record = timeline().FindRecord(history, *point, reads)) {
       result.kvs.push_back(MustDecodePut(*record));
     }
   });
@@ -83,7 +83,7 @@ bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Rev
   if (since >= revision()) return since > revision();
   if (since < compact_revision() && !(end.empty() && Exists(key))) return true;
   bool changed = false;
-  parts_.index.ForEach(key, end, [&](const KeyHistory& history) {
+  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     changed = history.newest().revision > since;
     return !changed;
   });
@@ -93,7 +93,7 @@ bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Rev
 std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const {
   std::uint64_t bytes = 0;
   std::int64_t count = 0;
-  parts_.index.ForEach(key, end, [&](const KeyHistory& history) {
+  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     const Point* point = at == 0 ? &history.newest() : history.At(at);
     if (point == nullptr || point->tombstone != 0 || (limit > 0 && ++count > limit)) return;
     bytes += point->record_size;
@@ -101,21 +101,21 @@ std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, 
   return bytes;
 }
 
-std::string ModelKeyspace::StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
+std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                                   std::uint64_t max_bytes) const {
-  std::string stop;
+  std::string chunk_end;
   std::size_t keys = 0;
   std::uint64_t bytes = 0;
-  parts_.index.ForEach(key, end, [&](const KeyHistory& history) {
+  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     if (keys >= max_keys || bytes >= max_bytes) {
-      stop = history.key();
+      chunk_end = history.key();
       return false;
     }
     ++keys;
     bytes += history.newest().record_size;
     return true;
   });
-  return stop;
+  return chunk_end;
 }
 
 void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
@@ -126,7 +126,7 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   const KeyValue& kv = record->kv;
   const Point point{key.revision, record->tombstone, key.sub, static_cast<std::uint32_t>(encoded.size())};
   if (history != nullptr && history->alive()) transaction.Supersede(*history);
-  history = parts_.Add(history, kv.key.view(), point, {kv.create_revision, kv.version, kv.lease});
+  history = state_.Add(history, kv.key.view(), point, {kv.create_revision, kv.version, kv.lease});
   if (record->tombstone) {
     timeline().cache.Remove(history);
   } else {
@@ -138,14 +138,14 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
 
 // A put follows four pointers, each to memory that is seldom in the cache. Taken step by step for many keys, they are
 // waited for together.
-void ModelKeyspace::ExpectPuts(std::span<const std::string_view> keys) const {
-  std::array<const KeyHistory*, kExpectedAtOnce> histories{};
+void ModelKeyspace::PrefetchForPuts(std::span<const std::string_view> keys) const {
+  std::array<const KeyHistory*, kPrefetchBatchSize> histories{};
   for (; !keys.empty(); keys = keys.subspan(std::min(keys.size(), histories.size()))) {
-    const auto some = keys.first(std::min(keys.size(), histories.size()));
-    for (const std::string_view key : some) parts_.index.ExpectFind(key);
+    const auto batch = keys.first(std::min(keys.size(), histories.size()));
+    for (const std::string_view key : batch) state_.index.ExpectFind(key);
     std::size_t count = 0;
-    for (const std::string_view key : some) {
-      if (const KeyHistory* history = parts_.index.Find(key)) histories.at(count++) = history;
+    for (const std::string_view key : batch) {
+      if (const KeyHistory* history = state_.index.Find(key)) histories.at(count++) = history;
     }
     for (const KeyHistory* history : std::span(histories).first(count)) {
       history->ExpectAppend();
@@ -154,9 +154,9 @@ void ModelKeyspace::ExpectPuts(std::span<const std::string_view> keys) const {
   }
 }
 
-void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own) {
+void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data) {
   CHECK(timeline().transaction.open);
-  KeyHistory* history = parts_.index.Find(key);
+  KeyHistory* history = state_.index.Find(key);
   const Revision next = timeline().revision + 1;
   Revision create = next;
   std::int64_t version = 1;
@@ -167,28 +167,28 @@ void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, s
   } else if (history != nullptr && QUORATE_BUG(mvcc_version_survives_deletion)) {
     const Point* before = history->At(history->newest().revision - 1);
     if (before != nullptr) {
-      version = MustDecodePut(*timeline().RecordOf(*history, *before, nullptr)).version + 1;
+      version = MustDecodePut(*timeline().FindRecord(*history, *before, nullptr)).version + 1;
     }
   }
-  Append(history, EncodePut(key, value.view(), create, next, version, lease, {parts_.model, own}));
+  Append(history, EncodePut(key, value.view(), create, next, version, lease, {state_.model, model_data}));
   ++puts_;
 }
 
-bool ModelKeyspace::Delete(std::string_view key, std::string_view own) {
+bool ModelKeyspace::Delete(std::string_view key, std::string_view model_data) {
   CHECK(timeline().transaction.open);
-  KeyHistory* history = parts_.index.Find(key);
+  KeyHistory* history = state_.index.Find(key);
   if (history == nullptr || !history->alive()) return false;
-  Append(history, EncodeTombstone(key, timeline().revision + 1, {parts_.model, own}));
+  Append(history, EncodeTombstone(key, timeline().revision + 1, {state_.model, model_data}));
   ++deletes_;
   return true;
 }
 
 void ModelKeyspace::Compact(Revision at) {
   CHECK(!timeline().transaction.open);
-  CHECK(parts_.compact_revision < at && at <= revision())
-      << "compaction at " << at << " of " << revision() << ", last was at " << parts_.compact_revision;
+  CHECK(state_.compact_revision < at && at <= revision())
+      << "compaction at " << at << " of " << revision() << ", last was at " << state_.compact_revision;
   WriteBuffer& buffer = timeline().buffer;
-  SaveRevision(buffer, CompactRevisionKey(parts_.model), at, &parts_.compact_revision);
+  SaveRevision(buffer, CompactRevisionKey(state_.model), at, &state_.compact_revision);
   // Not from within an Apply: what compaction removes belongs to no entry.
   buffer.engine().executor().Post([this, alive = std::weak_ptr<const bool>(timeline().alive)] {
     if (!alive.expired()) compactor_.Wake();
@@ -197,20 +197,20 @@ void ModelKeyspace::Compact(Revision at) {
 
 std::uint32_t ModelKeyspace::Hash(Revision at) const {
   CheckReadable(at);
-  const Result<std::uint32_t> hash = HashWalk::Blocking(parts_, at);
+  const Result<std::uint32_t> hash = HashWalk::Blocking(state_, at);
   CHECK(hash.ok()) << hash.status().message();
   return *hash;
 }
 
 void ModelKeyspace::StartHash(Revision at, HashWalk::Done done) {
   CheckReadable(at);
-  std::make_shared<HashWalk>(parts_, at, std::move(done))->Start();
+  std::make_shared<HashWalk>(state_, at, std::move(done))->Start();
 }
 
 KeyspaceStats ModelKeyspace::stats() const {
   KeyspaceStats stats;
-  stats.keys = parts_.index.size();
-  stats.live_keys = parts_.live_keys;
+  stats.keys = state_.index.size();
+  stats.live_keys = state_.live_keys;
   stats.puts = puts_;
   stats.deletes = deletes_;
   stats.compaction_backlog = static_cast<std::uint64_t>(compactor_.behind());

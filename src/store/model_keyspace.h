@@ -12,50 +12,50 @@ namespace quorate::store {
 
 class ModelKeyspace final : public Keyspace {
  public:
-  ModelKeyspace(TimelineParts& timeline, Model model) : parts_(timeline, model), compactor_(parts_) {}
+  ModelKeyspace(TimelineState& timeline, Model model) : state_(timeline, model), compactor_(state_) {}
 
   // The compact revision; records come through parts().
   Status Load(const EngineView& view);
   void Start() { compactor_.Wake(); }
-  KeyspaceParts& parts() { return parts_; }
+  KeyspaceState& state() { return state_; }
 
   Revision revision() const override { return timeline().revision; }
-  Revision compact_revision() const override { return parts_.compact_revision; }
+  Revision compact_revision() const override { return state_.compact_revision; }
   std::optional<KeyValue> Get(std::string_view key, Revision at, ReadSet* reads) const override;
   RangeResult Range(std::string_view key, std::string_view end, const RangeOptions& options,
                     ReadSet* reads) const override;
   bool Exists(std::string_view key) const override {
-    const KeyHistory* history = parts_.index.Find(key);
+    const KeyHistory* history = state_.index.Find(key);
     return history != nullptr && history->alive();
   }
   std::optional<KeyValue> GetMeta(std::string_view key) const override {
-    const KeyHistory* history = parts_.index.Find(key);
+    const KeyHistory* history = state_.index.Find(key);
     if (history == nullptr || !history->alive()) return std::nullopt;
     return KeyOnly(*history, history->newest(), nullptr);
   }
   bool ChangedSince(std::string_view key, std::string_view end, Revision since) const override;
   std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
-  std::string StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
+  std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                      std::uint64_t max_bytes) const override;
 
-  void ExpectPuts(std::span<const std::string_view> keys) const override;
-  void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own) override;
-  bool Delete(std::string_view key, std::string_view own) override;
+  void PrefetchForPuts(std::span<const std::string_view> keys) const override;
+  void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data) override;
+  bool Delete(std::string_view key, std::string_view model_data) override;
   void Compact(Revision at) override;
 
   std::uint32_t Hash(Revision at) const override;
   void StartHash(Revision at, HashWalk::Done done) override;
-  std::uint64_t size_bytes() const override { return parts_.size_bytes; }
-  std::uint64_t size_in_use_bytes() const override { return parts_.size_in_use_bytes; }
+  std::uint64_t size_bytes() const override { return state_.size_bytes; }
+  std::uint64_t size_in_use_bytes() const override { return state_.size_in_use_bytes; }
   KeyspaceStats stats() const override;
 
  private:
-  TimelineParts& timeline() const { return parts_.timeline; }
+  TimelineState& timeline() const { return state_.timeline; }
   void CheckReadable(Revision at) const;
   std::optional<KeyValue> KeyOnly(const KeyHistory& history, const Point& point, ReadSet* reads) const;
   void Append(KeyHistory* history, Bytes encoded);
 
-  KeyspaceParts parts_;
+  KeyspaceState state_;
   Compactor compactor_;
   std::uint64_t puts_ = 0;
   std::uint64_t deletes_ = 0;

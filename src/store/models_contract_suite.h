@@ -24,18 +24,18 @@
 namespace quorate::store {
 
 // One model's keys as a map of all that was ever written to them.
-struct SimpleRecord {
+struct ReferenceRecord {
   RecordKey at;
   bool deleted = false;
   std::string text;  // all that a read gives
 };
-struct SimpleKeyspace {
-  std::map<std::string, std::vector<SimpleRecord>> keys;
+struct ReferenceKeyspace {
+  std::map<std::string, std::vector<ReferenceRecord>> keys;
   Revision compacted = 0;
 
-  static const SimpleRecord* NewestAt(const std::vector<SimpleRecord>& records, Revision at) {
-    const SimpleRecord* newest = nullptr;
-    for (const SimpleRecord& record : records) {
+  static const ReferenceRecord* NewestAt(const std::vector<ReferenceRecord>& records, Revision at) {
+    const ReferenceRecord* newest = nullptr;
+    for (const ReferenceRecord& record : records) {
       if (record.at.revision <= at) newest = &record;
     }
     return newest;
@@ -43,7 +43,7 @@ struct SimpleKeyspace {
   std::vector<std::string> LiveAt(Revision at) const {
     std::vector<std::string> live;
     for (const auto& [key, records] : keys) {
-      const SimpleRecord* newest = NewestAt(records, at);
+      const ReferenceRecord* newest = NewestAt(records, at);
       if (newest != nullptr && !newest->deleted) live.push_back(newest->text);
     }
     return live;
@@ -52,8 +52,8 @@ struct SimpleKeyspace {
   std::map<RecordKey, std::string> Kept() const {
     std::map<RecordKey, std::string> kept;
     for (const auto& [key, records] : keys) {
-      const SimpleRecord* newest = NewestAt(records, compacted);
-      for (const SimpleRecord& record : records) {
+      const ReferenceRecord* newest = NewestAt(records, compacted);
+      for (const ReferenceRecord& record : records) {
         const bool last = &record == newest && (!record.deleted || record.at.revision == compacted);
         if (last || record.at.revision > compacted) kept.emplace(record.at, record.text);
       }
@@ -68,7 +68,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
 
   Keyspace& keys(Model model) { return timeline_->keyspace(model); }
   // Lets time pass, and the engine work, until `ready`.
-  void Until(const std::function<bool()>& ready) {
+  void RunUntil(const std::function<bool()>& ready) {
     while (!ready() && !HasFatalFailure()) {
       under_test_->RunTimers();
       bool answered = false;
@@ -92,7 +92,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
   void Flush() {
     bool flushed = false;
     buffer_->Flush([&](const Status& status) { flushed = status.ok(); });
-    Until([&] { return flushed; });
+    RunUntil([&] { return flushed; });
   }
   void Restart() {
     Flush();
@@ -123,9 +123,9 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
     int steps = 0;
     const auto done = [&](const Status& status) { steps += status.ok() ? 1 : 100; };
     install->Add(std::move(rows), done);
-    Until([&] { return steps == 1; });
+    RunUntil([&] { return steps == 1; });
     install->Finish({{Table::kLocal, std::string(LocalState::kKey), local}}, done);
-    Until([&] { return steps == 2; });
+    RunUntil([&] { return steps == 2; });
     Open();
   }
 
@@ -135,9 +135,9 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
     buffer_->Commit(buffer_->applied().Next());
     return events;
   }
-  Revision Put(Model model, std::string_view key, std::string value, std::string_view own = {}) {
+  Revision Put(Model model, std::string_view key, std::string value, std::string_view model_data = {}) {
     Begin();
-    keys(model).Put(key, Bytes(std::move(value)), 0, own);
+    keys(model).Put(key, Bytes(std::move(value)), 0, model_data);
     Commit();
     return timeline_->revision();
   }
@@ -150,21 +150,21 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
   void Compact(Model model, Revision at) {
     keys(model).Compact(at);
     buffer_->Commit(buffer_->applied().Next());
-    Until([&] { return keys(model).stats().compaction_backlog == 0; });
+    RunUntil([&] { return keys(model).stats().compaction_backlog == 0; });
     Flush();
   }
 
-  static std::string Text(const KeyValue& kv) {
+  static std::string Format(const KeyValue& kv) {
     std::string text = kv.key.ToString() + "=" + kv.value.ToString();
     if (!kv.own.empty()) text += " own " + kv.own.ToString();
     return text + " " + std::to_string(kv.create_revision) + "/" + std::to_string(kv.mod_revision) + "/" +
            std::to_string(kv.version);
   }
-  static std::string TextOfDeleted(std::string_view key) { return std::string(key) + " is deleted"; }
-  std::vector<std::string> All(Model model, Revision at = 0) {
+  static std::string FormatDeleted(std::string_view key) { return std::string(key) + " is deleted"; }
+  std::vector<std::string> RangeAll(Model model, Revision at = 0) {
     const std::string_view everything("\0", 1);
     std::vector<std::string> all;
-    for (const KeyValue& kv : keys(model).Range(everything, everything, {.revision = at}).kvs) all.push_back(Text(kv));
+    for (const KeyValue& kv : keys(model).Range(everything, everything, {.revision = at}).kvs) all.push_back(Format(kv));
     return all;
   }
   std::vector<std::string> History(Model model) {
@@ -174,24 +174,24 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
       next = 1 + timeline_->History(model, next, to, 7, [&](const Event& event) {
         EXPECT_EQ(event.model, model);
         const bool deleted = event.type == Event::Type::kDelete;
-        events.push_back(deleted ? TextOfDeleted(event.kv.key.view()) : Text(event.kv));
+        events.push_back(deleted ? FormatDeleted(event.kv.key.view()) : Format(event.kv));
       });
     }
     return events;
   }
   // Where records lie in the engine.
-  std::vector<RecordKey> Places() {
-    std::vector<RecordKey> places;
+  std::vector<RecordKey> StoredRecordKeys() {
+    std::vector<RecordKey> record_keys;
     const Status status = under_test_->engine().Pin()->Scan(Table::kKv, {}, {}, [&](std::string_view key, auto) {
-      places.push_back(DecodeRecordKey(key));
+      record_keys.push_back(DecodeRecordKey(key));
       return true;
     });
     EXPECT_TRUE(status.ok()) << status.message();
-    return places;
+    return record_keys;
   }
 
-  void WriteSome(std::mt19937_64& random, ByModel<SimpleKeyspace>& simple);
-  void CheckAll(std::mt19937_64& random, const ByModel<SimpleKeyspace>& simple);
+  void WriteRandomTransaction(std::mt19937_64& random, ByModel<ReferenceKeyspace>& reference);
+  void CheckAll(std::mt19937_64& random, const ByModel<ReferenceKeyspace>& reference);
 
   std::unique_ptr<EngineUnderTest> under_test_;
   std::unique_ptr<WriteBuffer> buffer_;
@@ -214,22 +214,22 @@ TEST_P(ModelsContract, OneKeyInTwoModelsKeepsTwoHistories) {
   const std::string lock_at_3 = "a=" + large + " own owner 3/3/1";
   const auto check = [&](std::string_view when) {
     EXPECT_EQ(timeline_->revision(), 7) << when;
-    EXPECT_THAT(All(Model::kEtcd), ElementsAre("a=3 2/6/3")) << when;
-    EXPECT_THAT(All(Model::kEtcd, 5), ElementsAre(etcd_at_4)) << when;
-    EXPECT_THAT(All(Model::kLock), ElementsAre("a=4 7/7/1")) << when;
-    EXPECT_THAT(All(Model::kZnode), ElementsAre()) << when;
+    EXPECT_THAT(RangeAll(Model::kEtcd), ElementsAre("a=3 2/6/3")) << when;
+    EXPECT_THAT(RangeAll(Model::kEtcd, 5), ElementsAre(etcd_at_4)) << when;
+    EXPECT_THAT(RangeAll(Model::kLock), ElementsAre("a=4 7/7/1")) << when;
+    EXPECT_THAT(RangeAll(Model::kZnode), ElementsAre()) << when;
   };
   EXPECT_THAT(History(Model::kEtcd), ElementsAre("a=1 2/2/1", etcd_at_4, "a=3 2/6/3"));
-  EXPECT_THAT(History(Model::kLock), ElementsAre(lock_at_3, "a=held own next 3/4/2", TextOfDeleted("a"), "a=4 7/7/1"));
+  EXPECT_THAT(History(Model::kLock), ElementsAre(lock_at_3, "a=held own next 3/4/2", FormatDeleted("a"), "a=4 7/7/1"));
   check("at first");
   Restart();
   check("after a restart");
   Compact(Model::kEtcd, 5);
-  EXPECT_THAT(All(Model::kLock, 3), ElementsAre(lock_at_3)) << "it was not compacted";
+  EXPECT_THAT(RangeAll(Model::kLock, 3), ElementsAre(lock_at_3)) << "it was not compacted";
   EXPECT_THAT(History(Model::kEtcd), ElementsAre("a=3 2/6/3"));
   check("after a compaction of etcd's");
   Reinstall();
-  EXPECT_THAT(All(Model::kLock, 3), ElementsAre(lock_at_3));
+  EXPECT_THAT(RangeAll(Model::kLock, 3), ElementsAre(lock_at_3));
   EXPECT_EQ(keys(Model::kEtcd).compact_revision(), 5);
   check("from a snapshot");
   Compact(Model::kLock, 6);
@@ -247,8 +247,8 @@ TEST_P(ModelsContract, ARecordOfAnotherModelAmongManyThatGoStays) {
   for (int i = 0; i < 20; ++i) Put(Model::kEtcd, "k", std::to_string(i));
   Flush();
   Compact(Model::kEtcd, timeline_->revision());
-  EXPECT_THAT(Places(), testing::ElementsAre(RecordKey{lock, 0}, RecordKey{timeline_->revision(), 0}));
-  EXPECT_THAT(All(Model::kLock), testing::SizeIs(1));
+  EXPECT_THAT(StoredRecordKeys(), testing::ElementsAre(RecordKey{lock, 0}, RecordKey{timeline_->revision(), 0}));
+  EXPECT_THAT(RangeAll(Model::kLock), testing::SizeIs(1));
 }
 
 TEST_P(ModelsContract, NoCompactionTakesTheLastRevision) {
@@ -264,52 +264,52 @@ TEST_P(ModelsContract, NoCompactionTakesTheLastRevision) {
   EXPECT_EQ(Put(Model::kEtcd, "a", "2"), last + 1);
 }
 
-inline void ModelsContract::WriteSome(std::mt19937_64& random, ByModel<SimpleKeyspace>& simple) {
+inline void ModelsContract::WriteRandomTransaction(std::mt19937_64& random, ByModel<ReferenceKeyspace>& reference) {
   const Revision revision = timeline_->revision() + 1;
   std::uint32_t sub = 0;
   Begin();
   for (std::uint64_t left = random() % 5; left > 0; --left) {
     const auto model = static_cast<Model>(random() % kModels);
     const std::string key(1, static_cast<char>('a' + random() % 4));
-    std::vector<SimpleRecord>& records = simple[model].keys[key];
+    std::vector<ReferenceRecord>& records = reference[model].keys[key];
     if (random() % 3 == 0) {
-      const bool there = !records.empty() && !records.back().deleted;
-      EXPECT_EQ(keys(model).Delete(key), there);
-      if (there) records.push_back({{revision, sub++}, true, TextOfDeleted(key)});
+      const bool exists = !records.empty() && !records.back().deleted;
+      EXPECT_EQ(keys(model).Delete(key), exists);
+      if (exists) records.push_back({{revision, sub++}, true, FormatDeleted(key)});
       continue;
     }
     const std::string value(random() % 200, static_cast<char>('0' + random() % 10));
     keys(model).Put(key, Bytes(value), 0, model == Model::kEtcd ? std::string_view() : std::string_view(key));
-    records.push_back({{revision, sub++}, false, Text(*keys(model).Get(key))});
+    records.push_back({{revision, sub++}, false, Format(*keys(model).Get(key))});
     EXPECT_THAT(records.back().text, testing::StartsWith(key + "=" + value));
   }
   EXPECT_EQ(Commit(), sub);
   EXPECT_EQ(timeline_->revision(), sub == 0 ? revision - 1 : revision);
 }
 
-inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<SimpleKeyspace>& simple) {
+inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<ReferenceKeyspace>& reference) {
   std::map<RecordKey, std::string> all_kept;
   for (std::size_t i = 0; i < kModels; ++i) {
     const auto model = static_cast<Model>(i);
-    const SimpleKeyspace& expected = simple[model];
+    const ReferenceKeyspace& expected = reference[model];
     const Revision now = timeline_->revision();
     const Revision at =
         expected.compacted + static_cast<Revision>(random() % static_cast<std::uint64_t>(now - expected.compacted + 1));
-    EXPECT_EQ(All(model), expected.LiveAt(now));
+    EXPECT_EQ(RangeAll(model), expected.LiveAt(now));
     if (at > 0) {
-      EXPECT_EQ(All(model, at), expected.LiveAt(at)) << "at " << at;
+      EXPECT_EQ(RangeAll(model, at), expected.LiveAt(at)) << "at " << at;
     }
     std::vector<std::string> events;
-    for (const auto& [place, text] : expected.Kept()) {
-      if (place.revision >= expected.compacted) events.push_back(text);
-      all_kept.emplace(place, text);
+    for (const auto& [record_key, text] : expected.Kept()) {
+      if (record_key.revision >= expected.compacted) events.push_back(text);
+      all_kept.emplace(record_key, text);
     }
     EXPECT_EQ(History(model), events);
   }
   Flush();
-  std::vector<RecordKey> places;
-  for (const auto& [place, text] : all_kept) places.push_back(place);
-  EXPECT_EQ(Places(), places);
+  std::vector<RecordKey> record_keys;
+  for (const auto& [record_key, text] : all_kept) record_keys.push_back(record_key);
+  EXPECT_EQ(StoredRecordKeys(), record_keys);
 }
 
 TEST_P(ModelsContract, SeveralModelsAnswerAsSimpleMapsDo) {
@@ -320,20 +320,20 @@ TEST_P(ModelsContract, SeveralModelsAnswerAsSimpleMapsDo) {
     under_test_ = GetParam().make();
     Open();
     std::mt19937_64 random(seed);
-    ByModel<SimpleKeyspace> simple;
+    ByModel<ReferenceKeyspace> reference;
     for (int step = 0; step < 80 && !HasFailure(); ++step) {
       const std::uint64_t choice = random() % 40;
       if (choice == 0) Restart();
       if (choice == 1) Reinstall();
-      if (choice < 4) CheckAll(random, simple);
+      if (choice < 4) CheckAll(random, reference);
       if (choice >= 4 && choice < 7) {
         const auto model = static_cast<Model>(random() % kModels);
         const Revision at = timeline_->revision() - static_cast<Revision>(random() % 5);
-        if (at > std::max<Revision>(simple[model].compacted, 1)) Compact(model, simple[model].compacted = at);
+        if (at > std::max<Revision>(reference[model].compacted, 1)) Compact(model, reference[model].compacted = at);
       }
-      WriteSome(random, simple);
+      WriteRandomTransaction(random, reference);
     }
-    CheckAll(random, simple);
+    CheckAll(random, reference);
   }
 }
 

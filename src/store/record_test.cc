@@ -39,14 +39,14 @@ TEST(RecordTest, OthersNameTheirModelAndHaveBytesOfTheirOwn) {
 TEST(RecordTest, ALargeValueLiesApartWhateverTheModel) {
   const std::string large(kInlineValueMax + 1, 'x');
   for (const ModelPart& part : {ModelPart{}, ModelPart{Model::kZnode, "stat"}}) {
-    const Bytes whole = EncodePut("k", large, 3, 5, 2, 1, part);
-    const std::string row = EncodeRow(whole);
+    const Bytes record = EncodePut("k", large, 3, 5, 2, 1, part);
+    const std::string row = EncodeRow(record);
     EXPECT_LT(row.size(), 40u);
     EXPECT_EQ(ModelOf(row), part.model);
     EXPECT_EQ(DecodeRow(row)->own, part.own);
-    EXPECT_EQ(DecodeRow(row)->record_size, whole.size());
-    EXPECT_EQ(ApartValue(whole).view(), large);
-    EXPECT_EQ(JoinRecord(row, ApartValue(whole)).value(), whole);
+    EXPECT_EQ(DecodeRow(row)->record_size, record.size());
+    EXPECT_EQ(ApartValue(record).view(), large);
+    EXPECT_EQ(JoinRecord(row, ApartValue(record)).value(), record);
   }
 }
 

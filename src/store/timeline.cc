@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kProgressRecords = 8'192;
 constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // places that are kept for the next transaction
 
-Status Replaced() {
+Status ReplacedBySnapshot() {
   return Status::Unavailable("the keyspace was replaced by a snapshot meanwhile");
 }
 
@@ -38,7 +38,7 @@ void DropSuperseded(Revision at, std::vector<Event>* events) {
 }
 
 // Compaction may have advanced during the scan, so only the revisions that it still keeps are checked.
-Result<HistoryChunk> FinishHistory(const KeyspaceParts& keyspace, HistoryChunk chunk) {
+Result<HistoryChunk> FinishHistory(const KeyspaceState& keyspace, HistoryChunk chunk) {
   const Revision from = std::max(chunk.from, keyspace.compact_revision);
   const auto kept = [from](const Event& event) { return event.kv.mod_revision >= from; };
   RETURN_IF_ERROR(keyspace.CheckScanned(from, chunk.covered, std::ranges::count_if(chunk.events, kept)));
@@ -46,12 +46,12 @@ Result<HistoryChunk> FinishHistory(const KeyspaceParts& keyspace, HistoryChunk c
   return chunk;
 }
 
-class Records final : public Timeline {
+class TimelineImpl final : public Timeline {
  public:
-  Records(WriteBuffer& buffer, TimelineOptions options)
-      : parts_(buffer, options), progress_(std::move(options.progress)) {
+  TimelineImpl(WriteBuffer& buffer, TimelineOptions options)
+      : state_(buffer, options), progress_(std::move(options.progress)) {
     for (std::size_t model = 0; model < kModels; ++model) {
-      keyspaces_[static_cast<Model>(model)] = std::make_unique<ModelKeyspace>(parts_, static_cast<Model>(model));
+      keyspaces_[static_cast<Model>(model)] = std::make_unique<ModelKeyspace>(state_, static_cast<Model>(model));
     }
   }
   Status LoadAll();
@@ -59,53 +59,53 @@ class Records final : public Timeline {
   void Start() override {
     for (const auto& keyspace : keyspaces_) keyspace->Start();
   }
-  void Retire() override { parts_.alive.reset(); }
+  void Retire() override { state_.alive.reset(); }
   Keyspace& keyspace(Model model) override { return *keyspaces_[model]; }
-  Revision revision() const override { return parts_.revision; }
+  Revision revision() const override { return state_.revision; }
   std::uint64_t loaded_hash() const override { return loaded_hash_; }
 
   void Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) override;
-  void Pin(std::shared_ptr<const ReadSet> reads) override { parts_.pinned = std::move(reads); }
+  void Pin(std::shared_ptr<const ReadSet> reads) override { state_.pinned = std::move(reads); }
   void Begin() override;
-  bool wrote() const override { return !parts_.transaction.events.empty(); }
+  bool has_writes() const override { return !state_.transaction.events.empty(); }
   std::vector<Event> Commit() override;
-  Revision LiftRevision(Revision least) override;
+  Revision AllocateRevisionAtLeast(Revision min_revision) override;
 
   Revision History(Model model, Revision from, Revision to, std::size_t max_events,
                    const std::function<void(const Event&)>& visit) const override;
-  bool HistoryInMemory(Revision from) const override { return from >= parts_.buffer.oldest_revision(); }
+  bool HistoryInMemory(Revision from) const override { return from >= state_.buffer.oldest_revision(); }
   void LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
                    std::function<void(Result<HistoryChunk>)> done) override;
-  void set_cache_bytes(std::uint64_t bytes) override { parts_.cache.set_capacity_bytes(bytes); }
+  void set_cache_bytes(std::uint64_t bytes) override { state_.cache.set_capacity_bytes(bytes); }
 
  private:
   Status LoadRecord(std::string_view table_key, std::string_view encoded);
   void OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records);
 
-  mutable TimelineParts parts_;  // reading marks what is hot
+  mutable TimelineState state_;  // reading marks what is hot
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
   Revision allocated_revision_ = 0;
   std::uint64_t loaded_hash_ = 0;
 };
 
-Status Records::LoadRecord(std::string_view table_key, std::string_view encoded) {
+Status TimelineImpl::LoadRecord(std::string_view table_key, std::string_view encoded) {
   const RecordKey key = DecodeRecordKey(table_key);
   const std::optional<RecordRow> row = DecodeRow(encoded);
   if (!row || row->revision != key.revision) return WhyUnread(key, encoded);
   const Point point{key.revision, row->tombstone, key.sub, static_cast<std::uint32_t>(row->record_size)};
-  KeyspaceParts& keyspace = keyspaces_[row->model]->parts();
+  KeyspaceState& keyspace = keyspaces_[row->model]->state();
   keyspace.Add(keyspace.index.Find(row->key), row->key, point, {row->create, row->version, row->lease});
-  parts_.revision = key.revision;
+  state_.revision = key.revision;
   loaded_hash_ += RecordHash(Table::kKv, table_key, encoded);
   return {};
 }
 
-Status Records::LoadAll() {
-  const std::shared_ptr<const EngineView> view = parts_.buffer.engine().Pin();
+Status TimelineImpl::LoadAll() {
+  const std::shared_ptr<const EngineView> view = state_.buffer.engine().Pin();
   for (const auto& keyspace : keyspaces_) RETURN_IF_ERROR(keyspace->Load(*view));
   RETURN_IF_ERROR(LoadRevision(*view, kAllocatedRevisionKey, &allocated_revision_));
-  const std::uint64_t expected = parts_.buffer.local().records;
+  const std::uint64_t expected = state_.buffer.local().records;
   std::uint64_t records = 0;
   Status read;
   const Status scanned = view->Scan(Table::kKv, {}, {}, [&](std::string_view table_key, std::string_view encoded) {
@@ -121,28 +121,28 @@ Status Records::LoadAll() {
                             std::to_string(expected));
   }
   if (progress_) progress_(records, expected);
-  for (const auto& keyspace : keyspaces_) parts_.revision = std::max(parts_.revision, keyspace->compact_revision());
-  parts_.revision = std::max(parts_.revision, allocated_revision_);
-  parts_.buffer.set_oldest_revision(records == 0 && parts_.revision == 1 ? 0 : parts_.revision + 1);
+  for (const auto& keyspace : keyspaces_) state_.revision = std::max(state_.revision, keyspace->compact_revision());
+  state_.revision = std::max(state_.revision, allocated_revision_);
+  state_.buffer.set_oldest_revision(records == 0 && state_.revision == 1 ? 0 : state_.revision + 1);
   return {};
 }
 
-void Records::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) {
-  ++parts_.cold_loads;
+void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) {
+  ++state_.cold_loads;
   std::sort(reads->missing.begin(), reads->missing.end());
   reads->missing.erase(std::unique(reads->missing.begin(), reads->missing.end()), reads->missing.end());
   auto wanted = std::make_shared<const std::vector<RecordKey>>(std::exchange(reads->missing, {}));
   auto found = std::make_shared<std::vector<std::pair<RecordKey, Bytes>>>();
   auto work = [wanted, found](const EngineView& view) -> Status {
     found->clear();
-    std::vector<std::string> places;
-    places.reserve(wanted->size());
-    for (const RecordKey key : *wanted) places.push_back(EncodeRecordKey(key));
-    const Result<std::vector<std::optional<Bytes>>> rows = view.MultiGet(Table::kKv, places);
+    std::vector<std::string> table_keys;
+    table_keys.reserve(wanted->size());
+    for (const RecordKey key : *wanted) table_keys.push_back(EncodeRecordKey(key));
+    const Result<std::vector<std::optional<Bytes>>> rows = view.MultiGet(Table::kKv, table_keys);
     if (!rows.ok()) return rows.status();
-    const Result<std::vector<std::optional<Bytes>>> values = view.MultiGet(Table::kValue, places);
+    const Result<std::vector<std::optional<Bytes>>> values = view.MultiGet(Table::kValue, table_keys);
     if (!values.ok()) return values.status();
-    for (std::size_t i = 0; i < places.size(); ++i) {
+    for (std::size_t i = 0; i < table_keys.size(); ++i) {
       if (!(*rows)[i]) continue;
       Result<Bytes> record = JoinRecord((*rows)[i]->view(), (*values)[i].value_or(Bytes()));
       if (!record.ok()) return record.status();
@@ -150,56 +150,56 @@ void Records::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> d
     }
     return {};
   };
-  parts_.buffer.engine().Read(nullptr, std::move(work),
+  state_.buffer.engine().Read(nullptr, std::move(work),
                               [this, reads, found, done = std::move(done),
-                               alive = std::weak_ptr<const bool>(parts_.alive)](const Status& status) {
-                                if (alive.expired()) return done(Replaced());
+                               alive = std::weak_ptr<const bool>(state_.alive)](const Status& status) {
+                                if (alive.expired()) return done(ReplacedBySnapshot());
                                 if (status.ok()) OnLoaded(reads.get(), *found);
                                 done(status);
                               });
 }
 
-void Records::OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records) {
+void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records) {
   for (const auto& [key, record] : records) {
     // One long read does not push everybody else's values out.
-    if (reads->loaded_bytes < parts_.cache.capacity_bytes() / 8) {
+    if (reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
       const std::optional<Record> decoded = DecodeRecord(record);
-      KeyHistory* history = decoded ? parts_.indexes[decoded->model].Find(decoded->kv.key.view()) : nullptr;
-      if (history != nullptr && history->newest().key() == key) parts_.cache.Put(history, record);
+      KeyHistory* history = decoded ? state_.indexes[decoded->model].Find(decoded->kv.key.view()) : nullptr;
+      if (history != nullptr && history->newest().key() == key) state_.cache.Put(history, record);
     }
     reads->loaded_bytes += record.size();
     reads->loaded.insert_or_assign(key, record);
   }
 }
 
-void Records::Begin() {
-  CHECK(!parts_.transaction.open) << "one transaction at a time";
-  parts_.transaction.open = true;
+void TimelineImpl::Begin() {
+  CHECK(!state_.transaction.open) << "one transaction at a time";
+  state_.transaction.open = true;
 }
 
-std::vector<Event> Records::Commit() {
-  OpenTransaction& transaction = parts_.transaction;
+std::vector<Event> TimelineImpl::Commit() {
+  OpenTransaction& transaction = state_.transaction;
   CHECK(transaction.open);
   transaction.open = false;
   transaction.superseded.clear();
   if (transaction.superseded.capacity() > kSupersededCapacityMax) transaction.superseded.shrink_to_fit();
-  if (wrote() || QUORATE_BUG(mvcc_revision_bumped_by_empty_transaction)) ++parts_.revision;
+  if (has_writes() || QUORATE_BUG(mvcc_revision_bumped_by_empty_transaction)) ++state_.revision;
   return std::exchange(transaction.events, {});
 }
 
-Revision Records::LiftRevision(Revision least) {
-  CHECK(!parts_.transaction.open);
-  parts_.revision = std::max(parts_.revision + 1, least);
-  SaveRevision(parts_.buffer, std::string(kAllocatedRevisionKey), parts_.revision, &allocated_revision_);
+Revision TimelineImpl::AllocateRevisionAtLeast(Revision min_revision) {
+  CHECK(!state_.transaction.open);
+  state_.revision = std::max(state_.revision + 1, min_revision);
+  SaveRevision(state_.buffer, std::string(kAllocatedRevisionKey), state_.revision, &allocated_revision_);
   return allocated_revision_;
 }
 
-Revision Records::History(Model model, Revision from, Revision to, std::size_t max_events,
+Revision TimelineImpl::History(Model model, Revision from, Revision to, std::size_t max_events,
                           const std::function<void(const Event&)>& visit) const {
-  const KeyspaceParts& keyspace = keyspaces_[model]->parts();
+  const KeyspaceState& keyspace = keyspaces_[model]->state();
   const Revision compacted = keyspace.compact_revision;
-  CHECK(compacted <= from && to <= parts_.revision)
-      << "history from " << from << " to " << to << ", there is " << compacted << " to " << parts_.revision;
+  CHECK(compacted <= from && to <= state_.revision)
+      << "history from " << from << " to " << to << ", there is " << compacted << " to " << state_.revision;
   if (from > to) return from - 1;
   std::size_t events = 0;
   Revision covered = to;
@@ -218,42 +218,42 @@ Revision Records::History(Model model, Revision from, Revision to, std::size_t m
       ++events;  // read all the same, so it counts for the limit
       return true;
     }
-    if (revision == compacted && !keyspace.Keeps(key, record->kv.key.view())) return true;
+    if (revision == compacted && !keyspace.SurvivesCompaction(key, record->kv.key.view())) return true;
     visit(EventOf(*std::move(record)));
     ++events;
     return true;
   };
   RecordKey in_memory{from, 0};
   if (!HistoryInMemory(from)) {
-    in_memory.revision = std::min(parts_.buffer.oldest_revision(), to + 1);
+    in_memory.revision = std::min(state_.buffer.oldest_revision(), to + 1);
     bool more = true;
     const Status status =
-        parts_.buffer.engine().Pin()->Scan(Table::kKv, EncodeRecordKey({from, 0}), EncodeRecordKey(in_memory),
+        state_.buffer.engine().Pin()->Scan(Table::kKv, EncodeRecordKey({from, 0}), EncodeRecordKey(in_memory),
                                            [&](std::string_view key, std::string_view) {
-                                             const RecordKey place = DecodeRecordKey(key);
-                                             return more = visit_record(place, parts_.ReadNow(place));
+                                             const RecordKey record_key = DecodeRecordKey(key);
+                                             return more = visit_record(record_key, state_.ReadBlocking(record_key));
                                            });
     CHECK(status.ok()) << status.message();
     if (!more) return covered;
   }
-  parts_.buffer.ForEachRecord(in_memory, [&](const BufferedRecord& record) { return visit_record(record.key, record.record); });
+  state_.buffer.ForEachRecord(in_memory, [&](const BufferedRecord& record) { return visit_record(record.key, record.record); });
   return covered;
 }
 
-void Records::LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
+void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
                           std::function<void(Result<HistoryChunk>)> done) {
   CHECK(!HistoryInMemory(from));
-  ++parts_.cold_loads;
+  ++state_.cold_loads;
   auto chunk = std::make_shared<HistoryChunk>();
   chunk->from = from;
-  chunk->covered = std::min(to, parts_.buffer.oldest_revision() - 1);
+  chunk->covered = std::min(to, state_.buffer.oldest_revision() - 1);
   auto work = [chunk, model, max_events, max_bytes, last = chunk->covered](const EngineView& view) -> Status {
     std::size_t rows = 0;
     std::size_t bytes = 0;
     Revision current = chunk->from;
     chunk->events.clear();
     chunk->covered = last;
-    Status broken;
+    Status row_status;
     const Status status = view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}),
                                     [&](std::string_view key, std::string_view row) {
                                       const Revision revision = DecodeRecordKey(key).revision;
@@ -265,21 +265,21 @@ void Records::LoadHistory(Model model, Revision from, Revision to, std::size_t m
                                       ++rows;
                                       if (ModelOf(row) != model) return true;
                                       Result<std::optional<Bytes>> value = view.Get(Table::kValue, key);
-                                      if (!value.ok()) return (broken = value.status()).ok();
+                                      if (!value.ok()) return (row_status = value.status()).ok();
                                       const Result<Bytes> record = JoinRecord(row, value->value_or(Bytes()));
-                                      if (!record.ok()) return (broken = record.status()).ok();
+                                      if (!record.ok()) return (row_status = record.status()).ok();
                                       bytes += record->size();
                                       chunk->events.push_back(EventOf(*DecodeRecord(*record)));
                                       return true;
                                     });
-    return status.ok() ? broken : status;
+    return status.ok() ? row_status : status;
   };
-  parts_.buffer.engine().Read(nullptr, std::move(work),
+  state_.buffer.engine().Read(nullptr, std::move(work),
                               [this, chunk, model, done = std::move(done),
-                               alive = std::weak_ptr<const bool>(parts_.alive)](const Status& status) {
-                                if (alive.expired()) return done(Replaced());
+                               alive = std::weak_ptr<const bool>(state_.alive)](const Status& status) {
+                                if (alive.expired()) return done(ReplacedBySnapshot());
                                 if (!status.ok()) return done(status);
-                                done(FinishHistory(keyspaces_[model]->parts(), std::move(*chunk)));
+                                done(FinishHistory(keyspaces_[model]->state(), std::move(*chunk)));
                               });
 }
 
@@ -312,10 +312,10 @@ void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revis
   *kept = revision;
 }
 
-std::optional<Bytes> TimelineParts::RecordOf(const KeyHistory& history, const Point& point, ReadSet* reads) {
+std::optional<Bytes> TimelineState::FindRecord(const KeyHistory& history, const Point& point, ReadSet* reads) {
   if (&point == &history.newest()) {
     if (std::optional<Bytes> record = cache.Find(history)) {
-      if (reads != nullptr && reads->keeps) reads->loaded.emplace(point.key(), *record);
+      if (reads != nullptr && reads->retain_cache_hits) reads->loaded.emplace(point.key(), *record);
       return record;
     }
   }
@@ -324,28 +324,28 @@ std::optional<Bytes> TimelineParts::RecordOf(const KeyHistory& history, const Po
   if (pinned != nullptr) {
     if (const Bytes* record = pinned->Find(key)) return *record;
   }
-  if (reads == nullptr) return ReadNow(key);
+  if (reads == nullptr) return ReadBlocking(key);
   if (const Bytes* record = reads->Find(key)) return *record;
   reads->missing.push_back(key);
   return std::nullopt;
 }
 
-Bytes TimelineParts::ReadNow(RecordKey key) {
+Bytes TimelineState::ReadBlocking(RecordKey key) {
   ++blocking_reads;
   const std::shared_ptr<const EngineView> view = buffer.engine().Pin();
-  const std::string place = EncodeRecordKey(key);
-  const Result<std::optional<Bytes>> row = view->Get(Table::kKv, place);
+  const std::string table_key = EncodeRecordKey(key);
+  const Result<std::optional<Bytes>> row = view->Get(Table::kKv, table_key);
   CHECK(row.ok()) << row.status().message();
   CHECK(row->has_value()) << "the index names a record at revision " << key.revision << "." << key.sub
                           << " that the engine does not hold";
-  const Result<std::optional<Bytes>> value = view->Get(Table::kValue, place);
+  const Result<std::optional<Bytes>> value = view->Get(Table::kValue, table_key);
   CHECK(value.ok()) << value.status().message();
   Result<Bytes> record = JoinRecord((*row)->view(), value->value_or(Bytes()));
   CHECK(record.ok()) << record.status().message();
   return *std::move(record);
 }
 
-KeyHistory* KeyspaceParts::Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta) {
+KeyHistory* KeyspaceState::Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta) {
   const std::uint64_t size = SizeOf(point);
   size_bytes += size;
   if (point.revision >= timeline.buffer.local().compacted[model]) counts.Add(point.revision);
@@ -362,14 +362,14 @@ KeyHistory* KeyspaceParts::Add(KeyHistory* history, std::string_view key, const 
     index.CountOlder(1);
     return history;
   }
-  std::unique_ptr<KeyHistory> fresh = KeyHistory::Make(key);
-  fresh->Append(point, meta);
-  history = fresh.get();
-  index.Insert(std::move(fresh));
+  std::unique_ptr<KeyHistory> new_history = KeyHistory::Make(key);
+  new_history->Append(point, meta);
+  history = new_history.get();
+  index.Insert(std::move(new_history));
   return history;
 }
 
-Status KeyspaceParts::CheckScanned(Revision from, Revision to, std::uint64_t found) const {
+Status KeyspaceState::CheckScanned(Revision from, Revision to, std::uint64_t found) const {
   const std::uint64_t written = counts.Between(from, to);
   if (found >= written) return {};
   return timeline.buffer.ReportDamage(Status::DataLoss("a scan of the revisions " + std::to_string(from) + " to " +
@@ -378,7 +378,7 @@ Status KeyspaceParts::CheckScanned(Revision from, Revision to, std::uint64_t fou
 }
 
 Result<std::unique_ptr<Timeline>> Timeline::Open(WriteBuffer& buffer, TimelineOptions options) {
-  auto timeline = std::make_unique<Records>(buffer, std::move(options));
+  auto timeline = std::make_unique<TimelineImpl>(buffer, std::move(options));
   RETURN_IF_ERROR(timeline->LoadAll());
   return std::unique_ptr<Timeline>(std::move(timeline));
 }

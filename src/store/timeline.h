@@ -77,14 +77,14 @@ class Timeline {
   // One transaction at a time, inside one Apply, over all keyspaces. Reads between Begin and Commit see its writes (and
   // Range at revision 0 does).
   virtual void Begin() = 0;
-  virtual bool wrote() const = 0;  // whether the open transaction made a record
+  virtual bool has_writes() const = 0;  // whether the open transaction made a record
   // Returns its events in sub-revision order (empty: no revision was taken). The records are in the buffer then.
   virtual std::vector<Event> Commit() = 0;
   // The next revision, without a record: a number that is ordered with all writes and leaves nothing to compact. Inside
   // an Apply, outside a transaction.
-  Revision AllocateRevision() { return LiftRevision(0); }
+  Revision AllocateRevision() { return AllocateRevisionAtLeast(0); }
   // The same, but no lower than `least`.
-  virtual Revision LiftRevision(Revision least) = 0;
+  virtual Revision AllocateRevisionAtLeast(Revision min_revision) = 0;
 
   // Events of `model` in revisions [from, to], ascending, whole revisions; stops after the first one at which at least
   // max_events were looked at, of whatever model. Returns the last revision covered (from - 1 if from > to). REQUIRES

@@ -132,8 +132,8 @@ TEST_F(ColdTest, TheHashInPiecesIsTheHashAtOnce) {
   h_.Compact(1'000);
   h_.Put("z", "in memory");
   for (const Revision at : {Revision{1'000}, Revision{2'000}, h_->revision()}) {
-    std::optional<Keyspace::Hashed> hashed;
-    h_->StartHash(at, [&](Result<std::optional<Keyspace::Hashed>> answer) { hashed = *answer; });
+    std::optional<Keyspace::HashResult> hashed;
+    h_->StartHash(at, [&](Result<std::optional<Keyspace::HashResult>> answer) { hashed = *answer; });
     h_.executor().RunDue();
     ASSERT_TRUE(hashed.has_value());
     EXPECT_EQ(hashed->hash, h_->Hash(at));
@@ -144,9 +144,9 @@ TEST_F(ColdTest, TheHashInPiecesIsTheHashAtOnce) {
 TEST_F(ColdTest, ACompactionDuringTheHashBeginsItAnewOrEndsIt) {
   for (int i = 0; i < 3'000; ++i) h_.Put(Numbered("k", i % 500), std::to_string(i));
   h_.set_settle(false);
-  std::optional<std::optional<Keyspace::Hashed>> newest, old;
-  h_->StartHash(h_->revision(), [&](Result<std::optional<Keyspace::Hashed>> answer) { newest = *answer; });
-  h_->StartHash(1'500, [&](Result<std::optional<Keyspace::Hashed>> answer) { old = *answer; });
+  std::optional<std::optional<Keyspace::HashResult>> newest, old;
+  h_->StartHash(h_->revision(), [&](Result<std::optional<Keyspace::HashResult>> answer) { newest = *answer; });
+  h_->StartHash(1'500, [&](Result<std::optional<Keyspace::HashResult>> answer) { old = *answer; });
   ASSERT_TRUE(h_.executor().RunFirst());
   h_->Compact(2'000);
   h_.End();

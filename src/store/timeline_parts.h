@@ -52,8 +52,8 @@ struct OpenTransaction {
 };
 
 // What belongs to the timeline.
-struct TimelineParts {
-  TimelineParts(WriteBuffer& b, const TimelineOptions& options)
+struct TimelineState {
+  TimelineState(WriteBuffer& b, const TimelineOptions& options)
       : rows(options.rows), buffer(b), cache(indexes, options.cache_bytes) {}
 
   const RowLimits rows;
@@ -68,15 +68,15 @@ struct TimelineParts {
   std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);  // callbacks look at it
 
   // The record in one piece. Nothing: `reads` has it among the missing now.
-  std::optional<Bytes> RecordOf(const KeyHistory& history, const Point& point, ReadSet* reads);
-  Bytes ReadNow(RecordKey key);  // blocks
+  std::optional<Bytes> FindRecord(const KeyHistory& history, const Point& point, ReadSet* reads);
+  Bytes ReadBlocking(RecordKey key);  // blocks
 };
 
 // What belongs to one model.
-struct KeyspaceParts {
-  KeyspaceParts(TimelineParts& t, Model m) : timeline(t), model(m), index(t.indexes[m]) {}
+struct KeyspaceState {
+  KeyspaceState(TimelineState& t, Model m) : timeline(t), model(m), index(t.indexes[m]) {}
 
-  TimelineParts& timeline;
+  TimelineState& timeline;
   const Model model;
   KeyIndex& index;
   Revision compact_revision = 0;
@@ -92,7 +92,7 @@ struct KeyspaceParts {
   Status CheckScanned(Revision from, Revision to, std::uint64_t found) const;
   // Whether compaction so far keeps it: of a revision that was compacted, a transaction's first word on a key may not
   // be.
-  bool Keeps(RecordKey key, std::string_view user_key) const {
+  bool SurvivesCompaction(RecordKey key, std::string_view user_key) const {
     const KeyHistory* history = index.Find(user_key);
     return history != nullptr && history->Keeps(key, compact_revision);
   }

@@ -29,11 +29,11 @@ bool IsFull(int error) {
 }
 
 // A log on a disk in memory, which loses what was not synced.
-struct Ground {
-  Ground() {
+struct LogHarness {
+  LogHarness() {
     options.segment_bytes = 4 << 10;
     options.on_failure = [this](const Status& status) { failures.push_back(status.message()); };
-    options.on_room = [this](bool low) { space.push_back(low); };
+    options.on_room = [this](bool low) { low_space_events.push_back(low); };
   }
   Result<std::unique_ptr<Log>> Open() { return Log::Open(disk, executor, options); }
   void Reopen() {
@@ -44,8 +44,8 @@ struct Ground {
     Result<std::unique_ptr<Log>> opened = Open();
     ASSERT_TRUE(opened.ok()) << opened.status().message();
     log = *std::move(opened);
-    found = log->TakeRecovered(kGroup).log.size();
-    submitted = done = found;
+    recovered = log->TakeRecovered(kGroup).log.size();
+    submitted = done = recovered;
     executor.RunDue();
   }
   void Put(std::uint64_t entries) {
@@ -63,34 +63,34 @@ struct Ground {
   env::FailingDisk disk{memory, executor, faults};
   LogOptions options = TestOptions();
   std::unique_ptr<Log> log;
-  std::uint64_t seq = 0, submitted = 0, done = 0, found = 0;
+  std::uint64_t seq = 0, submitted = 0, done = 0, recovered = 0;
   std::vector<std::string> failures;
-  std::vector<bool> space;
+  std::vector<bool> low_space_events;
 };
 
 TEST(LogOnFailingDisk, AStartHasEverythingOrEndsWithTheErrorAndTheNextOneHasIt) {
-  Ground ground;
-  ground.Reopen();
-  ground.Put(kEntries);
-  ASSERT_EQ(ground.done, kEntries);
-  std::size_t turn = 0;
+  LogHarness harness;
+  harness.Reopen();
+  harness.Put(kEntries);
+  ASSERT_EQ(harness.done, kEntries);
+  std::size_t error_index = 0;
   for (const auto& [call, name] : env::kDiskCalls) {
-    for (const std::uint64_t times : {std::uint64_t{1}, env::DiskFaults::kForEver}) {
+    for (const std::uint64_t times : {std::uint64_t{1}, env::DiskFaults::kForever}) {
       for (std::uint64_t skip = 0;; ++skip) {
-        const int error = env::kDiskErrors[turn++ % std::size(env::kDiskErrors)];
-        const std::string text = std::generic_category().message(error);
-        SCOPED_TRACE(std::string(name) + " " + std::to_string(skip) + ": " + text);
-        ground.log.reset();
-        ground.memory.Crash(env::Survival::kNothing);
-        ground.faults.Fail(call, error, times, "", skip);
-        const Status status = ground.Open().status();
-        const bool failed = ground.faults.hits() > 0;
+        const int error = env::kDiskErrors[error_index++ % std::size(env::kDiskErrors)];
+        const std::string error_message = std::generic_category().message(error);
+        SCOPED_TRACE(std::string(name) + " " + std::to_string(skip) + ": " + error_message);
+        harness.log.reset();
+        harness.memory.Crash(env::Survival::kNothing);
+        harness.faults.Fail(call, error, times, "", skip);
+        const Status status = harness.Open().status();
+        const bool failed = harness.faults.hits() > 0;
         if (!status.ok()) {
           EXPECT_NE(status.code(), StatusCode::kDataLoss) << status.message();
-          EXPECT_THAT(status.message(), HasSubstr(text));
+          EXPECT_THAT(status.message(), HasSubstr(error_message));
         }
-        ground.Reopen();
-        EXPECT_EQ(ground.found, kEntries);
+        harness.Reopen();
+        EXPECT_EQ(harness.recovered, kEntries);
         if (!failed) break;
       }
     }
@@ -98,29 +98,29 @@ TEST(LogOnFailingDisk, AStartHasEverythingOrEndsWithTheErrorAndTheNextOneHasIt) 
 }
 
 TEST(LogOnFailingDisk, EachSingleCallUnderLoadMayFail) {
-  std::size_t turn = 0;
+  std::size_t error_index = 0;
   for (const auto& [call, name] : env::kDiskCalls) {
     for (const std::uint64_t times : {1, 3}) {
       for (std::uint64_t skip = 0;; ++skip) {
-        const int error = env::kDiskErrors[turn++ % std::size(env::kDiskErrors)];
-        const std::string text = std::generic_category().message(error);
-        SCOPED_TRACE(std::string(name) + " " + std::to_string(skip) + ": " + text);
-        Ground ground;
-        ground.Reopen();
-        ground.faults.Fail(call, error, times, "", skip);
-        ground.Put(kEntries);
-        ground.executor.RunFor(10 * kSecond);
-        const bool failed = ground.faults.hits() > 0;
-        if (ground.failures.empty()) {
-          EXPECT_EQ(ground.done, ground.submitted) << "a silent stall";
-          EXPECT_FALSE(ground.log->low_on_room());
+        const int error = env::kDiskErrors[error_index++ % std::size(env::kDiskErrors)];
+        const std::string error_message = std::generic_category().message(error);
+        SCOPED_TRACE(std::string(name) + " " + std::to_string(skip) + ": " + error_message);
+        LogHarness harness;
+        harness.Reopen();
+        harness.faults.Fail(call, error, times, "", skip);
+        harness.Put(kEntries);
+        harness.executor.RunFor(10 * kSecond);
+        const bool failed = harness.faults.hits() > 0;
+        if (harness.failures.empty()) {
+          EXPECT_EQ(harness.done, harness.submitted) << "a silent stall";
+          EXPECT_FALSE(harness.log->low_on_room());
         } else {
-          EXPECT_FALSE(IsFull(error)) << ground.failures[0];
-          EXPECT_THAT(ground.failures, ElementsAre(HasSubstr(text)));
+          EXPECT_FALSE(IsFull(error)) << harness.failures[0];
+          EXPECT_THAT(harness.failures, ElementsAre(HasSubstr(error_message)));
         }
-        const std::uint64_t acknowledged = ground.done;
-        ground.Reopen();
-        EXPECT_GE(ground.found, acknowledged);
+        const std::uint64_t acknowledged = harness.done;
+        harness.Reopen();
+        EXPECT_GE(harness.recovered, acknowledged);
         if (!failed) break;
       }
     }
@@ -131,29 +131,29 @@ TEST(LogOnFailingDisk, EachSingleCallUnderLoadMayFail) {
 TEST(LogOnFailingDisk, AllocatedRoomThatIsNotThereIsWaitedForAlsoWhenItComesBackInSteps) {
   for (const DiskCall call : {DiskCall::kWrite, DiskCall::kSync}) {
     for (const int error : {ENOSPC, EDQUOT}) {
-      Ground ground;
-      ground.Reopen();
-      ground.Put(3);
-      ground.faults.Fail(call, error);
-      ground.Put(5);
-      ground.executor.RunFor(5 * kSecond);
-      EXPECT_EQ(ground.done, ground.submitted - 5) << "what is not on the disk was acknowledged";
-      EXPECT_THAT(ground.space, ElementsAre(true));
-      ground.faults.Fail(call, error, env::DiskFaults::kForEver, "", 1);  // room for one write
-      ground.executor.RunFor(2 * kSecond);
-      EXPECT_GT(ground.done, ground.submitted - 5);
-      ground.Put(5);
-      ground.executor.RunFor(5 * kSecond);
-      EXPECT_LT(ground.done, ground.submitted);
-      EXPECT_TRUE(ground.log->low_on_room());
-      ground.faults.Heal();
-      ground.executor.RunFor(3 * kSecond);
-      EXPECT_EQ(ground.done, ground.submitted);
-      EXPECT_FALSE(ground.space.back());
-      EXPECT_THAT(ground.failures, IsEmpty());
-      const std::uint64_t acknowledged = ground.done;
-      ground.Reopen();
-      EXPECT_EQ(ground.found, acknowledged);
+      LogHarness harness;
+      harness.Reopen();
+      harness.Put(3);
+      harness.faults.Fail(call, error);
+      harness.Put(5);
+      harness.executor.RunFor(5 * kSecond);
+      EXPECT_EQ(harness.done, harness.submitted - 5) << "what is not on the disk was acknowledged";
+      EXPECT_THAT(harness.low_space_events, ElementsAre(true));
+      harness.faults.Fail(call, error, env::DiskFaults::kForever, "", 1);  // room for one write
+      harness.executor.RunFor(2 * kSecond);
+      EXPECT_GT(harness.done, harness.submitted - 5);
+      harness.Put(5);
+      harness.executor.RunFor(5 * kSecond);
+      EXPECT_LT(harness.done, harness.submitted);
+      EXPECT_TRUE(harness.log->low_on_room());
+      harness.faults.Heal();
+      harness.executor.RunFor(3 * kSecond);
+      EXPECT_EQ(harness.done, harness.submitted);
+      EXPECT_FALSE(harness.low_space_events.back());
+      EXPECT_THAT(harness.failures, IsEmpty());
+      const std::uint64_t acknowledged = harness.done;
+      harness.Reopen();
+      EXPECT_EQ(harness.recovered, acknowledged);
     }
   }
 }
@@ -161,18 +161,18 @@ TEST(LogOnFailingDisk, AllocatedRoomThatIsNotThereIsWaitedForAlsoWhenItComesBack
 // The reserve is there for them: nobody waits until there is room, and the member does not end.
 TEST(LogOnFailingDisk, WhatWaitsForASegmentThatCannotBeMadeGoesIntoTheReserveAtOnce) {
   for (const int error : {ENOSPC, EIO}) {
-    Ground ground;
-    ground.Reopen();
-    ASSERT_TRUE(ground.memory.Exists("wal/reserve"));
-    ground.faults.Fail(DiskCall::kAllocate, error);
+    LogHarness harness;
+    harness.Reopen();
+    ASSERT_TRUE(harness.memory.Exists("wal/reserve"));
+    harness.faults.Fail(DiskCall::kAllocate, error);
     for (std::uint64_t index = 1; index <= 2; ++index) {  // the second one does not fit any more
-      ground.log->Submit(kGroup, MakeBatch(++ground.seq, {PutEntry{MakeEntry(index, std::string(2'200, 'x'))}}),
-                         [&ground] { ++ground.done; });
+      harness.log->Submit(kGroup, MakeBatch(++harness.seq, {PutEntry{MakeEntry(index, std::string(2'200, 'x'))}}),
+                         [&harness] { ++harness.done; });
     }
-    ground.executor.RunDue();
-    EXPECT_EQ(ground.done, 2u) << std::generic_category().message(error);
-    EXPECT_THAT(ground.failures, IsEmpty());
-    EXPECT_FALSE(ground.memory.Exists("wal/reserve"));
+    harness.executor.RunDue();
+    EXPECT_EQ(harness.done, 2u) << std::generic_category().message(error);
+    EXPECT_THAT(harness.failures, IsEmpty());
+    EXPECT_FALSE(harness.memory.Exists("wal/reserve"));
   }
 }
 
@@ -180,35 +180,35 @@ TEST(LogOnFailingDisk, WhatWaitsForASegmentThatCannotBeMadeGoesIntoTheReserveAtO
 // asked for the same again with each release.
 TEST(LogOnFailingDisk, ASegmentThatCannotBeReadIsNotRewrittenAndTriedOnce) {
   constexpr GroupId kQuiet(2);
-  Ground ground;
-  ground.Reopen();
-  ground.log->Submit(kQuiet, MakeBatch(1, {PutEntry{MakeEntry(1, "quiet")}}), [] {});
-  ground.executor.RunDue();
-  ground.faults.Fail(DiskCall::kOpen, EIO, env::DiskFaults::kForEver, "0000000001.segment");
+  LogHarness harness;
+  harness.Reopen();
+  harness.log->Submit(kQuiet, MakeBatch(1, {PutEntry{MakeEntry(1, "quiet")}}), [] {});
+  harness.executor.RunDue();
+  harness.faults.Fail(DiskCall::kOpen, EIO, env::DiskFaults::kForever, "0000000001.segment");
   for (int round = 0; round < 10; ++round) {
-    ground.Put(10);
+    harness.Put(10);
     consensus::SnapshotMeta released;
-    released.last = LogIndex(ground.submitted - 1);
+    released.last = LogIndex(harness.submitted - 1);
     released.ballot = {1, {}};
-    ground.log->Release(kGroup, released);
-    ground.executor.RunFor(kSecond);
+    harness.log->Release(kGroup, released);
+    harness.executor.RunFor(kSecond);
   }
-  EXPECT_EQ(ground.faults.hits(), 1u);
-  EXPECT_EQ(ground.done, ground.submitted);
-  EXPECT_THAT(ground.failures, IsEmpty());
-  ground.Reopen();
-  EXPECT_EQ(ground.log->TakeRecovered(kQuiet).log.size(), 1u);
+  EXPECT_EQ(harness.faults.hits(), 1u);
+  EXPECT_EQ(harness.done, harness.submitted);
+  EXPECT_THAT(harness.failures, IsEmpty());
+  harness.Reopen();
+  EXPECT_EQ(harness.log->TakeRecovered(kQuiet).log.size(), 1u);
 }
 
 TEST(LogOnFailingDisk, AFailedSyncThatIsNotForWantOfRoomIsNeverTriedAgain) {
-  Ground ground;
-  ground.Reopen();
-  ground.Put(1);
-  ground.faults.Fail(DiskCall::kSync, EIO, 1);
-  ground.Put(2);
-  ground.executor.RunFor(10 * kSecond);
-  EXPECT_EQ(ground.done, ground.submitted - 2);
-  EXPECT_EQ(ground.failures.size(), 1u);
+  LogHarness harness;
+  harness.Reopen();
+  harness.Put(1);
+  harness.faults.Fail(DiskCall::kSync, EIO, 1);
+  harness.Put(2);
+  harness.executor.RunFor(10 * kSecond);
+  EXPECT_EQ(harness.done, harness.submitted - 2);
+  EXPECT_EQ(harness.failures.size(), 1u);
 }
 
 }  // namespace

@@ -28,17 +28,17 @@ class GroupsTest : public testing::Test {
     executor_.RunFor(1'000'000'000);
   }
   // Group 1 fills about so many segments, and keeps none.
-  void Pass(int segments) {
+  void FillSegments(int segments) {
     for (int i = 0; i < 13 * segments; ++i) {
-      Put(GroupId(1), ++passed_);
-      ReleaseUpTo(GroupId(1), passed_, passed_ + 1);
+      Put(GroupId(1), ++filler_index_);
+      ReleaseUpTo(GroupId(1), filler_index_, filler_index_ + 1);
     }
   }
 
   ManualExecutor executor_;
   env::MemoryDisk disk_{executor_, 1};
   std::unique_ptr<Log> log_ = MustOpen(disk_, executor_);
-  std::uint64_t passed_ = 0;
+  std::uint64_t filler_index_ = 0;
 };
 
 TEST(GroupRecords, KeepTheirBytes) {
@@ -52,21 +52,21 @@ TEST(GroupRecords, KeepTheirBytes) {
 }
 
 TEST_F(GroupsTest, AThousandBeginTogetherAndOutliveTheSegmentThatSaidSo) {
-  std::map<GroupId, Bytes> begun;
+  std::map<GroupId, Bytes> created;
   for (std::uint64_t i = 0; i < 1000; ++i) {
     const GroupId group(kSpace.value + i);
     const Bytes spec(std::to_string(i));
-    log_->Begin(group, spec, [&begun, group, spec] { begun[group] = spec; });
+    log_->Begin(group, spec, [&created, group, spec] { created[group] = spec; });
   }
   EXPECT_GT(log_->queued_bytes(), 0u);
   executor_.RunDue();
   EXPECT_EQ(log_->queued_bytes(), 0u);
-  EXPECT_EQ(begun.size(), 1000u);
+  EXPECT_EQ(created.size(), 1000u);
   EXPECT_LT(log_->stats().syncs, 20u);
-  Pass(60);
+  FillSegments(60);
   ASSERT_FALSE(disk_.Exists("wal/" + SegmentName(2)));
   Restart();
-  EXPECT_TRUE(log_->groups() == begun);
+  EXPECT_TRUE(log_->groups() == created);
 }
 
 TEST_F(GroupsTest, OneThatEndedIsNotCalledBackAndBeginsAgainEmpty) {
@@ -88,7 +88,7 @@ TEST_F(GroupsTest, OneThatEndedIsNotCalledBackAndBeginsAgainEmpty) {
 TEST_F(GroupsTest, OneThatEndedHoldsNothing) {
   log_->Begin(kSpace, {}, nullptr);
   for (std::uint64_t index = 1; index <= 40; ++index) Put(kSpace, index);
-  Pass(3);
+  FillSegments(3);
   ASSERT_TRUE(disk_.Exists("wal/" + SegmentName(1)));
   log_->End(kSpace, nullptr);
   ReleaseUpTo(kSpace, 5, 6);  // a late one
@@ -103,7 +103,7 @@ TEST_F(GroupsTest, AQuietOneLagsUntilItKeepsNothing) {
   Put(kSpace, 1);
   executor_.RunDue();
   EXPECT_THAT(log_->Laggards(), testing::IsEmpty());
-  Pass(3);
+  FillSegments(3);
   EXPECT_THAT(log_->Laggards(), testing::ElementsAre(kSpace));
   ReleaseUpTo(kSpace, 1, 1);
   EXPECT_THAT(log_->Laggards(), testing::ElementsAre(kSpace));

@@ -16,14 +16,14 @@
 
 namespace quorate::wal {
 
-class Holders {
+class SegmentPins {
  public:
   // `oldest` 0: the group holds none.
-  void Note(GroupId group, SegmentNumber oldest) {
-    if (const auto known = by_group_.find(group.value); known != by_group_.end()) {
-      if (known->second == oldest) return;
-      by_segment_.erase({known->second, group});
-      by_group_.erase(known);
+  void Update(GroupId group, SegmentNumber oldest) {
+    if (const auto existing = by_group_.find(group.value); existing != by_group_.end()) {
+      if (existing->second == oldest) return;
+      by_segment_.erase({existing->second, group});
+      by_group_.erase(existing);
     }
     if (oldest == 0) return;
     by_group_.emplace(group.value, oldest);
@@ -32,7 +32,7 @@ class Holders {
 
   // Beyond every segment when nobody holds one.
   SegmentNumber oldest() const { return by_segment_.empty() ? UINT32_MAX : by_segment_.begin()->first; }
-  std::vector<GroupId> UpTo(SegmentNumber last) const {
+  std::vector<GroupId> GroupsPinningUpTo(SegmentNumber last) const {
     std::vector<GroupId> groups;
     for (auto at = by_segment_.begin(); at != by_segment_.end() && at->first <= last; ++at)
       groups.push_back(at->second);

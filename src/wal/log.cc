@@ -179,8 +179,8 @@ class LogImpl final : public Log {
   std::map<GroupId, GroupLog> groups_;
   absl::flat_hash_map<std::uint64_t, Life> lives_;
   std::uint64_t lives_begun_ = 0;
-  Holders held_;    // by entries that can be loaded
-  Holders needed_;  // by those of them that a start needs
+  SegmentPins held_;    // by entries that can be loaded
+  SegmentPins needed_;  // by those of them that a start needs
 
   std::deque<Write> queue_;  // never empty; the last takes what comes, the ones before it are full
   Write in_flight_;
@@ -452,7 +452,7 @@ std::map<GroupId, Bytes> LogImpl::groups() const {
 
 std::vector<GroupId> LogImpl::Laggards() const {
   const SegmentNumber old = std::max(segments_.current(), kLagging) - kLagging;
-  std::vector<GroupId> laggards = held_.UpTo(old);
+  std::vector<GroupId> laggards = held_.GroupsPinningUpTo(old);
   std::erase_if(laggards, [&](GroupId id) {
     const GroupLog& group = groups_.at(id);
     const SegmentNumber needed = group.index.oldest_needed();
@@ -709,8 +709,8 @@ void LogImpl::Apply(const Write& write) {
 }
 
 void LogImpl::NoteHeld(GroupId group, const EntryIndex& index) {
-  held_.Note(group, index.oldest());
-  needed_.Note(group, index.oldest_needed());
+  held_.Update(group, index.oldest());
+  needed_.Update(group, index.oldest_needed());
 }
 
 void LogImpl::ApplyBatch(GroupLog& group, const consensus::WriteBatch& batch, std::uint32_t offset) {

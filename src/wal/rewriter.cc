@@ -33,12 +33,12 @@ bool Rewriter::Worth(const std::map<GroupId, GroupLog>& groups, const std::vecto
   return bytes <= segment_bytes_ / kThinFraction;
 }
 
-void Rewriter::Consider(const std::map<GroupId, GroupLog>& groups, const Holders& holders, SegmentNumber current,
+void Rewriter::Consider(const std::map<GroupId, GroupLog>& groups, const SegmentPins& holders, SegmentNumber current,
                         const std::function<std::string(SegmentNumber)>& path_of, std::function<void()> ready) {
   if (reading_ || staged()) return;
   const SegmentNumber oldest = std::min(current, holders.oldest());
   if (oldest == unreadable_ || oldest + kBehind > current) return;
-  const std::vector<GroupId> holding = holders.UpTo(oldest);
+  const std::vector<GroupId> holding = holders.GroupsPinningUpTo(oldest);
   if (!Worth(groups, holding, oldest, current)) return;
   const auto victims = std::make_shared<Victims>();
   victims->path = path_of(oldest);

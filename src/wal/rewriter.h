@@ -33,7 +33,7 @@ class Rewriter {
 
   // Reads the next stretch to rewrite if there is one, then calls `ready` when it is staged. Nothing while one is under
   // way or staged.
-  void Consider(const std::map<GroupId, GroupLog>& groups, const Holders& holders, SegmentNumber current,
+  void Consider(const std::map<GroupId, GroupLog>& groups, const SegmentPins& holders, SegmentNumber current,
                 const std::function<std::string(SegmentNumber)>& path_of, std::function<void()> ready);
   bool staged() const { return !staged_.empty(); }
   std::vector<Copy> Take() { return std::exchange(staged_, {}); }

@@ -15,29 +15,29 @@ namespace quorate::edge {
 class ThreadBridge {
  public:
   // `window`: null for a reactor that never stops reading.
-  ThreadBridge(MainThreadHub& main_thread, env::Executor& worker, Window* window)
+  ThreadBridge(MainThreadHub& main_thread, env::Executor& worker, SendWindow* window)
       : to_main_(worker, main_thread.executor(), [this] { RequestAck(); }),
         to_worker_(main_thread.executor(), worker, [&main_thread] { main_thread.Publish(); }),
         window_(window) {}
 
   void PostToMain(Mailbox::Task task, std::span<const std::byte> data = {}) {
     to_main_.Add(std::move(task), data);
-    if (window_ != nullptr) gathered_bytes_ += window_->Send();
+    if (window_ != nullptr) batch_bytes_ += window_->OnSend();
   }
   void PostToWorker(Mailbox::Task task) { to_worker_.Add(std::move(task)); }
   Mailbox& to_worker() { return to_worker_; }
-  Window* window() const { return window_; }
+  SendWindow* window() const { return window_; }
 
  private:
   void RequestAck() {
     if (window_ == nullptr) return;
-    to_main_.Add([window = window_, bytes = std::exchange(gathered_bytes_, 0)] { window->OnAck(bytes); });
+    to_main_.Add([window = window_, bytes = std::exchange(batch_bytes_, 0)] { window->OnAck(bytes); });
   }
 
   Mailbox to_main_;
   Mailbox to_worker_;
-  Window* const window_;
-  std::uint64_t gathered_bytes_ = 0;
+  SendWindow* const window_;
+  std::uint64_t batch_bytes_ = 0;
 };
 
 }  // namespace quorate::edge

@@ -12,19 +12,19 @@
 
 namespace quorate::edge {
 
-class Downloads {
+class SnapshotDownloads {
  public:
-  Downloads(coord::Backend& group, ThreadBridge& bridge) : group_(group), bridge_(bridge) {}
+  SnapshotDownloads(coord::Backend& group, ThreadBridge& bridge) : group_(group), bridge_(bridge) {}
 
   std::unique_ptr<coord::SnapshotDownload> Open(coord::SnapshotFormat format);
 
  private:
   class Download;
-  using Piece = coord::SnapshotDownload::Piece;
+  using Chunk = coord::SnapshotDownload::Piece;
 
   // Both at home.
   void ReadNext(std::uint64_t id);
-  void SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece);
+  void SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Chunk> chunk);
 
   coord::Backend& group_;
   ThreadBridge& bridge_;

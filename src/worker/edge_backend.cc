@@ -6,18 +6,18 @@
 
 namespace quorate::edge {
 
-WorkerBackend::WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, Intake intake)
-    : own_window_(std::make_unique<Window>(executor, std::move(intake))),
+WorkerBackend::WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, SocketHooks socket_hooks)
+    : own_window_(std::make_unique<SendWindow>(executor, std::move(socket_hooks))),
       bridge_(main_thread, executor, own_window_.get()),
       main_thread_(main_thread),
       group_(main_thread.backend()),
       watches_(group_, bridge_, executor) {}
 
-WorkerBackend::WorkerBackend(MainThreadHub& main_thread, FastPath& onward, env::Executor& executor, Window* window)
+WorkerBackend::WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, env::Executor& executor, SendWindow* window)
     : bridge_(main_thread, executor, window),
       main_thread_(main_thread),
       group_(main_thread.backend()),
-      onward_(&onward),
+      fast_path_(&fast_path),
       watches_(group_, bridge_, executor) {}
 
 WorkerBackend::~WorkerBackend() = default;
@@ -25,44 +25,44 @@ WorkerBackend::~WorkerBackend() = default;
 // There, back and there again; and not from a task that one of its own mailboxes runs.
 void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group) {
   ThreadBridge& bridge = backend->bridge_;
-  env::Executor& there = backend->main_thread_.executor();
-  bridge.PostToMain([&bridge, &there, parts = std::pair(std::move(group), std::move(backend))]() mutable {
-    bridge.PostToWorker([&bridge, &there, parts = std::move(parts)]() mutable {
-      bridge.PostToMain([&there, parts = std::move(parts)]() mutable { there.Post([parts = std::move(parts)] {}); });
+  env::Executor& main_executor = backend->main_thread_.executor();
+  bridge.PostToMain([&bridge, &main_executor, owned = std::pair(std::move(group), std::move(backend))]() mutable {
+    bridge.PostToWorker([&bridge, &main_executor, owned = std::move(owned)]() mutable {
+      bridge.PostToMain([&main_executor, owned = std::move(owned)]() mutable { main_executor.Post([owned = std::move(owned)] {}); });
     });
   });
 }
 
 void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command command,
                           std::function<void(Result<coord::CommandOutcome>)> done) {
-  proposals_.Begin({context, std::move(command)}, std::move(done), [this](auto& call) {
+  proposals_.Start({context, std::move(command)}, std::move(done), [this](auto& call) {
     // A put is cheaper to copy than to free here, where the allocator would have to hand its memory back to the edge.
-    auto& [as, proposal] = call.question;
-    const bool put = std::holds_alternative<coord::PutRequest>(proposal.body);
-    group_.Propose(as, put ? proposal : std::move(proposal), call.Answerer());
+    auto& [request_context, proposal] = call.request;
+    const bool is_put = std::holds_alternative<coord::PutRequest>(proposal.body);
+    group_.Propose(request_context, is_put ? proposal : std::move(proposal), call.ReplyCallback());
   });
 }
 
 void WorkerBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
-  checks_.Begin(coord::RequestContext(context), std::move(done),
-                [this](auto& call) { group_.ReadBarrier(call.question, call.Answerer()); });
+  checks_.Start(coord::RequestContext(context), std::move(done),
+                [this](auto& call) { group_.ReadBarrier(call.request, call.ReplyCallback()); });
 }
 
 void WorkerBackend::Read(const coord::RequestContext& context, coord::Query query,
                        std::function<void(Result<coord::Answer>)> done) {
-  reads_.Begin({context, std::move(query)}, std::move(done), [this](auto& call) {
-    group_.Read(call.question.context, std::move(call.question.body), call.Answerer());
+  reads_.Start({context, std::move(query)}, std::move(done), [this](auto& call) {
+    group_.Read(call.request.context, std::move(call.request.body), call.ReplyCallback());
   });
 }
 
-void WorkerBackend::Admit(const coord::RequestContext& context, coord::Right right, std::function<void(Status)> done) {
-  checks_.Begin(coord::RequestContext(context), std::move(done),
-                [this, right](auto& call) { group_.Admit(call.question, right, call.Answerer()); });
+void WorkerBackend::Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) {
+  checks_.Start(coord::RequestContext(context), std::move(done),
+                [this, right](auto& call) { group_.Admit(call.request, right, call.ReplyCallback()); });
 }
 
 void WorkerBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) {
-  checks_.Begin(coord::RequestContext(context), std::move(done),
-                [this, to](auto& call) { group_.MoveLeader(call.question, to, call.Answerer()); });
+  checks_.Start(coord::RequestContext(context), std::move(done),
+                [this, to](auto& call) { group_.MoveLeader(call.request, to, call.ReplyCallback()); });
 }
 
 coord::WatchHandle WorkerBackend::Watch(const coord::RequestContext& context, coord::WatchRequest request,
@@ -85,38 +85,38 @@ Result<std::unique_ptr<coord::SnapshotDownload>> WorkerBackend::OpenSnapshot(coo
 }
 
 void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                              std::function<void(ReadOrNot)> done) {
-  Scale scale(query);
+                              std::function<void(SmallReadResult)> done) {
+  ResponseSizeEstimator estimator(query);
   const auto handler = [this](SmallReads::Call& call) {
-    if (SmallRead& read = call.question; onward_ != nullptr) {
-      return onward_->ReadIfSmall(read.context, read.serializable, std::move(read.query), call.Answerer());
+    if (SmallRead& read = call.request; fast_path_ != nullptr) {
+      return fast_path_->ReadIfSmall(read.context, read.serializable, std::move(read.query), call.ReplyCallback());
     }
-    if (call.question.serializable) return WeighAndRead(call);
-    group_.ReadBarrier(call.question.context, [this, &call](const Status& passed) {
-      passed.ok() ? WeighAndRead(call) : call.Reply(Result<coord::Answer>(passed));
+    if (call.request.serializable) return EstimateAndRead(call);
+    group_.ReadBarrier(call.request.context, [this, &call](const Status& status) {
+      status.ok() ? EstimateAndRead(call) : call.Reply(Result<coord::Answer>(status));
     });
   };
-  small_reads_.Begin({std::move(context), serializable, std::move(query), std::move(scale)}, std::move(done), handler);
+  small_reads_.Start({std::move(context), serializable, std::move(query), std::move(estimator)}, std::move(done), handler);
 }
 
-void WorkerBackend::WeighAndRead(SmallReads::Call& call) {
-  SmallRead& read = call.question;
-  const std::uint64_t bytes = read.scale.Weigh(group_, read.context);
-  if (bytes <= kSmallResponseBytes) return group_.Read(read.context, std::move(read.query), call.Answerer());
-  call.Reply(NotSmall<coord::Query>{std::move(read.query), bytes});
+void WorkerBackend::EstimateAndRead(SmallReads::Call& call) {
+  SmallRead& read = call.request;
+  const std::uint64_t bytes = read.estimator.Estimate(group_, read.context);
+  if (bytes <= kSmallResponseBytes) return group_.Read(read.context, std::move(read.query), call.ReplyCallback());
+  call.Reply(TooLarge<coord::Query>{std::move(read.query), bytes});
 }
 
 void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                                 std::function<void(ProposedOrNot)> done) {
+                                 std::function<void(SmallProposeResult)> done) {
   const auto handler = [this](auto& call) {
-    auto& [as, proposal] = call.question;
-    if (onward_ != nullptr) return onward_->ProposeIfSmall(as, std::move(proposal), call.Answerer());
-    const Result<std::uint64_t> bytes = Weigh(group_, as, proposal.body);
+    auto& [request_context, proposal] = call.request;
+    if (fast_path_ != nullptr) return fast_path_->ProposeIfSmall(request_context, std::move(proposal), call.ReplyCallback());
+    const Result<std::uint64_t> bytes = EstimateResponseBytes(group_, request_context, proposal.body);
     if (!bytes.ok()) return call.Reply(Result<coord::CommandOutcome>(bytes.status()));
-    if (*bytes > kSmallResponseBytes) return call.Reply(NotSmall<coord::CommandBody>{std::move(proposal.body), *bytes});
-    group_.Propose(as, std::move(proposal), call.Answerer());
+    if (*bytes > kSmallResponseBytes) return call.Reply(TooLarge<coord::CommandBody>{std::move(proposal.body), *bytes});
+    group_.Propose(request_context, std::move(proposal), call.ReplyCallback());
   };
-  small_proposals_.Begin({std::move(context), std::move(command)}, std::move(done), handler);
+  small_proposals_.Start({std::move(context), std::move(command)}, std::move(done), handler);
 }
 
 bool WorkerBackend::idle() const {

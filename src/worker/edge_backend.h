@@ -25,9 +25,9 @@ namespace quorate::edge {
 
 class WorkerBackend final : public coord::Backend, public FastPath {
  public:
-  WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, Intake intake = {});
+  WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, SocketHooks socket_hooks = {});
   // Of a space, within the edge's one window, if it has any. It is made on the edge's thread.
-  WorkerBackend(MainThreadHub& main_thread, FastPath& onward, env::Executor& executor, Window* window);
+  WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, env::Executor& executor, SendWindow* window);
   ~WorkerBackend() override;
   // Destroys one that is idle(), and then `group`, behind all that is under way for it.
   static void Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group);
@@ -37,7 +37,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void Read(const coord::RequestContext& context, coord::Query query,
             std::function<void(Result<coord::Answer>)> done) override;
-  void Admit(const coord::RequestContext& context, coord::Right right, std::function<void(Status)> done) override;
+  void Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) override;
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override;
   void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
@@ -49,11 +49,11 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
 
   void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                   std::function<void(ReadOrNot)> done) override;
+                   std::function<void(SmallReadResult)> done) override;
   void ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                      std::function<void(ProposedOrNot)> done) override;
+                      std::function<void(SmallProposeResult)> done) override;
 
-  bool LagsWithEvents() { return watches_.feed().Lags(); }  // asked on home's thread
+  bool HasEventBacklog() { return watches_.feed().HasBacklog(); }  // asked on home's thread
   ThreadBridge& bridge() { return bridge_; }
   bool idle() const;
 
@@ -67,26 +67,26 @@ class WorkerBackend final : public coord::Backend, public FastPath {
     coord::RequestContext context;
     bool serializable = false;
     coord::Query query;
-    Scale scale;
+    ResponseSizeEstimator estimator;
   };
-  using SmallReads = PendingCalls<SmallRead, ReadOrNot>;
+  using SmallReads = PendingCalls<SmallRead, SmallReadResult>;
 
-  void WeighAndRead(SmallReads::Call& call);  // at home
+  void EstimateAndRead(SmallReads::Call& call);  // at home
 
-  const std::unique_ptr<Window> own_window_;
+  const std::unique_ptr<SendWindow> own_window_;
   ThreadBridge bridge_;
   MainThreadHub& main_thread_;
   coord::Backend& group_;              // touched at home only
-  FastPath* const onward_ = nullptr;  // the same; of a group that may be on another node
+  FastPath* const fast_path_ = nullptr;  // the same; of a group that may be on another node
   mutable MainThreadHub::View view_;
-  Watches watches_;
-  Downloads downloads_{group_, bridge_};
+  WorkerWatches watches_;
+  SnapshotDownloads downloads_{group_, bridge_};
   // Last, for what waits for an answer may hold a watch or a download.
   PendingCalls<Request<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
   PendingCalls<Request<coord::Query>, Result<coord::Answer>> reads_{bridge_};
   PendingCalls<coord::RequestContext, Status> checks_{bridge_};
   SmallReads small_reads_{bridge_};
-  PendingCalls<Request<coord::Command>, ProposedOrNot> small_proposals_{bridge_};
+  PendingCalls<Request<coord::Command>, SmallProposeResult> small_proposals_{bridge_};
 };
 
 }  // namespace quorate::edge

@@ -29,9 +29,9 @@ class MainThreadHub {
   env::Executor& executor() const { return executor_; }
 
   void Publish() {
-    const coord::ClusterView now = backend_.cluster();
+    const coord::ClusterView current = backend_.cluster();
     const std::lock_guard lock(mutex_);
-    view_ = now;
+    view_ = current;
     ++version_;
   }
   // From any thread. No lock is taken while the copy is the newest.
@@ -42,7 +42,7 @@ class MainThreadHub {
   }
 
   // By their numbers, 0 for the home thread: where the group's connections are best, and where one was lately.
-  std::atomic<std::size_t> reactor = 0, client_reactor = 0;
+  std::atomic<std::size_t> preferred_reactor = 0, client_reactor = 0;
 
  private:
   coord::Backend& backend_;

@@ -14,22 +14,22 @@ Mailbox::Mailbox(env::Executor& sender, env::Executor& receiver, Task before_sen
     : sender_(sender), receiver_(receiver), before_sending_(std::move(before_sending)) {}
 
 void Mailbox::Add(Task task, std::span<const std::byte> data) {
-  if (gathered_.empty()) sender_.Post([this] { Send(); });
-  gathered_.push_back({std::move(task), data});
-  ++mark_;
+  if (batch_.empty()) sender_.Post([this] { Send(); });
+  batch_.push_back({std::move(task), data});
+  ++version_;
 }
 
 void Mailbox::Send() {
-  if (gathered_.empty()) return;
+  if (batch_.empty()) return;
   before_sending_();
-  ++mark_;
+  ++version_;
   {
     const std::lock_guard lock(mutex_);
     if (!sent_.empty()) {
-      sent_.insert(sent_.end(), std::move_iterator(gathered_.begin()), std::move_iterator(gathered_.end()));
-      return gathered_.clear();
+      sent_.insert(sent_.end(), std::move_iterator(batch_.begin()), std::move_iterator(batch_.end()));
+      return batch_.clear();
     }
-    sent_.swap(gathered_);
+    sent_.swap(batch_);
   }
   receiver_.Post([this] { Receive(); });
 }
@@ -39,11 +39,11 @@ void Mailbox::Receive() {
     const std::lock_guard lock(mutex_);
     running_.swap(sent_);
   }
-  for (auto letter = running_.begin(); letter != running_.end(); ++letter) {
-    if (const auto next = letter + 1; next != running_.end()) {
-      for (std::size_t at = 0; at < next->data.size(); at += kCacheLine) __builtin_prefetch(&next->data[at], 1);
+  for (auto item = running_.begin(); item != running_.end(); ++item) {
+    if (const auto next = item + 1; next != running_.end()) {
+      for (std::size_t offset = 0; offset < next->data.size(); offset += kCacheLine) __builtin_prefetch(&next->data[offset], 1);
     }
-    std::exchange(letter->task, nullptr)();
+    std::exchange(item->task, nullptr)();
   }
   running_.clear();
   if (running_.capacity() > kRetainedCapacity) running_.shrink_to_fit();

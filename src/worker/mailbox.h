@@ -29,12 +29,12 @@ class Mailbox {
   void Add(Task task, std::span<const std::byte> data = {});
   void Send();  // now, not at the turn's end
   // Changes when a task is added or sent: while it stays, the last task is the last, and still the sender's to change.
-  std::uint64_t mark() const { return mark_; }
+  std::uint64_t version() const { return version_; }
 
  private:
   static constexpr std::size_t kCacheLine = 64;
 
-  struct Letter {
+  struct Item {
     Task task;
     std::span<const std::byte> data;
   };
@@ -44,11 +44,11 @@ class Mailbox {
   env::Executor& sender_;
   env::Executor& receiver_;
   const Task before_sending_;
-  std::vector<Letter> gathered_;
-  std::uint64_t mark_ = 0;
+  std::vector<Item> batch_;
+  std::uint64_t version_ = 0;
   alignas(kCacheLine) std::mutex mutex_;
-  std::vector<Letter> sent_;  // under the lock; unless it is empty, the receiver was told
-  std::vector<Letter> running_;   // the receiver's
+  std::vector<Item> sent_;  // under the lock; unless it is empty, the receiver was told
+  std::vector<Item> running_;   // the receiver's
 };
 
 }  // namespace quorate::edge

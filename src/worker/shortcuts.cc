@@ -18,51 +18,51 @@ constexpr std::uint64_t kKeysBytesMax = 32 << 20;
 std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
   std::vector<coord::SizeQuery> ranges;
   if (const auto* range = std::get_if<coord::RangeQuery>(&query)) {
-    ranges.emplace_back().of = *range;
+    ranges.emplace_back().request = *range;
     return ranges;
   }
   const coord::TxnRequest& txn = std::get<coord::TxnQuery>(query).txn;
   for (const coord::Compare& compare : txn.compares) {
     if (compare.target != coord::Compare::Target::kValue) continue;
-    ranges.emplace_back().of = coord::RangeQuery{{.key = compare.key, .end = compare.end}, {}};
+    ranges.emplace_back().request = coord::RangeQuery{{.key = compare.key, .end = compare.end}, {}};
   }
   for (const auto* branch : {&txn.success, &txn.failure}) {
     for (const coord::RequestOp& op : *branch) {
-      ranges.emplace_back().of = coord::RangeQuery{std::get<coord::RangeRequest>(op), {}};
+      ranges.emplace_back().request = coord::RangeQuery{std::get<coord::RangeRequest>(op), {}};
     }
   }
   return ranges;
 }
 
 // Whether the group refuses to visit all of these ranges in one request. Weighing them one by one would visit them.
-bool AreRefusedTogether(coord::Backend& group, const coord::RequestContext& context,
+bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
                         const std::vector<coord::SizeQuery>& ranges) {
   if (ranges.size() <= coord::kKeyspacePassesMax) return false;
-  coord::TxnRequest all;
+  coord::TxnRequest combined;
   for (const coord::SizeQuery& size : ranges) {
-    const coord::RangeRequest& range = std::get<coord::RangeQuery>(size.of).range;
+    const coord::RangeRequest& range = std::get<coord::RangeQuery>(size.request).range;
     if (range.end.empty()) continue;
-    bool may = false;  // A range that the caller may not read is not weighed.
+    bool readable = false;  // A range that the caller may not read is not weighed.
     group.Read(context, coord::MayReadQuery{range.key, range.end},
-               [&may](const Result<coord::Answer>& answer) { may = answer.ok(); });
-    if (may) all.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
+               [&readable](const Result<coord::Answer>& answer) { readable = answer.ok(); });
+    if (readable) combined.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
   }
-  if (all.success.size() <= coord::kKeyspacePassesMax) return false;
-  return coord::ReasonOf(Weigh(group, context, std::move(all)).status()) == coord::Reason::kTooManyOps;
+  if (combined.success.size() <= coord::kKeyspacePassesMax) return false;
+  return coord::ReasonOf(EstimateResponseBytes(group, context, std::move(combined)).status()) == coord::Reason::kTooManyOps;
 }
 
 }  // namespace
 
-Scale::Scale(const coord::Query& query) : sizes_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
-  for (coord::SizeQuery& size : sizes_) {
-    if (!std::exchange(std::get<coord::RangeQuery>(size.of).range.keys_only, false)) bytes_max_ = UINT64_MAX;
+ResponseSizeEstimator::ResponseSizeEstimator(const coord::Query& query) : size_queries_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
+  for (coord::SizeQuery& size : size_queries_) {
+    if (!std::exchange(std::get<coord::RangeQuery>(size.request).range.keys_only, false)) bytes_max_ = UINT64_MAX;
   }
 }
 
-std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& context) {
-  if (AreRefusedTogether(group, context, sizes_)) return 0;
+std::uint64_t ResponseSizeEstimator::Estimate(coord::Backend& group, const coord::RequestContext& context) {
+  if (ExceedsOpLimit(group, context, size_queries_)) return 0;
   std::uint64_t bytes = 0;
-  for (coord::SizeQuery& size : sizes_) {
+  for (coord::SizeQuery& size : size_queries_) {
     group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& answer) {
       if (answer.ok()) bytes += std::get<std::uint64_t>(answer->body);  // who is refused is refused again when it reads
     });
@@ -70,7 +70,7 @@ std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& c
   return std::min(bytes, bytes_max_);
 }
 
-Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& context,
+Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
                             const coord::CommandBody& body) {
   Result<std::uint64_t> bytes = std::uint64_t{0};
   const std::shared_ptr<const coord::CommandBody> borrowed(std::shared_ptr<void>(), &body);

@@ -19,36 +19,36 @@ inline constexpr std::uint64_t kSmallResponseBytes = 4096;
 
 // Nothing was done; who has room for so many bytes asks the backend.
 template <class Request>
-struct NotSmall {
+struct TooLarge {
   Request request;
   std::uint64_t bytes = 0;
 };
 
 class FastPath {
  public:
-  using ReadOrNot = std::variant<Result<coord::Answer>, NotSmall<coord::Query>>;
-  using ProposedOrNot = std::variant<Result<coord::CommandOutcome>, NotSmall<coord::CommandBody>>;
+  using SmallReadResult = std::variant<Result<coord::Answer>, TooLarge<coord::Query>>;
+  using SmallProposeResult = std::variant<Result<coord::CommandOutcome>, TooLarge<coord::CommandBody>>;
 
   virtual ~FastPath() = default;
   // Behind a barrier, unless `serializable`. REQUIRES a RangeQuery or a TxnQuery.
   virtual void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                           std::function<void(ReadOrNot)> done) = 0;
+                           std::function<void(SmallReadResult)> done) = 0;
   virtual void ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                              std::function<void(ProposedOrNot)> done) = 0;
+                              std::function<void(SmallProposeResult)> done) = 0;
 };
 
 // How large the answer to a RangeQuery or a TxnQuery will be, or that to a command. `group` has its state in this
 // thread, so its index tells that from inside the call.
-class Scale {
+class ResponseSizeEstimator {
  public:
-  explicit Scale(const coord::Query& query);
-  std::uint64_t Weigh(coord::Backend& group, const coord::RequestContext& context);  // once
+  explicit ResponseSizeEstimator(const coord::Query& query);
+  std::uint64_t Estimate(coord::Backend& group, const coord::RequestContext& context);  // once
 
  private:
-  std::vector<coord::SizeQuery> sizes_;
+  std::vector<coord::SizeQuery> size_queries_;
   std::uint64_t bytes_max_;
 };
-Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& context,
+Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
                             const coord::CommandBody& body);
 
 }  // namespace quorate::edge

@@ -9,7 +9,7 @@ namespace quorate::edge {
 namespace {
 
 // What its tasks post runs at once, while the space is in the processor's cache; but the reactor has others too.
-constexpr int kRoundsOfATurn = 4;
+constexpr int kRoundsPerTurn = 4;
 constexpr std::size_t kStrandRetainedCapacity = 64;  // the room that a burst took beyond this is given back
 
 }  // namespace
@@ -19,23 +19,23 @@ constexpr std::size_t kStrandRetainedCapacity = 64;  // the room that a burst to
 void Strand::Offload(env::Executor& reactor) {
   CHECK(movable_ && !offloaded_ && !pinned());
   for (const auto& [id, timer] : timers_) {
-    if (timer.stay == stay_) main_thread_.Cancel(timer.there);
+    if (timer.epoch == epoch_) main_thread_.Cancel(timer.executor_timer);
   }
-  Move(reactor);
+  MoveTo(reactor);
 }
 
 void Strand::Reclaim() {
-  CHECK(!CallerIsAway());
+  CHECK(!CallerIsOffloaded());
   if (!offloaded_) return;
-  Move(main_thread_);
+  MoveTo(main_thread_);
   if (outgoing_ != 0) main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
 }
 
 std::shared_ptr<const void> Strand::Pin() {
   Reclaim();
   was_pinned_ = true;
-  if (keepers_ == nullptr) keepers_ = std::make_shared<bool>();
-  return keepers_;
+  if (pin_token_ == nullptr) pin_token_ = std::make_shared<bool>();
+  return pin_token_;
 }
 
 void Strand::ReturnToMain(Task task) {
@@ -47,13 +47,13 @@ void Strand::ReturnToMain(Task task) {
 }
 
 // The stay is closed first, or a busy reactor would have the lock again before home gets it.
-void Strand::Move(env::Executor& to) {
-  ++open_stay_;
-  const std::lock_guard running(running_);
+void Strand::MoveTo(env::Executor& to) {
+  ++open_epoch_;
+  const std::lock_guard run_lock(run_mutex_);
   std::unique_lock lock(mutex_);
   offloaded_ = &to != &main_thread_;
-  where_ = &to;
-  ++stay_;
+  current_executor_ = &to;
+  ++epoch_;
   Schedule(std::move(lock));
 }
 
@@ -67,38 +67,38 @@ void Strand::Post(Task task) {
 
 void Strand::Schedule(std::unique_lock<std::mutex> lock) {
   scheduled_ = true;
-  env::Executor& where = *where_;
-  Task turn = [self = shared_from_this(), stay = stay_] { self->Enter(stay, [&self] { self->RunPosted(); }); };
+  env::Executor& current = *current_executor_;
+  Task run_batch = [self = shared_from_this(), epoch = epoch_] { self->RunInEpoch(epoch, [&self] { self->RunPosted(); }); };
   lock.unlock();
-  where.Post(std::move(turn));
+  current.Post(std::move(run_batch));
 }
 
 template <class Work>
-void Strand::Enter(std::uint64_t stay, Work work) {
-  if (stay != open_stay_) return;
-  const std::lock_guard running(running_);
-  if (stay != open_stay_) return;
-  running_away = offloaded_ ? this : nullptr;
+void Strand::RunInEpoch(std::uint64_t epoch, Work work) {
+  if (epoch != open_epoch_) return;
+  const std::lock_guard run_lock(run_mutex_);
+  if (epoch != open_epoch_) return;
+  current_offloaded = offloaded_ ? this : nullptr;
   work();
-  running_away = nullptr;
+  current_offloaded = nullptr;
 }
 
 void Strand::RunPosted() {
-  if (std::exchange(timers_stay_, stay_) != stay_) SetTimersAnew();
+  if (std::exchange(timers_epoch_, epoch_) != epoch_) RearmTimers();
   for (int round = 0;; ++round) {
     std::unique_lock lock(mutex_);
     scheduled_ = !posted_.empty();
     if (!scheduled_) return;
-    if (round == kRoundsOfATurn) return Schedule(std::move(lock));
-    turn_.swap(posted_);
+    if (round == kRoundsPerTurn) return Schedule(std::move(lock));
+    batch_.swap(posted_);
     lock.unlock();
-    for (Task& task : turn_) std::exchange(task, nullptr)();
-    turn_.clear();
-    if (turn_.capacity() > kStrandRetainedCapacity) turn_.shrink_to_fit();
+    for (Task& task : batch_) std::exchange(task, nullptr)();
+    batch_.clear();
+    if (batch_.capacity() > kStrandRetainedCapacity) batch_.shrink_to_fit();
   }
 }
 
-void Strand::SendIn(Task task) {
+void Strand::QueueForStrand(Task task) {
   ++incoming_;
   Post([this, task = std::move(task)] {
     task();
@@ -107,14 +107,14 @@ void Strand::SendIn(Task task) {
 }
 
 // Home is told at the end of the reactor's turn, so it wakes once for all its strands.
-void Strand::SendOut(Task task) {
+void Strand::QueueForMain(Task task) {
   ++outgoing_;
   {
     const std::lock_guard lock(mutex_);
     main_queue_.push_back(std::move(task));
     if (main_queue_.size() > 1) return;
   }
-  where_->Post([self = shared_from_this()]() mutable {
+  current_executor_->Post([self = shared_from_this()]() mutable {
     env::Executor& main_thread = self->main_thread_;
     main_thread.Post([self = std::move(self)] { self->DrainMainQueue(); });
   });
@@ -136,28 +136,28 @@ env::TimerId Strand::After(std::uint64_t delay_ns, Task task) {
   const std::uint64_t now_ns = clock_.MonotonicNs();
   const env::TimerId id = ++last_timer_;
   Timer& timer = timers_[id] = {now_ns + std::min(delay_ns, UINT64_MAX - now_ns), std::move(task)};
-  Set(id, timer, delay_ns);
+  ArmTimer(id, timer, delay_ns);
   return id;
 }
 
 void Strand::Cancel(env::TimerId timer) {
   const auto cancelled = timers_.extract(timer);
-  if (cancelled && cancelled.mapped().stay == stay_) where_->Cancel(cancelled.mapped().there);
+  if (cancelled && cancelled.mapped().epoch == epoch_) current_executor_->Cancel(cancelled.mapped().executor_timer);
 }
 
-void Strand::Set(env::TimerId id, Timer& timer, std::uint64_t delay_ns) {
-  timer.stay = stay_;
-  timer.there = where_->After(delay_ns, [weak = weak_from_this(), stay = stay_, id] {
+void Strand::ArmTimer(env::TimerId id, Timer& timer, std::uint64_t delay_ns) {
+  timer.epoch = epoch_;
+  timer.executor_timer = current_executor_->After(delay_ns, [weak = weak_from_this(), epoch = epoch_, id] {
     if (const std::shared_ptr<Strand> self = weak.lock())
-      self->Enter(stay, [&self, id] { self->timers_.extract(id).mapped().task(); });
+      self->RunInEpoch(epoch, [&self, id] { self->timers_.extract(id).mapped().task(); });
   });
 }
 
-void Strand::SetTimersAnew() {
+void Strand::RearmTimers() {
   if (QUORATE_BUG(strand_leaves_its_timers)) return;
   const std::uint64_t now_ns = clock_.MonotonicNs();
   for (auto& [id, timer] : timers_) {
-    if (timer.stay != stay_) Set(id, timer, timer.due_ns - std::min(timer.due_ns, now_ns));
+    if (timer.epoch != epoch_) ArmTimer(id, timer, timer.due_ns - std::min(timer.due_ns, now_ns));
   }
 }
 

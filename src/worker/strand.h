@@ -33,27 +33,27 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   env::Executor& executor() { return movable_ ? *this : main_thread_; }
   bool movable() const { return movable_; }
   bool offloaded() const { return offloaded_; }
-  bool IsWithCaller() const { return !offloaded_ || running_away == this; }
-  static bool CallerIsAway() { return running_away != nullptr; }  // in a task of one that is lent
+  bool IsOnCallingThread() const { return !offloaded_ || current_offloaded == this; }
+  static bool CallerIsOffloaded() { return current_offloaded != nullptr; }  // in a task of one that is lent
 
   void Offload(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
   void Reclaim();
   // Recalls it; it is kept until the last copy of the result is gone.
   [[nodiscard]] std::shared_ptr<const void> Pin();
-  bool pinned() const { return keepers_.use_count() > 1; }
+  bool pinned() const { return pin_token_.use_count() > 1; }
   bool TakeWasPinned() { return std::exchange(was_pinned_, false) || pinned(); }  // since the last call
 
   // Each runs `task` from inside while the strand is at home and nothing would be overtaken.
   // From home, on the strand: as Executor::Dispatch.
   template <class Work>
   void RunOnStrand(Work&& task) {
-    if (offloaded_ || incoming_ != 0) return SendIn(std::forward<Work>(task));
+    if (offloaded_ || incoming_ != 0) return QueueForStrand(std::forward<Work>(task));
     task();
   }
   // From the strand, at home. The strand may be running elsewhere meanwhile: `task` leaves its state alone.
   template <class Work>
   void RunOnMain(Work&& task) {
-    if (offloaded_ || outgoing_ != 0) return SendOut(std::forward<Work>(task));
+    if (offloaded_ || outgoing_ != 0) return QueueForMain(std::forward<Work>(task));
     task();
   }
   // From the strand, at home and with the strand there: for what is out of the ordinary.
@@ -63,8 +63,8 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   struct Timer {
     std::uint64_t due_ns = 0;
     Task task;
-    std::uint64_t stay = 0;  // in which it was set on a reactor
-    env::TimerId there = 0;
+    std::uint64_t epoch = 0;  // in which it was set on a reactor
+    env::TimerId executor_timer = 0;
   };
 
   void Post(Task task) override;
@@ -72,18 +72,18 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   env::TimerId After(std::uint64_t delay_ns, Task task) override;
   void Cancel(env::TimerId timer) override;
 
-  void Move(env::Executor& to);
+  void MoveTo(env::Executor& to);
   void Schedule(std::unique_lock<std::mutex> lock);
   template <class Work>
-  void Enter(std::uint64_t stay, Work work);
+  void RunInEpoch(std::uint64_t epoch, Work work);
   void RunPosted();
-  void Set(env::TimerId id, Timer& timer, std::uint64_t delay_ns);
-  void SetTimersAnew();
-  void SendIn(Task task);
-  void SendOut(Task task);
+  void ArmTimer(env::TimerId id, Timer& timer, std::uint64_t delay_ns);
+  void RearmTimers();
+  void QueueForStrand(Task task);
+  void QueueForMain(Task task);
   void DrainMainQueue();
 
-  static inline thread_local const Strand* running_away = nullptr;
+  static inline thread_local const Strand* current_offloaded = nullptr;
 
   env::Executor& main_thread_;
   const env::Clock& clock_;
@@ -91,22 +91,22 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
 
   // Changed by home under both locks. Stays are numbered: what was left with a reactor in a former one does nothing.
   bool offloaded_ = false;
-  env::Executor* where_ = &main_thread_;
-  std::uint64_t stay_ = 1;
-  std::atomic<std::uint64_t> open_stay_ = 1;                // in which tasks may still begin
+  env::Executor* current_executor_ = &main_thread_;
+  std::uint64_t epoch_ = 1;
+  std::atomic<std::uint64_t> open_epoch_ = 1;                // in which tasks may still begin
   std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // that have yet to run
 
-  std::mutex running_;  // held while tasks run
-  std::vector<Task> turn_;
+  std::mutex run_mutex_;  // held while tasks run
+  std::vector<Task> batch_;
   std::map<env::TimerId, Timer> timers_;
   env::TimerId last_timer_ = 0;
-  std::uint64_t timers_stay_ = 1;
+  std::uint64_t timers_epoch_ = 1;
 
   std::mutex mutex_;
   std::vector<Task> posted_, main_queue_;
   bool scheduled_ = false;  // where_ will run what is posted
 
-  std::shared_ptr<const void> keepers_;
+  std::shared_ptr<const void> pin_token_;
   bool was_pinned_ = false;
 };
 

@@ -16,15 +16,15 @@ namespace {
 
 constexpr std::uint64_t kTimeoutNs = 60'000'000'000;
 
-class OtherReactor {
+class TestWorker {
  public:
-  OtherReactor() = default;
-  ~OtherReactor() {
+  TestWorker() = default;
+  ~TestWorker() {
     executor.Post([this] { executor.Stop(); });
     thread.join();
   }
-  OtherReactor(const OtherReactor&) = delete;
-  OtherReactor& operator=(const OtherReactor&) = delete;
+  TestWorker(const TestWorker&) = delete;
+  TestWorker& operator=(const TestWorker&) = delete;
 
   env::AsioExecutor executor;
   std::thread thread{[this] { executor.Run(); }};
@@ -44,32 +44,32 @@ class StrandTest : public testing::Test {
   env::PosixClock clock_;
   env::AsioExecutor main_thread_;
   const std::shared_ptr<Strand> strand_ = std::make_shared<Strand>(main_thread_, clock_, true);
-  std::array<OtherReactor, 2> others_;
+  std::array<TestWorker, 2> workers_;
 };
 
 TEST_F(StrandTest, RunsWhereItIsLent) {
-  const auto where = [] { return std::this_thread::get_id(); };
-  EXPECT_EQ(RunAndWait(where), where());
-  strand_->Offload(others_[0].executor);
-  EXPECT_FALSE(strand_->IsWithCaller());
-  EXPECT_EQ(RunAndWait(where), others_[0].thread.get_id());
-  EXPECT_TRUE(RunAndWait([this] { return strand_->IsWithCaller() && Strand::CallerIsAway(); }));
+  const auto thread_id = [] { return std::this_thread::get_id(); };
+  EXPECT_EQ(RunAndWait(thread_id), thread_id());
+  strand_->Offload(workers_[0].executor);
+  EXPECT_FALSE(strand_->IsOnCallingThread());
+  EXPECT_EQ(RunAndWait(thread_id), workers_[0].thread.get_id());
+  EXPECT_TRUE(RunAndWait([this] { return strand_->IsOnCallingThread() && Strand::CallerIsOffloaded(); }));
   const std::shared_ptr<const void> pin = strand_->Pin();
   EXPECT_TRUE(strand_->pinned());
-  EXPECT_EQ(RunAndWait(where), where());
+  EXPECT_EQ(RunAndWait(thread_id), thread_id());
 }
 
 TEST_F(StrandTest, AtHomeNothingWaits) {
-  int ran = 0;
-  strand_->RunOnStrand([&] { ++ran; });
-  strand_->RunOnMain([&] { ++ran; });
-  strand_->ReturnToMain([&] { ++ran; });
-  EXPECT_EQ(ran, 3);
+  int run_count = 0;
+  strand_->RunOnStrand([&] { ++run_count; });
+  strand_->RunOnMain([&] { ++run_count; });
+  strand_->ReturnToMain([&] { ++run_count; });
+  EXPECT_EQ(run_count, 3);
   EXPECT_EQ(&Strand(main_thread_, clock_, false).executor(), &main_thread_);
 }
 
 TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
-  strand_->Offload(others_[0].executor);
+  strand_->Offload(workers_[0].executor);
   std::optional<bool> was_offloaded;
   strand_->executor().Post([&] { strand_->ReturnToMain([&] { was_offloaded = strand_->offloaded(); }); });
   ASSERT_TRUE(main_thread_.RunUntil([&] { return was_offloaded.has_value(); }, kTimeoutNs));
@@ -90,32 +90,32 @@ TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
 
 // The counters are plain: under tsan this also shows that no two threads have the strand at once.
 TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
-  constexpr int kEach = 20'000;
-  int dispatched = 0, posted = 0, sent = 0, received = 0, rung = 0, all = 0;
-  const auto in_turn = [&](int& counter, int number) {
+  constexpr int kTasksPerSource = 20'000;
+  int dispatched = 0, posted = 0, sent = 0, received = 0, fired = 0, total = 0;
+  const auto expect_in_order = [&](int& counter, int number) {
     EXPECT_EQ(counter++, number);
-    ++all;
-    strand_->RunOnMain([&received, mine = sent++] { EXPECT_EQ(received++, mine); });
+    ++total;
+    strand_->RunOnMain([&received, sequence = sent++] { EXPECT_EQ(received++, sequence); });
   };
-  std::thread third([&] {
-    for (int i = 0; i < kEach; ++i) strand_->executor().Post([&, i] { in_turn(posted, i); });
+  std::thread poster([&] {
+    for (int i = 0; i < kTasksPerSource; ++i) strand_->executor().Post([&, i] { expect_in_order(posted, i); });
   });
   std::mt19937 random(1);
-  int given = 0;
-  std::function<void()> turn = [&] {
-    strand_->RunOnStrand([&, i = given++] {
-      in_turn(dispatched, i);
-      strand_->executor().After(i % 7 * 10'000, [&] { in_turn(rung, rung); });
+  int submitted = 0;
+  std::function<void()> step = [&] {
+    strand_->RunOnStrand([&, i = submitted++] {
+      expect_in_order(dispatched, i);
+      strand_->executor().After(i % 7 * 10'000, [&] { expect_in_order(fired, fired); });
       strand_->executor().Cancel(strand_->executor().After(0, [] { ADD_FAILURE() << "it was cancelled"; }));
     });
-    if (random() % 8 == 0) strand_->offloaded() ? strand_->Reclaim() : strand_->Offload(others_[random() % 2].executor);
-    if (given < kEach) main_thread_.Post(turn);
+    if (random() % 8 == 0) strand_->offloaded() ? strand_->Reclaim() : strand_->Offload(workers_[random() % 2].executor);
+    if (submitted < kTasksPerSource) main_thread_.Post(step);
   };
-  main_thread_.Post(turn);
-  EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kEach; }, kTimeoutNs));
-  third.join();
+  main_thread_.Post(step);
+  EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kTasksPerSource; }, kTimeoutNs));
+  poster.join();
   strand_->Reclaim();
-  EXPECT_EQ((std::array{dispatched, posted, rung, all}), (std::array{kEach, kEach, kEach, 3 * kEach}));
+  EXPECT_EQ((std::array{dispatched, posted, fired, total}), (std::array{kTasksPerSource, kTasksPerSource, kTasksPerSource, 3 * kTasksPerSource}));
 }
 
 }  // namespace

@@ -16,50 +16,50 @@
 
 namespace quorate::edge {
 
-template <class Question, class Value>
+template <class Request, class Value>
 class PendingCalls {
  public:
   class Call {
    public:
-    Call(PendingCalls& all, Question&& input, std::function<void(Value)>&& done)
-        : question(std::move(input)), all_(all), done_(std::move(done)) {}
+    Call(PendingCalls& owner, Request&& input, std::function<void(Value)>&& done)
+        : request(std::move(input)), owner_(owner), done_(std::move(done)) {}
 
     // Once; home does not touch the trip afterwards.
     void Reply(Value&& value) {
       reply_.emplace(std::move(value));
-      all_.bridge_.PostToWorker([this] {
+      owner_.bridge_.PostToWorker([this] {
         done_(*std::move(reply_));
-        all_.open_.erase(place_);
+        owner_.calls_.erase(position_);
       });
     }
-    auto Answerer() {
+    auto ReplyCallback() {
       return [this](Value value) { Reply(std::move(value)); };
     }
 
-    Question question;
+    Request request;
 
    private:
     friend PendingCalls;
-    PendingCalls& all_;
+    PendingCalls& owner_;
     const std::function<void(Value)> done_;
     std::optional<Value> reply_;
-    typename std::list<Call>::iterator place_;
+    typename std::list<Call>::iterator position_;
   };
 
   explicit PendingCalls(ThreadBridge& bridge) : bridge_(bridge) {}
 
   // `ask` is called with the trip at home. If it is no larger than a pointer, the trip is all that is allocated.
   template <class Handler>
-  void Begin(Question&& question, std::function<void(Value)>&& done, Handler handler) {
-    Call& call = open_.emplace_front(*this, std::move(question), std::move(done));
-    call.place_ = open_.begin();
+  void Start(Request&& request, std::function<void(Value)>&& done, Handler handler) {
+    Call& call = calls_.emplace_front(*this, std::move(request), std::move(done));
+    call.position_ = calls_.begin();
     bridge_.PostToMain([&call, handler = std::move(handler)] { handler(call); }, std::as_bytes(std::span(&call, 1)));
   }
-  bool empty() const { return open_.empty(); }
+  bool empty() const { return calls_.empty(); }
 
  private:
   ThreadBridge& bridge_;
-  std::list<Call> open_;
+  std::list<Call> calls_;
 };
 
 }  // namespace quorate::edge

@@ -8,21 +8,21 @@ namespace {
 
 constexpr std::uint64_t kEventBytes = 64;  // besides keys and values
 constexpr std::uint64_t kDeliveryBytes = 64;
-constexpr std::size_t kUnreachedMax = 64;  // less than a millisecond's work, with a socket for each
+constexpr std::size_t kUndeliveredMax = 64;  // less than a millisecond's work, with a socket for each
 // For so many watches the edge copies keys and values, or all cores would write to the same reference counts.
 constexpr std::size_t kUnshareWatchesMin = 16;
 
 std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
   std::uint64_t bytes = kDeliveryBytes;
-  for (const coord::WatchEvent& one : events) {
-    bytes += kEventBytes + one.event.kv.key.size() + one.event.kv.value.size();
-    if (one.prev_kv) bytes += kEventBytes + one.prev_kv->key.size() + one.prev_kv->value.size();
+  for (const coord::WatchEvent& watch_event : events) {
+    bytes += kEventBytes + watch_event.event.kv.key.size() + watch_event.event.kv.value.size();
+    if (watch_event.prev_kv) bytes += kEventBytes + watch_event.prev_kv->key.size() + watch_event.prev_kv->value.size();
   }
   return bytes;
 }
 
 // The same record in memory, not an equal one: that takes no look at the bytes.
-bool IsSame(const coord::WatchEvent& a, const coord::WatchEvent& b) {
+bool IsSameRecord(const coord::WatchEvent& a, const coord::WatchEvent& b) {
   return a.event.kv.key.data() == b.event.kv.key.data() && a.event.kv.key.size() == b.event.kv.key.size() &&
          a.event.kv.mod_revision == b.event.kv.mod_revision && a.event.kv.version == b.event.kv.version &&
          a.prev_kv.has_value() == b.prev_kv.has_value();
@@ -38,7 +38,7 @@ struct WatchFeed::Delivery {
   Revision revision = 0;
   std::uint64_t bytes = 0;  // for each watch
   std::vector<coord::WatchEvent> events;
-  std::vector<std::pair<coord::WatchHandle, Stream*>> to;
+  std::vector<std::pair<coord::WatchHandle, Stream*>> targets;
 };
 
 void WatchFeed::Stream::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
@@ -58,35 +58,35 @@ bool WatchFeed::Stream::CanTake() const {
 }
 
 WatchFeed::~WatchFeed() {
-  for (const auto& [watch, at_hub] : at_hub_) group_.CancelWatch(at_hub);
+  for (const auto& [watch, hub_handle] : hub_handles_) group_.CancelWatch(hub_handle);
 }
 
 void WatchFeed::Add(coord::WatchHandle watch, const coord::RequestContext& context, coord::WatchRequest request,
                     Stream* stream, std::function<void(Result<Revision>)> created) {
   Cancel(watch);
   request.id = static_cast<std::int64_t>(watch);
-  beginning_.emplace(watch, std::move(created));
-  const auto begun = [this, watch](Result<Revision> began) { NotifyCreated(watch, std::move(began)); };
-  at_hub_.emplace(watch, group_.Watch(context, std::move(request), stream, begun));
+  creation_callbacks_.emplace(watch, std::move(created));
+  const auto on_created = [this, watch](Result<Revision> result) { NotifyCreated(watch, std::move(result)); };
+  hub_handles_.emplace(watch, group_.Watch(context, std::move(request), stream, on_created));
 }
 
-void WatchFeed::NotifyCreated(coord::WatchHandle watch, Result<Revision> began) {
-  if (const auto created = beginning_.extract(watch)) created.mapped()(std::move(began));
+void WatchFeed::NotifyCreated(coord::WatchHandle watch, Result<Revision> result) {
+  if (const auto created = creation_callbacks_.extract(watch)) created.mapped()(std::move(result));
 }
 
 void WatchFeed::Cancel(coord::WatchHandle watch) {
-  const auto found = at_hub_.find(watch);
-  if (found == at_hub_.end()) return;
+  const auto found = hub_handles_.find(watch);
+  if (found == hub_handles_.end()) return;
   group_.CancelWatch(found->second);
-  at_hub_.erase(found);
+  hub_handles_.erase(found);
   NotifyCreated(watch, Status(StatusCode::kCancelled, {}));  // or its trip would never end
 }
 
 void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
                             std::function<void(std::optional<Revision>)> done) {
   for (coord::WatchHandle& watch : watches) {
-    const auto found = at_hub_.find(watch);
-    watch = found == at_hub_.end() ? 0 : found->second;
+    const auto found = hub_handles_.find(watch);
+    watch = found == hub_handles_.end() ? 0 : found->second;
   }
   group_.AskProgress(std::move(watches), std::move(done));
 }
@@ -94,47 +94,47 @@ void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
 void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision,
                      std::vector<coord::WatchEvent> events) {
   Mailbox& mailbox = bridge_.to_worker();
-  if (last_ == nullptr || last_mark_ != mailbox.mark() || !std::ranges::equal(events, last_->events, IsSame)) {
+  if (last_delivery_ == nullptr || last_mailbox_version_ != mailbox.version() || !std::ranges::equal(events, last_delivery_->events, IsSameRecord)) {
     const std::uint64_t bytes = BytesOf(events);
     auto delivery = std::make_shared<Delivery>(Delivery{revision, bytes, std::move(events), {}});
-    last_ = delivery.get();
+    last_delivery_ = delivery.get();
     mailbox.Add([this, delivery = std::move(delivery)] { Deliver(*delivery); });
-    last_mark_ = mailbox.mark();
+    last_mailbox_version_ = mailbox.version();
   }
-  last_->to.emplace_back(watch, &stream);
-  ++unreached_;
-  stream.in_flight_bytes_ += last_->bytes;
-  in_flight_bytes_ += last_->bytes;
+  last_delivery_->targets.emplace_back(watch, &stream);
+  ++undelivered_;
+  stream.in_flight_bytes_ += last_delivery_->bytes;
+  in_flight_bytes_ += last_delivery_->bytes;
 }
 
 void WatchFeed::Deliver(Delivery& delivery) {
-  if (delivery.to.size() >= kUnshareWatchesMin) {
-    for (coord::WatchEvent& one : delivery.events) {
-      Unshare(&one.event.kv);
-      if (one.prev_kv) Unshare(&*one.prev_kv);
+  if (delivery.targets.size() >= kUnshareWatchesMin) {
+    for (coord::WatchEvent& watch_event : delivery.events) {
+      Unshare(&watch_event.event.kv);
+      if (watch_event.prev_kv) Unshare(&*watch_event.prev_kv);
     }
   }
-  std::size_t left = delivery.to.size();
-  for (const auto& [watch, stream] : delivery.to) {
-    receiver_.OnEvents(watch, delivery.revision, --left == 0 ? std::exchange(delivery.events, {}) : delivery.events);
+  std::size_t remaining = delivery.targets.size();
+  for (const auto& [watch, stream] : delivery.targets) {
+    receiver_.OnEvents(watch, delivery.revision, --remaining == 0 ? std::exchange(delivery.events, {}) : delivery.events);
     stream->in_flight_bytes_ -= delivery.bytes;
   }
-  in_flight_bytes_ -= delivery.bytes * delivery.to.size();
-  unreached_ -= delivery.to.size();
+  in_flight_bytes_ -= delivery.bytes * delivery.targets.size();
+  undelivered_ -= delivery.targets.size();
 }
 
-bool WatchFeed::Lags() {
-  if (unreached_ <= kUnreachedMax) return false;
+bool WatchFeed::HasBacklog() {
+  if (undelivered_ <= kUndeliveredMax) return false;
   ResumeAfterDelivery();
   return true;
 }
 
 // There and back, behind all that is under way.
 void WatchFeed::ResumeAfterDelivery() {
-  if (std::exchange(resuming_, true)) return;
+  if (std::exchange(resume_scheduled_, true)) return;
   bridge_.PostToWorker([this] {
     bridge_.PostToMain([this] {
-      resuming_ = false;
+      resume_scheduled_ = false;
       Resume();
     });
   });

@@ -59,12 +59,12 @@ class WatchFeed {
   void Resume() { group_.ResumeWatches(); }
   // Whether the edge has yet to reach so many watches that answers would wait behind more. If so, the hub is resumed
   // when it has.
-  bool Lags();
+  bool HasBacklog();
 
  private:
   struct Delivery;
 
-  void NotifyCreated(coord::WatchHandle watch, Result<Revision> began);
+  void NotifyCreated(coord::WatchHandle watch, Result<Revision> result);
   void Send(Stream& stream, coord::WatchHandle watch, Revision revision, std::vector<coord::WatchEvent> events);
   void Deliver(Delivery& delivery);  // on the edge's thread
   void ResumeAfterDelivery();
@@ -72,12 +72,12 @@ class WatchFeed {
   coord::Backend& group_;
   ThreadBridge& bridge_;
   Receiver& receiver_;
-  absl::btree_map<coord::WatchHandle, coord::WatchHandle> at_hub_;
-  absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>> beginning_;  // perhaps on another node
-  Delivery* last_ = nullptr;  // good while the mailbox has last_mark_
-  std::uint64_t last_mark_ = 0;
-  bool resuming_ = false;
-  std::atomic<std::size_t> unreached_ = 0;
+  absl::btree_map<coord::WatchHandle, coord::WatchHandle> hub_handles_;
+  absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>> creation_callbacks_;  // perhaps on another node
+  Delivery* last_delivery_ = nullptr;  // good while the mailbox has last_mark_
+  std::uint64_t last_mailbox_version_ = 0;
+  bool resume_scheduled_ = false;
+  std::atomic<std::size_t> undelivered_ = 0;
   std::atomic<std::uint64_t> in_flight_bytes_ = 0;
 };
 

@@ -19,9 +19,9 @@
 
 namespace quorate::edge {
 
-class Watches final : private WatchFeed::Receiver {
+class WorkerWatches final : private WatchFeed::Receiver {
  public:
-  Watches(coord::Backend& group, ThreadBridge& bridge, env::Executor& executor)
+  WorkerWatches(coord::Backend& group, ThreadBridge& bridge, env::Executor& executor)
       : bridge_(bridge), executor_(executor), feed_(group, bridge, *this) {}
 
   // All as of coord::Backend.
@@ -33,38 +33,38 @@ class Watches final : private WatchFeed::Receiver {
 
   WatchFeed& feed() { return feed_; }
   bool idle() const {
-    return watches_.empty() && beginnings_.empty() && progress_.empty() && !poll_posted_ && !poll_timer_armed_;
+    return watches_.empty() && start_calls_.empty() && progress_calls_.empty() && !poll_posted_ && !poll_timer_armed_;
   }
 
  private:
   struct Sink {
-    coord::WatchSink* real = nullptr;
+    coord::WatchSink* client_sink = nullptr;
     std::shared_ptr<WatchFeed::Stream> stream;
     std::size_t watches = 0;
   };
   struct Watch {
     coord::WatchRequest request;
     Sink* sink = nullptr;
-    bool begun = false;  // home has confirmed it
+    bool confirmed = false;  // home has confirmed it
   };
 
   void OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) override;
   void OnCompacted(coord::WatchHandle handle, Revision compact_revision) override;
-  Watch* FindBegun(coord::WatchHandle handle);
-  void Begin(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
+  Watch* FindConfirmed(coord::WatchHandle handle);
+  void StartWatch(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
   bool CheckCapacity(Sink& sink);  // if not, home is told
   void SchedulePoll();
 
   ThreadBridge& bridge_;
   env::Executor& executor_;
   std::unordered_map<coord::WatchSink*, Sink> sinks_;
-  std::unordered_set<Sink*> full_;
+  std::unordered_set<Sink*> full_sinks_;
   std::unordered_map<coord::WatchHandle, Watch> watches_;
   coord::WatchHandle last_handle_ = 0;
   bool poll_posted_ = false;
   bool poll_timer_armed_ = false;
-  PendingCalls<coord::WatchRequest, Result<Revision>> beginnings_{bridge_};
-  PendingCalls<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_{bridge_};
+  PendingCalls<coord::WatchRequest, Result<Revision>> start_calls_{bridge_};
+  PendingCalls<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_calls_{bridge_};
   WatchFeed feed_;
 };
 

@@ -17,49 +17,49 @@
 namespace quorate::edge {
 
 // An edge's sockets. Requests of every kind are weighed by the bytes that they came in.
-struct Intake {
+struct SocketHooks {
   std::function<std::uint64_t()> bytes_read = [] { return std::uint64_t{0}; };  // since the start
   std::function<void(bool)> pause_reading = [](bool) {};
 };
 
-class Window {
+class SendWindow {
  public:
   static constexpr std::uint64_t kInFlightBytesMax = 8 << 20;
   static constexpr std::uint64_t kTaskBytes = 1024;  // what a request holds besides its own
 
-  Window(env::Executor& worker, Intake intake) : worker_(worker), intake_(std::move(intake)) {}
+  SendWindow(env::Executor& worker, SocketHooks socket_hooks) : worker_(worker), socket_hooks_(std::move(socket_hooks)) {}
 
   // One more task is sent. Returns its weight, which is owed to Taken.
-  std::uint64_t Send() {
-    const std::uint64_t before = std::exchange(sent_, ++tasks_ * kTaskBytes + intake_.bytes_read());
-    sent_ = std::max(sent_, before);  // an edge that ends has read nothing
-    if (!paused_ && sent_ > limit_) Weigh();
-    return sent_ - before;
+  std::uint64_t OnSend() {
+    const std::uint64_t before = std::exchange(sent_bytes_, ++tasks_ * kTaskBytes + socket_hooks_.bytes_read());
+    sent_bytes_ = std::max(sent_bytes_, before);  // an edge that ends has read nothing
+    if (!paused_ && sent_bytes_ > limit_) UpdateLimit();
+    return sent_bytes_ - before;
   }
   void OnAck(std::uint64_t bytes) {
     acked_bytes_ += bytes;
-    if (awaits_ && awaits_.exchange(false)) worker_.Post([this] { Weigh(); });
+    if (awaiting_ack_ && awaiting_ack_.exchange(false)) worker_.Post([this] { UpdateLimit(); });
   }
 
  private:
   static constexpr std::size_t kCacheLine = 64;
 
   // It says that it waits before it looks: so it sees what is taken meanwhile, or is told.
-  void Weigh() {
-    awaits_ = true;
+  void UpdateLimit() {
+    awaiting_ack_ = true;
     limit_ = acked_bytes_ + kInFlightBytesMax;
-    const bool full = sent_ > limit_;
-    if (!full) awaits_ = false;
-    if (std::exchange(paused_, full) != full) intake_.pause_reading(full);
+    const bool full = sent_bytes_ > limit_;
+    if (!full) awaiting_ack_ = false;
+    if (std::exchange(paused_, full) != full) socket_hooks_.pause_reading(full);
   }
 
   env::Executor& worker_;
-  const Intake intake_;
-  std::uint64_t tasks_ = 0, sent_ = 0;
+  const SocketHooks socket_hooks_;
+  std::uint64_t tasks_ = 0, sent_bytes_ = 0;
   std::uint64_t limit_ = kInFlightBytesMax;  // as of the last look
   bool paused_ = false;
   alignas(kCacheLine) std::atomic<std::uint64_t> acked_bytes_ = 0;
-  std::atomic<bool> awaits_ = false;
+  std::atomic<bool> awaiting_ack_ = false;
 };
 
 }  // namespace quorate::edge

@@ -32,7 +32,7 @@ struct Exchange final : net::HttpExchange {
   std::unique_ptr<net::HttpHandler> handler;
 };
 
-struct Counter final : env::Random {
+struct CountingRandom final : env::Random {
   std::uint64_t Next() override { return ++draws; }
   std::uint64_t draws = 0;
 };
@@ -43,7 +43,7 @@ std::string_view TakeUpTo(char end, std::string_view* text) {
   return part;
 }
 
-net::HttpRequest RequestOf(std::string_view line, const std::string& id) {
+net::HttpRequest ParseRequestLine(std::string_view line, const std::string& id) {
   std::string filled;
   for (const char letter : line) letter == '@' ? filled += id : filled += letter;
   line = filled;
@@ -89,8 +89,8 @@ POST acl/rules/translate node "" { policy = "deny" }
 GET acl/tokens
 GET snapshot)",
       "0PUT quorate/import " +
-          coord::consul::CommandOf({Op(coord::consul::Verb::kImport, coord::consul::Service{"n1", "w", "w"}),
-                                    Op(coord::consul::Verb::kForget, coord::consul::Node{"n1"})})
+          coord::consul::EncodeOperations({Op(coord::consul::Verb::kImport, coord::consul::Service{"n1", "w", "w"}),
+                                    Op(coord::consul::Verb::kErase, coord::consul::Node{"n1"})})
               .operations +
           "\nGET health/service/w\nGET health/state/any\nGET catalog/services"};
 }
@@ -98,13 +98,13 @@ GET snapshot)",
 void Run(std::string_view input) {
   if (input.empty()) return;
   host::TestMember member;
-  Counter random;
+  CountingRandom random;
   frontend::consul::Api api({.node = "n1", .acl = {.enabled = input[0] % 2 != 0, .master_token = "master"}},
                             {member.backend, member.machine->consul(), member.executor, member.clock, random});
   std::list<Exchange> exchanges;
   std::string id;
   for (input.remove_prefix(1); !input.empty() && exchanges.size() < 32;) {
-    net::HttpRequest request = RequestOf(TakeUpTo('\n', &input), id);
+    net::HttpRequest request = ParseRequestLine(TakeUpTo('\n', &input), id);
     Exchange& exchange = exchanges.emplace_back();
     exchange.handler = api.OpenHttp(request, exchange);
     if (exchange.handler == nullptr) api.Handle(request, std::bind_front(&Exchange::Respond, &exchange));
@@ -112,11 +112,11 @@ void Run(std::string_view input) {
     if (exchange.sent_response && exchange.sent_response->body.starts_with(R"({"ID":")")) id = exchange.sent_response->body.substr(7, 36);
   }
   member.executor.RunFor(2 * host::kSecond);
-  std::size_t open = 0;
-  for (const Exchange& exchange : exchanges) open += exchange.sent_response ? 0 : 1;
-  CHECK(open == api.blocked()) << "a request is neither answered nor waits";
+  std::size_t unanswered = 0;
+  for (const Exchange& exchange : exchanges) unanswered += exchange.sent_response ? 0 : 1;
+  CHECK(unanswered == api.blocked_count()) << "a request is neither answered nor waits";
   exchanges.clear();
-  CHECK(api.blocked() == 0) << "a query waits without its client";
+  CHECK(api.blocked_count() == 0) << "a query waits without its client";
 }
 
 }  // namespace quorate::fuzz

@@ -43,7 +43,7 @@ Inputs SaslSeeds() {
 
 // The input is the client's response to the challenge. Its first @ stands for bob's correct proof.
 bool RunSasl(std::string_view input) {
-  const std::unique_ptr<zk::SaslExchange> exchange = zk::DigestMd5({{"bob", "secret"}, {"bo\xc3", "p\xc3\xa4\xc2"}})();
+  const std::unique_ptr<zk::SaslExchange> exchange = zk::MakeDigestMd5Mechanism({{"bob", "secret"}, {"bo\xc3", "p\xc3\xa4\xc2"}})();
   const std::string challenge = exchange->ProcessToken("").value().token.value();
   const std::size_t begin = challenge.find("nonce=\"") + 7;
   const std::string nonce = challenge.substr(begin, challenge.find('"', begin) - begin);
@@ -96,23 +96,23 @@ struct Identity {
   // Without an issuer, the certificate is self-signed.
   Identity(const char* name, const Identity* issuer, std::initializer_list<std::pair<int, const char*>> extensions)
       : key(FixedKey(name[0])), certificate(X509_new()) {
-    X509* const made = certificate.get();
-    X509_set_version(made, 2);
-    ASN1_INTEGER_set(X509_get_serialNumber(made), name[0]);
-    ASN1_TIME_set_string(X509_getm_notBefore(made), "20000101000000Z");
-    ASN1_TIME_set_string(X509_getm_notAfter(made), "99991231235959Z");
+    X509* const x509 = certificate.get();
+    X509_set_version(x509, 2);
+    ASN1_INTEGER_set(X509_get_serialNumber(x509), name[0]);
+    ASN1_TIME_set_string(X509_getm_notBefore(x509), "20000101000000Z");
+    ASN1_TIME_set_string(X509_getm_notAfter(x509), "99991231235959Z");
     for (const auto& [field, value] : {std::pair("O", " a,b "), {"emailAddress", "a@b.test"}, {"CN", name}}) {
-      X509_NAME_add_entry_by_txt(X509_get_subject_name(made), field, MBSTRING_UTF8,
+      X509_NAME_add_entry_by_txt(X509_get_subject_name(x509), field, MBSTRING_UTF8,
                                  reinterpret_cast<const unsigned char*>(value), -1, -1, 0);
     }
-    X509_set_issuer_name(made, X509_get_subject_name(issuer != nullptr ? issuer->certificate.get() : made));
-    X509_set_pubkey(made, key.get());
+    X509_set_issuer_name(x509, X509_get_subject_name(issuer != nullptr ? issuer->certificate.get() : x509));
+    X509_set_pubkey(x509, key.get());
     for (const auto& [kind, value] : extensions) {
       X509_EXTENSION* const extension = X509V3_EXT_conf_nid(nullptr, nullptr, kind, value);
-      CHECK(X509_add_ext(made, extension, -1) == 1);
+      CHECK(X509_add_ext(x509, extension, -1) == 1);
       X509_EXTENSION_free(extension);
     }
-    CHECK(X509_sign(made, (issuer != nullptr ? issuer->key : key).get(), nullptr) > 0);
+    CHECK(X509_sign(x509, (issuer != nullptr ? issuer->key : key).get(), nullptr) > 0);
   }
   std::string der() const { return Der(i2d_X509, certificate.get()); }
 
@@ -130,13 +130,13 @@ struct Chain {
   Identity leaf{
       "leaf", &middle, {{NID_subject_alt_name, "DNS:*.n.test,IP:127.0.0.1,IP:::1"}, {NID_ext_key_usage, "clientAuth"}}};
 };
-const Chain& TheChain() {
+const Chain& TestChain() {
   static const Chain chain;
   return chain;
 }
 
 Inputs ChainSeeds() {
-  const Chain& chain = TheChain();
+  const Chain& chain = TestChain();
   const std::string presented = chain.leaf.der() + chain.middle.der();
   return {"-" + presented + chain.root.der(), "s" + presented, "i" + presented};
 }
@@ -151,26 +151,26 @@ bool RunChain(std::string_view input) {
   while (X509* const next = d2i_X509(nullptr, &at, end - at)) presented.emplace_back(next);
   ERR_clear_error();
   if (presented.empty()) return false;
-  const Chain& chain = TheChain();
+  const Chain& chain = TestChain();
   if (input[0] == 's') X509_sign(presented[0].get(), chain.middle.key.get(), nullptr);
   if (input[0] == 'i' && presented.size() > 1) X509_sign(presented[1].get(), chain.root.key.get(), nullptr);
 
-  X509* const own = presented[0].get();
-  zk::JavaSubject(own);
-  for (const char* const host : {"a.n.test", "127.0.0.1", "::1%lo"}) env::NamesMember(own, host);
+  X509* const peer_certificate = presented[0].get();
+  zk::FormatJavaSubject(peer_certificate);
+  for (const char* const host : {"a.n.test", "127.0.0.1", "::1%lo"}) env::MatchesHostOrCommonName(peer_certificate, host);
   X509_STORE* const trusted = X509_STORE_new();
   X509_STORE_add_cert(trusted, chain.root.certificate.get());
-  STACK_OF(X509)* const others = sk_X509_new_null();
-  for (const env::CertificatePtr& certificate : presented) sk_X509_push(others, certificate.get());
+  STACK_OF(X509)* const untrusted = sk_X509_new_null();
+  for (const env::CertificatePtr& certificate : presented) sk_X509_push(untrusted, certificate.get());
   X509_STORE_CTX* const handshake = X509_STORE_CTX_new();
-  X509_STORE_CTX_init(handshake, trusted, own, others);
-  const env::CertificateRefusal refusal = env::VerifyChain(handshake, env::CertificateUser::kClient, {"ca.pem", {}});
+  X509_STORE_CTX_init(handshake, trusted, peer_certificate, untrusted);
+  const env::CertificateRefusal refusal = env::VerifyChain(handshake, env::CertificateRole::kClient, {"ca.pem", {}});
   X509_STORE_CTX_free(handshake);
-  sk_X509_free(others);
+  sk_X509_free(untrusted);
   X509_STORE_free(trusted);
 
-  CHECK(refusal.why.find('\n') == std::string::npos) << "a certificate can forge a line of the log";
-  const auto signed_by = [own](const Identity* ca) { return X509_verify(own, ca->key.get()) == 1; };
+  CHECK(refusal.reason.find('\n') == std::string::npos) << "a certificate can forge a line of the log";
+  const auto signed_by = [peer_certificate](const Identity* ca) { return X509_verify(peer_certificate, ca->key.get()) == 1; };
   CHECK(refusal.refused() || std::ranges::any_of(std::array{&chain.middle, &chain.root, &chain.leaf}, signed_by))
       << "a certificate was accepted that none of our keys signed";
   ERR_clear_error();
@@ -181,7 +181,7 @@ bool RunChain(std::string_view input) {
 
 constexpr char kPassword[] = "p";
 
-std::string JksOf(const Identity& identity) {
+std::string EncodeJks(const Identity& identity) {
   const std::string password("\0p", 2);  // UTF-16
   const std::string salt(SHA_DIGEST_LENGTH, 's'), plain = Der(i2d_PrivateKey, identity.key.get());
   std::string sealed = salt, pad = salt;
@@ -205,12 +205,12 @@ std::string JksOf(const Identity& identity) {
   file += alias;
   out.Long(0);
   file += type;
-  out.Buffer(TheChain().root.der());
+  out.Buffer(TestChain().root.der());
   return file + Digest(EVP_sha1(), password + "Mighty Aphrodite" + file);
 }
 
 Inputs KeyStoreSeeds() {
-  const Identity& leaf = TheChain().leaf;
+  const Identity& leaf = TestChain().leaf;
   const std::unique_ptr<BIO, env::OpensslDeleter> pem(BIO_new(BIO_s_mem()));
   BIO_puts(pem.get(), "\xef\xbb\xbfsubject: leaf\r\n\r\n");
   PEM_write_bio_X509(pem.get(), leaf.certificate.get());
@@ -220,7 +220,7 @@ Inputs KeyStoreSeeds() {
   // Without encryption and MAC, which would draw salts and hide all mutations behind one check.
   const std::unique_ptr<PKCS12, void (*)(PKCS12*)> pkcs12(
       PKCS12_create(nullptr, nullptr, leaf.key.get(), leaf.certificate.get(), nullptr, -1, -1, 1, -1, 0), PKCS12_free);
-  return {"-" + std::string(text, length), "p" + JksOf(leaf), "-" + Der(i2d_PKCS12, pkcs12.get())};
+  return {"-" + std::string(text, length), "p" + EncodeJks(leaf), "-" + Der(i2d_PKCS12, pkcs12.get())};
 }
 
 // "p" if a password is given, then the file.

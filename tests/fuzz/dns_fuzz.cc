@@ -25,9 +25,9 @@ std::size_t SkipName(std::string_view message, std::size_t at) {
 void CheckAnswer(std::string_view answer, std::size_t limit) {
   if (answer.empty()) return;
   CHECK(answer.size() <= limit) << answer.size() << " bytes";
-  CHECK(!ReadQuery(answer)) << "an answer would be answered";
+  CHECK(!ParseQuery(answer)) << "an answer would be answered";
   std::size_t at = Read16(answer.substr(4)) == 0 ? kHeaderBytes : SkipName(answer, kHeaderBytes) + 4;
-  for (int left = Read16(answer.substr(6)) + Read16(answer.substr(8)) + Read16(answer.substr(10)); left > 0; --left) {
+  for (int remaining = Read16(answer.substr(6)) + Read16(answer.substr(8)) + Read16(answer.substr(10)); remaining > 0; --remaining) {
     at = SkipName(answer, at) + 8;
     at += 2 + Read16(answer.substr(at));
   }
@@ -41,7 +41,7 @@ std::vector<std::string> Seeds() {
   for (const char* name : {"consul", "a.Web.service.dc1.consul", "_web._tcp.consul", "web.node.consul",
                            "web.query.consul", "0a000001.addr.consul", "odd.service.consul", "1.0.0.10.in-addr.arpa"}) {
     for (const Type type : {Type::kSrv, Type::kTxt, Type::kAny}) {
-      for (const int edns_bytes : {0, 700}) seeds.push_back(MakeQuestion(name, type, edns_bytes));
+      for (const int edns_bytes : {0, 700}) seeds.push_back(MakeQuery(name, type, edns_bytes));
     }
   }
   return seeds;
@@ -62,12 +62,12 @@ void Run(std::string_view input) {
   responder.AnswerOnStream(input, from, &answer);
   CheckAnswer(answer, kMessageBytesMax);
   responder.AnswerDatagram(input, from, 0, &answer);
-  const std::optional<Query> query = ReadQuery(input);
+  const std::optional<Query> query = ParseQuery(input);
   CheckAnswer(answer, std::max<std::size_t>(kPlainUdpBytes, query ? query->edns_bytes.value_or(0) : 0));
 
   for (const char* name : {"odd.service.consul", "odd.node.consul", "web.service.consul"}) {
     for (const Type type : {Type::kAny, Type::kTxt, Type::kSrv}) {
-      responder.AnswerDatagram(MakeQuestion(name, type), from, 0, &answer);
+      responder.AnswerDatagram(MakeQuery(name, type), from, 0, &answer);
       CheckAnswer(answer, kPlainUdpBytes);
     }
   }

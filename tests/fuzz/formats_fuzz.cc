@@ -40,7 +40,7 @@ Inputs ZooCfgSeeds() {
       "server.4=d:1:2\ngroup.1=1:2:4\nweight.4=0\npeerPortOffset=0x10\nquorumListenOnAllIPs=yes\n"};
 }
 
-zk::ServerLines ServerLinesIn(std::string_view text) {
+zk::ServerLines ParseServerLines(std::string_view text) {
   zk::Properties properties;
   zk::ParseJavaProperties(text, "zoo.cfg", &properties);
   return zk::TakeServerLines(properties);
@@ -48,8 +48,8 @@ zk::ServerLines ServerLinesIn(std::string_view text) {
 
 bool RunZooCfg(std::string_view input) {
   // Members store these lines in /zookeeper/config and read them back.
-  const std::string lines = zk::FormatServerLines(ServerLinesIn(input));
-  CHECK(zk::FormatServerLines(ServerLinesIn(lines)) == lines) << lines;
+  const std::string lines = zk::FormatServerLines(ParseServerLines(input));
+  CHECK(zk::FormatServerLines(ParseServerLines(lines)) == lines) << lines;
 
   // The flag overrides every key that names a path, so the input cannot make the parser open another file.
   const MemoryFile file(input), empty("");
@@ -57,7 +57,7 @@ bool RunZooCfg(std::string_view input) {
   flags.zoo_cfg = file.path();
   flags.zookeeper =
       "myid=1,dataDir=" + empty.path() + ",dataLogDir=" + empty.path() + ",dynamicConfigFile=" + empty.path();
-  return zk::GatherProperties(&flags).ok();
+  return zk::LoadProperties(&flags).ok();
 }
 
 Inputs FlagValueSeeds() {
@@ -94,7 +94,7 @@ std::string SnapshotBody() {
   return body;
 }
 
-std::string SnapshotFileOf(std::string_view body) {
+std::string MakeSnapshotFile(std::string_view body) {
   std::string file = std::string("ZKSN\0\0\0\2", 8).append(8, '\0').append(body);
   JuteWriter(&file).Long(Adler32(file));
   return file;
@@ -102,18 +102,18 @@ std::string SnapshotFileOf(std::string_view body) {
 
 Inputs ZkSnapshotSeeds() {
   std::string snappy("\x82SNAPPY\0\0\0\0\1\0\0\0\1", 16);
-  const std::string plain = SnapshotFileOf(SnapshotBody());
+  const std::string plain = MakeSnapshotFile(SnapshotBody());
   for (std::size_t at = 0; at < plain.size(); at += 60) {  // blocks of one literal each
-    const std::string piece = plain.substr(at, 60);
+    const std::string chunk = plain.substr(at, 60);
     JuteWriter(&snappy).Buffer(
-        std::string{static_cast<char>(piece.size()), static_cast<char>((piece.size() - 1) << 2)} + piece);
+        std::string{static_cast<char>(chunk.size()), static_cast<char>((chunk.size() - 1) << 2)} + chunk);
   }
   return {SnapshotBody(), snappy};
 }
 
 // A snappy stream is the file as it is. Anything else is the body, and gets a header and a checksum.
 bool RunZkSnapshot(std::string_view input) {
-  const MemoryFile file(input.starts_with('\x82') ? std::string(input) : SnapshotFileOf(input));
+  const MemoryFile file(input.starts_with('\x82') ? std::string(input) : MakeSnapshotFile(input));
   Result<cli::zookeeper::Image> image = cli::zookeeper::ReadSnapshotFile(file.path());
   return image.ok() && image->Finalize().ok() && !image->Sessions().empty();
 }
@@ -137,7 +137,7 @@ Inputs ZkLogSeeds() {
 bool RunZkLog(std::string_view input) {
   std::string log = std::string("ZKLG\0\0\0\2", 8).append(8, '\0');
   for (frontend::zookeeper::JuteReader in(input); !input.empty(); input = in.rest()) {
-    const std::string_view record = in.Text();
+    const std::string_view record = in.String();
     if (!in.ok()) break;
     JuteWriter(&log).Long(Adler32(record)).Buffer(record);
     log += 'B';
@@ -154,11 +154,11 @@ bool RunZkLog(std::string_view input) {
 // ---- backups and the data directory
 
 // Gzip's header, one stored block, and its trailer.
-constexpr std::size_t kBeforeTar = 15, kBehindTar = 8;
+constexpr std::size_t kGzipPrefixBytes = 15, kGzipTrailerBytes = 8;
 
 Inputs ConsulArchiveSeeds() {
   const std::string file = frontend::consul::WriteArchive({R"({"Index":1})", "state"});
-  return {file.substr(kBeforeTar, file.size() - kBeforeTar - kBehindTar)};
+  return {file.substr(kGzipPrefixBytes, file.size() - kGzipPrefixBytes - kGzipTrailerBytes)};
 }
 
 // The input is the tar file.
@@ -196,8 +196,8 @@ bool RunSpaceFile(std::string_view input) {
     if (length <= end) Store32(&bytes, end + 4, Crc32c(input.substr(end - length, length)));
   }
   const MemoryFile file(bytes);
-  const Result<std::vector<server::SpacePart>> parts = server::PartsOf(file.path());
-  return parts.ok() && !parts->empty() && std::ranges::all_of(*parts, [&](const server::SpacePart& part) {
+  const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(file.path());
+  return parts.ok() && !parts->empty() && std::ranges::all_of(*parts, [&](const server::SpaceFilePart& part) {
            CHECK(part.offset + part.snapshot_bytes + part.log_bytes <= bytes.size());
            return server::WalkPartLog(file.path(), part, [](const consensus::Entry&) { return Status(); }).ok();
          });
@@ -231,7 +231,7 @@ Inputs HealthReportSeeds() {
   server::health::HealthReport report;
   report.id = report.leader = ReplicaId(1);
   for (const std::uint64_t id : {1, 2, 3})
-    report.members.push_back({.id = ReplicaId(id), .name = "n", .reached = id < 3});
+    report.members.push_back({.id = ReplicaId(id), .name = "n", .reachable = id < 3});
   report.certificates.push_back({"--cert-file", "a.pem", 100, ""});
   report.disk = {1, 100};
   report.size_bytes = report.quota_bytes = report.syncs = report.connections = report.wall_ms = 1000;
@@ -275,7 +275,7 @@ bool AnyDecodes(std::string_view input) {
 }
 
 bool RunClientReply(std::string_view input) {
-  return AnyDecodes<Found, Written, Deleted, Committed, LeaseLife, client::WatchNews, client::TicketSeen,
+  return AnyDecodes<Found, Written, Deleted, Committed, LeaseLife, client::WatchMessage, client::TicketInfo,
                     client::FirstHolder, client::TicketEnd, TokenChecked>(input);
 }
 

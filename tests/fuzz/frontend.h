@@ -24,29 +24,29 @@ class Frontend {
 
   Frontend() : etcd_(backend_, executor_, random_, QuickOptions()) {
     backend_.RaiseFeatureLevel({{ReplicaId(0xA), "n1", {"http://n1"}}}, coord::kFeatureLevelMax);
-    Do(coord::AddUser{"root", HashOf("rootpw"), false});
-    Do(coord::GrantRole{"root", "root"});
-    Do(coord::AddRole{"anns"});
-    Do(coord::GrantPermission{"anns", {coord::Permission::Type::kReadWrite, "a/", "a0"}});
-    Do(coord::AddUser{"ann", HashOf("annpw"), false});
-    Do(coord::GrantRole{"ann", "anns"});
-    Do(coord::LeaseGrantRequest{kLease, 60});
+    Apply(coord::AddUser{"root", HashOf("rootpw"), false});
+    Apply(coord::GrantRole{"root", "root"});
+    Apply(coord::AddRole{"anns"});
+    Apply(coord::GrantPermission{"anns", {coord::Permission::Type::kReadWrite, "a/", "a0"}});
+    Apply(coord::AddUser{"ann", HashOf("annpw"), false});
+    Apply(coord::GrantRole{"ann", "anns"});
+    Apply(coord::LeaseGrantRequest{kLease, 60});
     coord::PutRequest put;
     for (const char* key : {"a/1", "b"}) {
       put.key = key;
       put.value = Bytes(std::string("value"));
       put.lease = kLease;
-      Do(put);
+      Apply(put);
     }
-    Do(coord::AuthEnable{});
-    Assign("root", kRootToken);
-    Assign("ann", kAnnToken);
+    Apply(coord::AuthEnable{});
+    AssignToken("root", kRootToken);
+    AssignToken("ann", kAnnToken);
   }
 
   frontend::etcd::EtcdFrontend& etcd() { return etcd_; }
   // A turn of the loop, for what was asked to be answered.
-  void Turn() { executor_.RunReady(); }
-  void Pass(std::uint64_t ns) { executor_.Advance(ns); }
+  void RunReady() { executor_.RunReady(); }
+  void AdvanceTime(std::uint64_t ns) { executor_.Advance(ns); }
 
  private:
   static frontend::etcd::Options QuickOptions() {
@@ -57,22 +57,22 @@ class Frontend {
     return options;
   }
   static std::string HashOf(const std::string& password) {
-    static std::map<std::string, std::string> known;  // a hash takes longer than most runs
-    std::string& hash = known[password];
+    static std::map<std::string, std::string> cache;  // a hash takes longer than most runs
+    std::string& hash = cache[password];
     if (hash.empty()) {
       hash = frontend::etcd::HashPassword(password, frontend::etcd::kBcryptCostMin, std::string(16, 's'));
     }
     return hash;
   }
-  void Assign(const std::string& user, std::string_view token) {
+  void AssignToken(const std::string& user, std::string_view token) {
     const std::string_view secret = token.substr(0, token.find('.'));
     std::string digest(SHA256_DIGEST_LENGTH, '\0');
     SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(),
            reinterpret_cast<unsigned char*>(digest.data()));
-    Do(coord::AssignToken{user, digest, 300'000});
+    Apply(coord::AssignToken{user, digest, 300'000});
     CHECK(std::to_string(backend_.machine().applied().value) == token.substr(secret.size() + 1)) << token;
   }
-  void Do(coord::CommandBody body) {
+  void Apply(coord::CommandBody body) {
     coord::RequestContext context;
     context.who = coord::Identity{{}, backend_.machine().auth().revision()};
     if (!std::holds_alternative<coord::AssignToken>(body)) context.who = coord::ServerIdentity();

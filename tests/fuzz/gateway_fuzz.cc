@@ -87,9 +87,9 @@ void Ask(net::HttpRequest request) {
   if (handler == nullptr && !exchange.answered()) {
     cluster.etcd().Handle(request, [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
   }
-  cluster.Pass(3'000'000'000);
+  cluster.AdvanceTime(3'000'000'000);
   if (handler != nullptr) handler->OnDone();
-  cluster.Turn();
+  cluster.RunReady();
 }
 
 // As the gateway understands it.

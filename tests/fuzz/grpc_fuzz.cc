@@ -88,12 +88,12 @@ void ServeCall(std::string_view input) {
   while (!r.AtEnd() && !call.finished()) {
     const std::string_view message = r.GetBytes();
     if (r.ok()) handler->OnMessage(message);
-    cluster.Turn();
+    cluster.RunReady();
   }
   if (!call.finished()) handler->OnHalfClose();
-  cluster.Pass(3'000'000'000);
+  cluster.AdvanceTime(3'000'000'000);
   handler->OnDone();
-  cluster.Turn();
+  cluster.RunReady();
 }
 
 // One call of the method whose path ends so.

@@ -64,7 +64,7 @@ class Service final : public net::GrpcService, public net::HttpService {
     return request.target.starts_with("/v3/") ? etcd().OpenHttp(request, exchange) : echo.OpenHttp(request, exchange);
   }
   void Turn() {
-    if (frontend_) frontend_->Turn();
+    if (frontend_) frontend_->RunReady();
   }
   int open = 0;
   HttpEcho echo;

@@ -35,21 +35,21 @@ constexpr std::size_t kStepsMax = 40;
 constexpr std::uint8_t kPeerMessageVersion = 1;
 
 enum Step : std::uint8_t {
-  kPass,      // some ticks
-  kFrame,     // the hostile member says this
-  kChange,    // its next frame has these bytes at this place
+  kAdvanceTime,      // some ticks
+  kInjectFrame,     // the hostile member says this
+  kCorruptNextFrame,    // its next frame has these bytes at this place
   kPropose,   // a command, by way of its own group
-  kMembers,   // a change of the members
-  kSnapshot,  // rows, as a snapshot that reaches so much further
-  kClient,    // the honest member is asked to put and to read
-  kRelink,
-  kSteps,
+  kChangeMembers,   // a change of the members
+  kSendSnapshot,  // rows, as a snapshot that reaches so much further
+  kClientRequests,    // the honest member is asked to put and to read
+  kReconnect,
+  kStepCount,
 };
 
 // Applies without looking.
-class Credulous final : public replica::StateMachine {
+class NoOpStateMachine final : public replica::StateMachine {
  public:
-  explicit Credulous(replica::VirtualLoop& loop) : loop_(loop) {}
+  explicit NoOpStateMachine(replica::VirtualLoop& loop) : loop_(loop) {}
   bool Prepare(const consensus::Entry&, const std::function<void()>&) override { return true; }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override {
     applied_ = entry.index;
@@ -67,7 +67,7 @@ class Credulous final : public replica::StateMachine {
 
  private:
   struct Sink final : replica::SnapshotSink {
-    Sink(Credulous& of, LogIndex upto) : machine(of), last(upto) {}
+    Sink(NoOpStateMachine& state_machine, LogIndex last_index) : machine(state_machine), last(last_index) {}
     void Add(std::vector<replica::SnapshotRow>, std::function<void(Status)> done) override {
       machine.loop_.Post([done = std::move(done)] { done({}); });
     }
@@ -75,7 +75,7 @@ class Credulous final : public replica::StateMachine {
       machine.applied_ = last;
       machine.loop_.Post([done = std::move(done)] { done({}); });
     }
-    Credulous& machine;
+    NoOpStateMachine& machine;
     const LogIndex last;
   };
   replica::VirtualLoop& loop_;
@@ -83,25 +83,25 @@ class Credulous final : public replica::StateMachine {
 };
 
 // One end of the link between the two.
-class Wire final : public env::Transport {
+class FakeTransport final : public env::Transport {
  public:
-  Wire(replica::VirtualLoop& loop, ReplicaId self) : loop_(loop), self_(self) {}
+  FakeTransport(replica::VirtualLoop& loop, ReplicaId self) : loop_(loop), self_(self) {}
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes frame) override {
-    if (change) {
+    if (corrupt_offset) {
       std::string changed = frame.ToString();
-      const std::size_t at = *std::exchange(change, std::nullopt) % (changed.size() + 1);
-      changed.replace(at, bytes.size(), bytes);
+      const std::size_t at = *std::exchange(corrupt_offset, std::nullopt) % (changed.size() + 1);
+      changed.replace(at, corrupt_bytes.size(), corrupt_bytes);
       frame = Bytes(std::move(changed));
     }
-    loop_.After(kTickNs / 10, [this, frame = std::move(frame), on = link] {
-      if (peer != nullptr && on == link) peer->OnFrame(self_, link, frame);
+    loop_.After(kTickNs / 10, [this, frame = std::move(frame), sent_on_link = link] {
+      if (peer != nullptr && sent_on_link == link) peer->OnFrame(self_, link, frame);
     });
   }
   env::TransportListener* peer = nullptr;
   LinkId link;
-  std::optional<std::size_t> change;
-  std::string bytes;
+  std::optional<std::size_t> corrupt_offset;
+  std::string corrupt_bytes;
 
  private:
   replica::VirtualLoop& loop_;
@@ -111,12 +111,12 @@ class Wire final : public env::Transport {
 // One process: what it has in memory goes with it.
 class Node {
  public:
-  Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, Wire& wire, ReplicaId self, consensus::Protocol protocol,
-       bool first, replica::StateMachine& machine) {
+  Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, FakeTransport& transport, ReplicaId self, consensus::Protocol protocol,
+       bool campaigns_first, replica::StateMachine& machine) {
     wal::LogOptions log;
     log.identity = {kCluster, self, protocol};
     log.segment_bytes = 16 << 10;
-    log.on_failure = [](const Status& why) { CHECK(false) << why.message(); };
+    log.on_failure = [](const Status& status) { CHECK(false) << status.message(); };
     Result<std::unique_ptr<wal::Log>> opened = wal::Log::Open(disk, loop, std::move(log));
     CHECK(opened.ok()) << opened.status().message();
     log_ = *std::move(opened);
@@ -126,22 +126,22 @@ class Node {
     options.core.self = self;
     options.core.initial.voters = {kHonest, kHostile};
     options.core.heartbeat_ticks = 1;
-    options.core.election_ticks = first ? 3 : 9;
+    options.core.election_ticks = campaigns_first ? 3 : 9;
     options.core.jitter = false;
     options.core.log_cache_bytes = 1 << 10;
     options.tick_ns = kTickNs;
     options.request_timeout_ns = kTimeoutNs;
-    options.make_snapshots = [&loop, &disk, this, self](replica::SnapshotHost& host, replica::StateMachine& of) {
+    options.make_snapshots = [&loop, &disk, this, self](replica::SnapshotHost& host, replica::StateMachine& state_machine) {
       replica::MemberSnapshotsOptions snapshots;
       snapshots.maker = {kCluster, kGroup, self, log_->incarnation(), {}};
-      return replica::MakeMemberSnapshots(snapshots, disk, loop, loop, host, of);
+      return replica::MakeMemberSnapshots(snapshots, disk, loop, loop, host, state_machine);
     };
-    options.on_failure = [this](const Status& why) {
-      CHECK(why.code() == StatusCode::kUnimplemented) << why.message();
+    options.on_failure = [this](const Status& status) {
+      CHECK(status.code() == StatusCode::kUnimplemented) << status.message();
       failed = true;
     };
     Result<std::unique_ptr<replica::Group>> started =
-        replica::Group::Start(std::move(options), *log_, wire, loop, loop, machine);
+        replica::Group::Start(std::move(options), *log_, transport, loop, loop, machine);
     CHECK(started.ok()) << started.status().message();
     group_ = *std::move(started);
   }
@@ -157,7 +157,7 @@ class Node {
 class Cluster {
  public:
   Cluster(consensus::Protocol protocol, bool hostile_leads) : protocol_(protocol), hostile_leads_(hostile_leads) {
-    other_.emplace(loop_, other_disk_, other_wire_, kHostile, protocol, hostile_leads, other_machine_);
+    hostile_node_.emplace(loop_, hostile_disk_, hostile_transport_, kHostile, protocol, hostile_leads, hostile_machine_);
     StartHonest();
     for (int tick = 0; tick < 100 && !Established(); ++tick) loop_.RunFor(kTickNs);
     CHECK(Established()) << "nobody leads";
@@ -166,37 +166,37 @@ class Cluster {
     loop_.RunFor(3 * kTickNs);
   }
 
-  void Do(Step step, Reader* r) {
+  void RunStep(Step step, Reader* r) {
     switch (step) {
-      case kPass:
+      case kAdvanceTime:
         return loop_.RunFor((r->Get8() % 32) * kTickNs);
-      case kFrame:
+      case kInjectFrame:
         return InjectFrame(std::string(r->GetBytes()));
-      case kChange:
-        other_wire_.change = r->GetVarint();
-        other_wire_.bytes = r->GetBytes();
+      case kCorruptNextFrame:
+        hostile_transport_.corrupt_offset = r->GetVarint();
+        hostile_transport_.corrupt_bytes = r->GetBytes();
         return;
       case kPropose:
-        return other_->group().Propose(std::string(r->GetBytes()), 0, [](const replica::ProposeResult&) {});
-      case kMembers: {
+        return hostile_node_->group().Propose(std::string(r->GetBytes()), 0, [](const replica::ProposeResult&) {});
+      case kChangeMembers: {
         consensus::Membership target;
         for (std::size_t i = r->GetCount(); i > 0 && r->ok(); --i) target.voters.push_back(r->GetId<ReplicaId>());
         for (std::size_t i = r->GetCount(); i > 0 && r->ok(); --i) target.learners.push_back(r->GetId<ReplicaId>());
-        return other_->group().ChangeMembers(std::move(target), 0, [](replica::Fate) {});
+        return hostile_node_->group().ChangeMembers(std::move(target), 0, [](replica::Fate) {});
       }
-      case kSnapshot:
+      case kSendSnapshot:
         return SendSnapshot(r);
-      case kClient:
+      case kClientRequests:
         return SendClientRequests();
       default:
-        return Link();
+        return Reconnect();
     }
   }
 
   // The honest member's clients have their answers, and a new life finds what the old one had.
-  void End() {
+  void CheckAndRestart() {
     loop_.RunFor(2 * kTimeoutNs);
-    CHECK(waiting_ == 0 || honest_node_->failed) << waiting_ << " calls without an answer";
+    CHECK(pending_requests_ == 0 || honest_node_->failed) << pending_requests_ << " calls without an answer";
     const bool failed = honest_node_->failed;
     const LogIndex applied = machine_->applied();
     const std::uint64_t hash = machine_->StateHash();
@@ -206,7 +206,7 @@ class Cluster {
     Stop();
     disk_.Crash(env::Survival::kEverything);
     StartHonest();
-    CHECK(failed || lost_ || !flushed || (machine_->applied() == applied && machine_->StateHash() == hash))
+    CHECK(failed || keyspace_lost_ || !flushed || (machine_->applied() == applied && machine_->StateHash() == hash))
         << applied.value;
     loop_.RunFor(10 * kTickNs);
   }
@@ -215,14 +215,14 @@ class Cluster {
  private:
   replica::Group& honest() { return honest_node_->group(); }
   bool Established() {
-    return honest_node_->group().status().leadership.established && other_->group().status().leadership.established;
+    return honest_node_->group().status().leadership.established && hostile_node_->group().status().leadership.established;
   }
   void StartHonest() {
     engine_.emplace(storage_, loop_);
     Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open({}, *engine_);
     if (machine.status().code() ==
         StatusCode::kDataLoss) {  // as node/directory/keyspace.h: moved aside, and built anew
-      lost_ = true;
+      keyspace_lost_ = true;
       engine_.reset();
       storage_.Replace({});
       engine_.emplace(storage_, loop_);
@@ -230,26 +230,26 @@ class Cluster {
     }
     CHECK(machine.ok()) << machine.status().message();
     machine_ = *std::move(machine);
-    honest_node_.emplace(loop_, disk_, wire_, kHonest, protocol_, !hostile_leads_, *machine_);
-    Link();
+    honest_node_.emplace(loop_, disk_, transport_, kHonest, protocol_, !hostile_leads_, *machine_);
+    Reconnect();
   }
   void Stop() {
-    wire_.peer = other_wire_.peer = nullptr;
-    if (link_) other_->group().OnLinkDown(kHonest, std::exchange(link_, {}));
+    transport_.peer = hostile_transport_.peer = nullptr;
+    if (link_) hostile_node_->group().OnLinkDown(kHonest, std::exchange(link_, {}));
     honest_node_.reset();
     machine_.reset();
     engine_.reset();
   }
-  void Link() {
+  void Reconnect() {
     if (link_) {
       honest().OnLinkDown(kHostile, link_);
-      other_->group().OnLinkDown(kHonest, link_);
+      hostile_node_->group().OnLinkDown(kHonest, link_);
     }
-    wire_.link = other_wire_.link = link_ = LinkId(++links_);
-    wire_.peer = &other_->group();
-    other_wire_.peer = &honest();
-    honest().OnLinkUp(kHostile, link_, other_->incarnation());
-    other_->group().OnLinkUp(kHonest, link_, honest_node_->incarnation());
+    transport_.link = hostile_transport_.link = link_ = LinkId(++links_);
+    transport_.peer = &hostile_node_->group();
+    hostile_transport_.peer = &honest();
+    honest().OnLinkUp(kHostile, link_, hostile_node_->incarnation());
+    hostile_node_->group().OnLinkUp(kHonest, link_, honest_node_->incarnation());
   }
 
   void InjectFrame(const std::string& message) {
@@ -279,12 +279,12 @@ class Cluster {
       rows[{table, key}] = Bytes::Copy(r->GetBytes());
     }
     std::vector<replica::SnapshotRow> sent{{0, std::string(store::LocalState::kKey), {}}};
-    for (const auto& [place, value] : rows) {
-      const auto table = static_cast<store::Table>(place.first);
+    for (const auto& [table_and_key, value] : rows) {
+      const auto table = static_cast<store::Table>(table_and_key.first);
       if (table == store::Table::kLocal) continue;
-      if (table != store::Table::kValue) header.state_hash += store::RecordHash(table, place.second, value.view());
+      if (table != store::Table::kValue) header.state_hash += store::RecordHash(table, table_and_key.second, value.view());
       if (table == store::Table::kKv) ++local.records;
-      sent.push_back({place.first, place.second, value});
+      sent.push_back({table_and_key.first, table_and_key.second, value});
     }
     local.hash = header.state_hash;
     sent[0].value = Bytes(local.Encode());
@@ -301,27 +301,27 @@ class Cluster {
   void SendClientRequests() {
     coord::PutRequest put;
     put.key = "key";
-    ++waiting_;
-    honest().Propose(coord::EncodeCommand({{}, put}), 0, [this](const replica::ProposeResult&) { --waiting_; });
-    ++waiting_;
-    honest().ReadBarrier(0, [this](replica::Fate) { --waiting_; });
+    ++pending_requests_;
+    honest().Propose(coord::EncodeCommand({{}, put}), 0, [this](const replica::ProposeResult&) { --pending_requests_; });
+    ++pending_requests_;
+    honest().ReadBarrier(0, [this](replica::Fate) { --pending_requests_; });
   }
 
   const consensus::Protocol protocol_;
   const bool hostile_leads_;
   replica::VirtualLoop loop_;
-  env::MemoryDisk disk_{loop_, 1}, other_disk_{loop_, 2};
-  Wire wire_{loop_, kHonest}, other_wire_{loop_, kHostile};
-  Credulous other_machine_{loop_};
-  std::optional<Node> other_;
+  env::MemoryDisk disk_{loop_, 1}, hostile_disk_{loop_, 2};
+  FakeTransport transport_{loop_, kHonest}, hostile_transport_{loop_, kHostile};
+  NoOpStateMachine hostile_machine_{loop_};
+  std::optional<Node> hostile_node_;
   store::MemoryStorage storage_;
   std::optional<store::MemoryEngine> engine_;
   std::unique_ptr<coord::Machine> machine_;
   std::optional<Node> honest_node_;
   LinkId link_;
   std::uint64_t links_ = 0, snapshots_ = 0;
-  int waiting_ = 0;
-  bool lost_ = false;  // the keyspace was, to a snapshot of damaged rows
+  int pending_requests_ = 0;
+  bool keyspace_lost_ = false;  // the keyspace was, to a snapshot of damaged rows
 };
 
 }  // namespace
@@ -329,12 +329,12 @@ class Cluster {
 // The first byte: the protocol, and who leads. Then steps.
 std::vector<std::string> Seeds() {
   std::vector<std::string> seeds;
-  const auto with = [&seeds](auto write) {
-    for (char how = 0; how < 6; ++how) {
+  const auto add_seeds = [&seeds](auto write) {
+    for (char setup = 0; setup < 6; ++setup) {
       Writer w;
-      w.Put8(static_cast<std::uint8_t>(how));
+      w.Put8(static_cast<std::uint8_t>(setup));
       write(w);
-      w.Put8(kPass);
+      w.Put8(kAdvanceTime);
       w.Put8(5);
       seeds.push_back(std::move(w).Take());
     }
@@ -343,34 +343,34 @@ std::vector<std::string> Seeds() {
   put.key = "key";
   put.value = Bytes(std::string("value"));
   const std::string command = coord::EncodeCommand({{}, put});
-  with([&](Writer& w) {
-    for (const std::string& one : {command, command.substr(0, 20), std::string("\x63") + command, std::string()}) {
+  add_seeds([&](Writer& w) {
+    for (const std::string& payload : {command, command.substr(0, 20), std::string("\x63") + command, std::string()}) {
       w.Put8(kPropose);
-      w.PutBytes(one);
+      w.PutBytes(payload);
     }
-    w.Put8(kClient);
+    w.Put8(kClientRequests);
   });
-  with([&](Writer& w) {
+  add_seeds([&](Writer& w) {
     const consensus::Origin origin{kHostile, Incarnation(1), ProposalId(77)};
     const Bytes frame = replica::EncodePeerMessage(kGroup, replica::ForwardedProposal{origin, Bytes(command)});
-    w.Put8(kFrame);
+    w.Put8(kInjectFrame);
     w.PutBytes(frame.view().substr(2));
-    w.Put8(kMembers);
+    w.Put8(kChangeMembers);
     w.Put8(1);
     w.PutId(kHonest);
     w.Put8(0);
-    w.Put8(kRelink);
+    w.Put8(kReconnect);
   });
-  with([&](Writer& w) {
-    w.Put8(kClient);
-    w.Put8(kChange);
+  add_seeds([&](Writer& w) {
+    w.Put8(kClientRequests);
+    w.Put8(kCorruptNextFrame);
     w.PutVarint(6);
     w.PutBytes("\x7f");
-    w.Put8(kPass);
+    w.Put8(kAdvanceTime);
     w.Put8(1);
   });
-  with([&](Writer& w) {
-    w.Put8(kSnapshot);
+  add_seeds([&](Writer& w) {
+    w.Put8(kSendSnapshot);
     w.PutVarint(5);
     w.PutVarint(1);
     w.Put8(static_cast<std::uint8_t>(store::Table::kMeta));
@@ -382,14 +382,14 @@ std::vector<std::string> Seeds() {
 
 void Run(std::string_view input) {
   Reader r(input);
-  const std::uint8_t how = r.Get8();
+  const std::uint8_t setup = r.Get8();
   if (!r.ok()) return;
-  Cluster cluster(consensus::kProtocols[how % std::size(consensus::kProtocols)], how / 3 % 2 != 0);
+  Cluster cluster(consensus::kProtocols[setup % std::size(consensus::kProtocols)], setup / 3 % 2 != 0);
   for (std::size_t step = 0; step < kStepsMax && !r.AtEnd(); ++step) {
-    const auto next = static_cast<Step>(r.Get8() % kSteps);
-    if (r.ok()) cluster.Do(next, &r);
+    const auto next = static_cast<Step>(r.Get8() % kStepCount);
+    if (r.ok()) cluster.RunStep(next, &r);
   }
-  cluster.End();
+  cluster.CheckAndRestart();
 }
 
 }  // namespace quorate::fuzz

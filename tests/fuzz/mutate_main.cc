@@ -37,51 +37,51 @@ class Mutator {
   explicit Mutator(std::vector<std::string> inputs) : inputs_(std::move(inputs)) {}
 
   std::string Next() {
-    std::string input = Any();
-    do Change(input);
-    while (Below(2) == 0);
+    std::string input = RandomInput();
+    do Mutate(input);
+    while (RandomBelow(2) == 0);
     return input;
   }
 
  private:
-  std::size_t Below(std::size_t end) { return dice_() % end; }
-  const std::string& Any() { return inputs_[Below(inputs_.size())]; }
+  std::size_t RandomBelow(std::size_t end) { return random_() % end; }
+  const std::string& RandomInput() { return inputs_[RandomBelow(inputs_.size())]; }
 
   // Mostly in place: what shifts the rest seldom gets past the next length.
-  void Change(std::string& input) {
-    const std::size_t at = Below(input.size() + 1);
-    const std::string piece = Piece(input[at]);
-    const std::size_t replaced[] = {0, Below(16), input.size()};
-    input.replace(at, Below(3) == 0 ? replaced[Below(std::size(replaced))] : piece.size(), piece);
+  void Mutate(std::string& input) {
+    const std::size_t at = RandomBelow(input.size() + 1);
+    const std::string chunk = RandomChunk(input[at]);
+    const std::size_t replaced[] = {0, RandomBelow(16), input.size()};
+    input.replace(at, RandomBelow(3) == 0 ? replaced[RandomBelow(std::size(replaced))] : chunk.size(), chunk);
   }
 
-  std::string Piece(char old) {
-    switch (Below(5)) {
+  std::string RandomChunk(char old) {
+    switch (RandomBelow(5)) {
       case 0:
-        return {static_cast<char>(old ^ (1 << Below(8)))};
+        return {static_cast<char>(old ^ (1 << RandomBelow(8)))};
       case 1:
-        return {static_cast<char>(old + Below(9) - 4)};
+        return {static_cast<char>(old + RandomBelow(9) - 4)};
       case 2:
-        return {static_cast<char>(Below(256))};
+        return {static_cast<char>(RandomBelow(256))};
       case 3:
-        return std::string(kBoundaryValues[Below(std::size(kBoundaryValues))]);
+        return std::string(kBoundaryValues[RandomBelow(std::size(kBoundaryValues))]);
       default:
-        const std::string& other = Any();
-        const std::size_t from = Below(other.size() + 1);
-        return other.substr(from, Below(std::size_t{2} << Below(10)));
+        const std::string& other = RandomInput();
+        const std::size_t from = RandomBelow(other.size() + 1);
+        return other.substr(from, RandomBelow(std::size_t{2} << RandomBelow(10)));
     }
   }
 
   const std::vector<std::string> inputs_;
-  std::mt19937_64 dice_;
+  std::mt19937_64 random_;
 };
 
 void RunAll(int count, const std::filesystem::path& regressions) {
   std::vector<std::string> inputs = Seeds();
   CHECK(!inputs.empty());
   for (const std::string& input : inputs) Run(input);
-  std::error_code none;
-  for (const auto& entry : std::filesystem::directory_iterator(regressions, none)) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(regressions, ignored)) {
     std::ifstream file(entry.path(), std::ios::binary);
     Run(std::string(std::istreambuf_iterator<char>(file), {}));
   }

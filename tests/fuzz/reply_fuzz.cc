@@ -7,16 +7,16 @@ namespace {
 
 constexpr std::size_t kBodyBytes = 16;
 
-std::string Meaning(std::string_view input, std::size_t piece) {
+std::string ParseInChunks(std::string_view input, std::size_t chunk_bytes) {
   net::H1ResponseParser parser(false, kBodyBytes);
-  for (std::size_t at = 0; at < input.size(); at += piece) {
-    if (!parser.Parse(input.substr(at, piece)).ok()) return "refused";
+  for (std::size_t at = 0; at < input.size(); at += chunk_bytes) {
+    if (!parser.Parse(input.substr(at, chunk_bytes)).ok()) return "refused";
   }
   parser.OnEof();
   const net::HttpReply& reply = parser.reply();
   CHECK(reply.body.size() <= kBodyBytes);
   for (const auto& [name, value] : reply.headers) CHECK((name + value).find_first_of("\r\n") == std::string::npos);
-  return reply.status_text + (reply.whole ? " whole " : " cut ") + reply.body;
+  return reply.status_text + (reply.complete ? " whole " : " cut ") + reply.body;
 }
 
 }  // namespace
@@ -29,7 +29,7 @@ std::vector<std::string> Seeds() {
 }
 
 void Run(std::string_view input) {
-  CHECK(Meaning(input, 1) == Meaning(input, input.size()));
+  CHECK(ParseInChunks(input, 1) == ParseInChunks(input, input.size()));
 }
 
 }  // namespace quorate::fuzz

@@ -29,9 +29,9 @@ constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::size_t kStepsMax = 16;
 
 // An input is a list of steps. Each is one of these and a byte string.
-enum Step : std::uint8_t { kMessage, kReplicasFrame, kStatusFrame, kRemoteFrame, kRelink, kSteps };
+enum Step : std::uint8_t { kMessage, kReplicasFrame, kStatusFrame, kForwardingFrame, kReconnect, kStepCount };
 
-std::string StepOf(Step step, std::string_view bytes) {
+std::string EncodeStep(Step step, std::string_view bytes) {
   Writer out;
   out.Put8(step);
   out.PutBytes(bytes);
@@ -46,13 +46,13 @@ class Node final : private env::Transport, private env::Random {
     wal::LogOptions log;
     log.identity = {kCluster, kSelf, consensus::Protocol::kRaft};
     log.segment_bytes = 16 << 10;
-    log.on_failure = [](const Status& why) { CHECK(false) << why.message(); };
+    log.on_failure = [](const Status& status) { CHECK(false) << status.message(); };
     log_ = wal::Log::Open(disk_, loop_, std::move(log)).value();
     CHECK(replica::PrepareSnapshotDirectory(disk_).ok());
 
     const host::NodeServices services{*log_, *this, disk_, loop_, loop_};
     system_ =
-        host::GroupHost::Start(Options(), services.Whole(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
+        host::GroupHost::Start(Options(), services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
     fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(Options());
     options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
     manager_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
@@ -63,23 +63,23 @@ class Node final : private env::Transport, private env::Random {
 
     coord::Space space;
     space.name = "a";
-    manager_->admin().Create(std::move(space), [this](const Result<GroupId>& made) { space_ = made.value(); });
+    manager_->admin().Create(std::move(space), [this](const Result<GroupId>& created) { space_ = created.value(); });
     CHECK(loop_.RunUntil(
         [this] { return machine() != nullptr && machine()->feature_level() == coord::kFeatureLevelMax; }));
     router().OnLinkUp(kPeer, link_, Incarnation(1));
-    Do(kMessage, Encode(MessageType::kEnter, fleet::remote::kNoId));
+    RunStep(kMessage, Encode(MessageType::kSubscribe, fleet::remote::kNoId));
   }
 
   void Run(std::string_view input) {
     Reader in(input);
     for (std::size_t steps = 0; steps < kStepsMax && !in.AtEnd() && !halted_; ++steps) {
-      const auto step = static_cast<Step>(in.Get8() % kSteps);
-      Do(step, in.GetBytes());
+      const auto step = static_cast<Step>(in.Get8() % kStepCount);
+      RunStep(step, in.GetBytes());
     }
   }
 
   // CHECKs that nothing is held for the peer once its link is down.
-  void Unlink() {
+  void DisconnectPeer() {
     router().OnLinkDown(kPeer, link_);
     const auto released = [this] {
       return std::ranges::all_of(backends_->accounts(), [](const auto& account) { return account.second == 0; });
@@ -106,8 +106,8 @@ class Node final : private env::Transport, private env::Random {
     options.startup_members = {{kSelf, "n1", {"http://n1:2380"}, {}, false}};
     options.group.core.self = kSelf;
     options.group.core.initial.voters = {kSelf};
-    options.group.on_failure = [this](const Status& why) {  // only for an entry that needs a newer build
-      CHECK(why.code() == StatusCode::kUnimplemented) << why.message();
+    options.group.on_failure = [this](const Status& status) {  // only for an entry that needs a newer build
+      CHECK(status.code() == StatusCode::kUnimplemented) << status.message();
       halted_ = true;
     };
     return options;
@@ -115,8 +115,8 @@ class Node final : private env::Transport, private env::Random {
 
   host::HostHooks Hooks() {
     host::HostHooks hooks;
-    hooks.linked = [] { return std::set<ReplicaId>(); };
-    hooks.knows_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
+    hooks.linked_members = [] { return std::set<ReplicaId>(); };
+    hooks.max_feature_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
     hooks.on_applied = hooks.on_caught_up = [this] {
       if (manager_) manager_->OnApplied();
     };
@@ -124,14 +124,14 @@ class Node final : private env::Transport, private env::Random {
     return hooks;
   }
 
-  void Do(Step step, std::string_view bytes) {
-    if (step == kRelink) {
+  void RunStep(Step step, std::string_view bytes) {
+    if (step == kReconnect) {
       router().OnLinkDown(kPeer, link_);
       router().OnLinkUp(kPeer, link_ = link_.Next(), Incarnation(1));
     } else {
-      Writer frame = fleet::Router::Frame(step == kReplicasFrame   ? fleet::Channel::kReplicas
+      Writer frame = fleet::PeerRouter::NewFrame(step == kReplicasFrame   ? fleet::Channel::kReplicas
                                           : step == kStatusFrame ? fleet::Channel::kStatus
-                                                                 : fleet::Channel::kRemote);
+                                                                 : fleet::Channel::kForwarding);
       if (step == kMessage) frame.PutRaw(Encode(fleet::remote::kNoId, space_, true));  // one whole piece of its lane
       step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
       router().OnFrame(kPeer, link_, Bytes(std::move(frame).Take()));
@@ -139,7 +139,7 @@ class Node final : private env::Transport, private env::Random {
     loop_.RunFor(kTickNs);
   }
 
-  fleet::Router& router() { return manager_->context().router; }
+  fleet::PeerRouter& router() { return manager_->context().router; }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes) override {}
   std::uint64_t Next() override { return ++draws_ * 0x9e3779b97f4a7c15; }
@@ -153,7 +153,7 @@ class Node final : private env::Transport, private env::Random {
   std::unique_ptr<wal::Log> log_;
   std::unique_ptr<host::GroupHost> system_;
   std::optional<fleet::SpaceManager> manager_;
-  std::optional<fleet::Backends> backends_;
+  std::optional<fleet::SpaceBackends> backends_;
   GroupId space_;
   LinkId link_{1};
   std::uint64_t draws_ = 0;
@@ -161,16 +161,16 @@ class Node final : private env::Transport, private env::Random {
 };
 
 template <class... Field>
-std::string Call(MessageType type, std::uint64_t id, const Field&... fields) {
+std::string EncodeCall(MessageType type, std::uint64_t id, const Field&... fields) {
   const std::uint64_t time_left_ns = 10 * kTickNs;
-  return StepOf(kMessage, Encode(type, id, LogIndex(1), time_left_ns, coord::RequestContext(), fields...));
+  return EncodeStep(kMessage, Encode(type, id, LogIndex(1), time_left_ns, coord::RequestContext(), fields...));
 }
 
-std::string Propose(coord::CommandBody body) {
+std::string EncodePropose(coord::CommandBody body) {
   if (auto* part = std::get_if<coord::PreparePart>(&body); part != nullptr && part->request == nullptr) {
     part->request = std::make_shared<const coord::TxnRequest>();
   }
-  return Call(MessageType::kPropose, 1, true, coord::Command{{}, std::move(body)});
+  return EncodeCall(MessageType::kPropose, 1, true, coord::Command{{}, std::move(body)});
 }
 
 // One value of each alternative, with default members.
@@ -184,16 +184,16 @@ std::vector<Variant> OneOfEach() {
 // The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::across;
-  const across::AttemptSpec terms{{kPeer, Incarnation(1), 1}, across::CommitMode::kVotes, {coord::kSystemGroup, space}};
+  const across::AttemptSpec terms{{kPeer, Incarnation(1), 1}, across::CommitMode::kByVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto encode_query = [](std::string encoded_part) {
-    const coord::PartQuery query{across::Encode(across::Question{std::move(encoded_part)})};
-    return Call(MessageType::kRead, 2, false, false, coord::Query(query));
+    const coord::PartQuery query{across::Encode(across::PartReadRequest{std::move(encoded_part)})};
+    return EncodeCall(MessageType::kRead, 2, false, false, coord::Query(query));
   };
   Writer encoded;
   coord::EncodeBody(part, &encoded);
-  const std::vector<across::Step> steps = {{terms.attempt, {.verb = across::Move::Verb::kFinish}}};
-  return encode_query(encoded.str()) + Propose(part) + encode_query("") + Propose(coord::ApplyPartActions{across::Encode(steps)});
+  const std::vector<across::PartAction> steps = {{terms.attempt, {.type = across::Action::Type::kFinish}}};
+  return encode_query(encoded.str()) + EncodePropose(part) + encode_query("") + EncodePropose(coord::ApplyPartActions{across::Encode(steps)});
 }
 
 // Each seed begins with a put, so that the other steps find a key.
@@ -203,28 +203,28 @@ Inputs RequestSeeds() {
   const std::uint64_t id = 5, none = 0;
   const GroupId space = Node().space();
   Inputs seeds = {
-      Call(MessageType::kRead, 2, true, true, coord::Query(range)) +
-          Call(MessageType::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
-      Call(MessageType::kRead, 2, false, false,
+      EncodeCall(MessageType::kRead, 2, true, true, coord::Query(range)) +
+          EncodeCall(MessageType::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
+      EncodeCall(MessageType::kRead, 2, false, false,
            coord::Query(coord::SizeQuery{std::make_shared<const coord::CommandBody>(txn)})),
-      StepOf(kMessage,
+      EncodeStep(kMessage,
              Encode(MessageType::kWatch, id, coord::RequestContext(), coord::WatchRequest{"a", "z", 1}, Revision(1))) +
-          Propose(coord::DeleteRangeRequest{"a", "z", true}) + StepOf(kMessage, Encode(MessageType::kWatchAck, id, id)) +
-          Call(MessageType::kProgress, 2, std::vector{id}) + StepOf(kMessage, Encode(MessageType::kDrop, id)),
-      Call(MessageType::kBarrier, 2) + Call(MessageType::kAdmit, 3, coord::Right::kUser) + Call(MessageType::kMoveLeader, 4, kPeer) +
-          StepOf(kMessage, Encode(MessageType::kLeave, none)),
-      Call(MessageType::kPiece, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + Call(MessageType::kPiece, 3, id, false) +
-          StepOf(kRelink, "") + StepOf(kMessage, Encode(MessageType::kView, none, coord::ClusterView())),
-      StepOf(kRemoteFrame, Encode(none, space, false, Encode(MessageType::kEnter), space, true, Encode(none))) +
-          StepOf(kStatusFrame, "\1" + Encode(space, id)) + StepOf(kStatusFrame, "\2" + Encode(space, id, none)) +
-          StepOf(kStatusFrame, "\3" + Encode(space, kPeer)) + StepOf(kReplicasFrame, "\1\1\1" + Encode(space, id))};
+          EncodePropose(coord::DeleteRangeRequest{"a", "z", true}) + EncodeStep(kMessage, Encode(MessageType::kWatchAck, id, id)) +
+          EncodeCall(MessageType::kProgress, 2, std::vector{id}) + EncodeStep(kMessage, Encode(MessageType::kCancel, id)),
+      EncodeCall(MessageType::kBarrier, 2) + EncodeCall(MessageType::kAdmit, 3, coord::Privilege::kUser) + EncodeCall(MessageType::kMoveLeader, 4, kPeer) +
+          EncodeStep(kMessage, Encode(MessageType::kUnsubscribe, none)),
+      EncodeCall(MessageType::kSnapshotChunk, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + EncodeCall(MessageType::kSnapshotChunk, 3, id, false) +
+          EncodeStep(kReconnect, "") + EncodeStep(kMessage, Encode(MessageType::kView, none, coord::ClusterView())),
+      EncodeStep(kForwardingFrame, Encode(none, space, false, Encode(MessageType::kSubscribe), space, true, Encode(none))) +
+          EncodeStep(kStatusFrame, "\1" + Encode(space, id)) + EncodeStep(kStatusFrame, "\2" + Encode(space, id, none)) +
+          EncodeStep(kStatusFrame, "\3" + Encode(space, kPeer)) + EncodeStep(kReplicasFrame, "\1\1\1" + Encode(space, id))};
   seeds.push_back(CrossSpaceSeed(space, txn));
-  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(Call(MessageType::kRead, 2, true, false, query));
-  for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(Propose(body));
+  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(EncodeCall(MessageType::kRead, 2, true, false, query));
+  for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(EncodePropose(body));
   coord::PutRequest put;
   put.key = "k";
   put.value = Bytes("v");
-  for (std::string& seed : seeds) seed.insert(0, Propose(put));
+  for (std::string& seed : seeds) seed.insert(0, EncodePropose(put));
   return seeds;
 }
 
@@ -233,7 +233,7 @@ bool RunRequests(std::string_view input) {
   Node node;
   const Revision before = node.machine()->revision();
   node.Run(input);
-  node.Unlink();
+  node.DisconnectPeer();
   return node.machine() == nullptr || node.machine()->revision() > before;
 }
 
@@ -258,7 +258,7 @@ template <class Reply>
 bool DecodesStably(std::string_view input, const Reply& blank) {
   const auto decode = [&blank](const Bytes& bytes) {
     Reply reply = blank;
-    return fleet::remote::Wire(bytes).Get(&reply) ? std::optional(std::move(reply)) : std::nullopt;
+    return fleet::remote::WireCodec(bytes).Get(&reply) ? std::optional(std::move(reply)) : std::nullopt;
   };
   CheckStable(Bytes::Copy(input), decode, [](const Reply& reply) { return Bytes(Encode(reply)); });
   return decode(Bytes::Copy(input)).has_value();

@@ -184,7 +184,7 @@ std::map<std::string, Bucket> SmallBuckets::Take() {
     buckets_[std::string(kLeaseBucket)][id] = EncodeLease(id, session, now_ns_);
   }
   for (const replica::SnapshotRow& row : consul_) {
-    AddNumbered(row.key, coord::consul::RowFromTimeZero(row.key, row.value.view(), now_ns_),
+    AddNumbered(row.key, coord::consul::RowWithRebasedTimer(row.key, row.value.view(), now_ns_),
                 &buckets_[std::string(kConsulBucket)]);
   }
   Bucket& meta = buckets_[std::string(kMetaBucket)];

@@ -10,7 +10,7 @@ namespace quorate::server::etcd_file {
 
 Result<DatabaseLock> DatabaseLock::Acquire(const std::string& path) {
   DatabaseLock lock(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (lock.file_ >= 0 && flock(lock.file_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  if (lock.fd_ >= 0 && flock(lock.fd_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return Status::FailedPrecondition(
         "an etcd runs on " + path +
         ": stop it first, or copy it while it serves: quorate import etcd ITS-ENDPOINT --to OURS (host:port each)");
@@ -19,7 +19,7 @@ Result<DatabaseLock> DatabaseLock::Acquire(const std::string& path) {
 }
 
 DatabaseLock::~DatabaseLock() {
-  if (file_ >= 0) close(file_);
+  if (fd_ >= 0) close(fd_);
 }
 
 }  // namespace quorate::server::etcd_file

@@ -16,17 +16,17 @@ class DatabaseLock {
   // FAILED_PRECONDITION: an etcd runs on it. A file that is not there, or that cannot be locked where it is, is fine.
   static Result<DatabaseLock> Acquire(const std::string& path);
 
-  DatabaseLock(DatabaseLock&& other) noexcept : file_(std::exchange(other.file_, -1)) {}
+  DatabaseLock(DatabaseLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   DatabaseLock& operator=(DatabaseLock&& other) noexcept {
-    std::swap(file_, other.file_);
+    std::swap(fd_, other.fd_);
     return *this;
   }
   ~DatabaseLock();
 
  private:
-  explicit DatabaseLock(int file) : file_(file) {}
+  explicit DatabaseLock(int fd) : fd_(fd) {}
 
-  int file_ = -1;
+  int fd_ = -1;
 };
 
 }  // namespace quorate::server::etcd_file

@@ -23,7 +23,7 @@ bool Exists(const std::string& path) {
 }
 
 // The state that a leader sent to this member, until it has taken the database's place.
-std::string ReceivedName(std::uint64_t index) {
+std::string ReceivedSnapshotName(std::uint64_t index) {
   char name[32];
   std::snprintf(name, sizeof name, "%016llx.snap.db", static_cast<unsigned long long>(index));
   return name;
@@ -50,8 +50,8 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
   directory->log_ = *std::move(opened);
   const std::uint64_t begin = directory->log_->begin();
   if (Exists(snapshots + "db")) RETURN_IF_ERROR(directory->ReadDatabase(snapshots + "db"));
-  const std::string received = snapshots + ReceivedName(begin);
-  if (directory->applied_ < begin && Exists(received)) RETURN_IF_ERROR(directory->ReadDatabase(received));
+  const std::string received_path = snapshots + ReceivedSnapshotName(begin);
+  if (directory->applied_ < begin && Exists(received_path)) RETURN_IF_ERROR(directory->ReadDatabase(received_path));
   if (directory->database_.empty()) return Status::NotFound("there is no database " + snapshots + "db");
   if (directory->applied_ < begin) {
     return Status::DataLoss(directory->database_ + " ends at entry " + std::to_string(directory->applied_) +

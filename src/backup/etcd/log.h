@@ -36,15 +36,15 @@ class EtcdLog {
   std::uint64_t cluster() const { return metadata_.cluster_id(); }
   std::uint64_t begin() const { return begin_; }  // the entry before the first that is there
   LogEnd end() const;
-  const std::string& torn() const { return torn_; }  // where a crash cut the last record; empty: nowhere
+  const std::string& torn_location() const { return torn_location_; }  // where a crash cut the last record; empty: nowhere
 
   // All entries after `index`, in their order. REQUIRES begin() <= index.
   Status Read(std::uint64_t index, const Visit& visit);
 
  private:
-  struct Place {
+  struct EntryLocation {
     std::uint64_t term = 0;
-    std::uint64_t at = 0;
+    std::uint64_t offset = 0;
     std::size_t file = 0;
   };
 
@@ -53,14 +53,14 @@ class EtcdLog {
   Status AddEntry(const walpb::Entry& entry, std::size_t file);
   void AddSnapshot(const walpb::Snapshot& snapshot);
 
-  std::vector<std::unique_ptr<LogRecords>> files_;
+  std::vector<std::unique_ptr<LogFileReader>> files_;
   walpb::Metadata metadata_;
-  bool described_ = false;  // metadata_ was there
-  bool begun_ = false;      // an entry was
+  bool has_metadata_ = false;  // metadata_ was there
+  bool has_entries_ = false;      // an entry was
   std::uint64_t begin_ = 0;
   std::uint64_t begin_term_ = 0;
-  std::vector<Place> entries_;
-  std::string torn_;
+  std::vector<EntryLocation> entries_;
+  std::string torn_location_;
 };
 
 }  // namespace quorate::server::etcd_file

@@ -23,9 +23,9 @@ Result<std::uint64_t> CountWrites(const std::string& directory, std::uint64_t ap
   std::uint64_t writes = 0;
   RETURN_IF_ERROR((*log)->Read(std::max((*log)->begin(), applied), [&](std::uint64_t, std::string_view request) {
     const Result<LoggedRequest> logged = DecodeRequest(request, [](const std::string&) { return std::string(); });
-    const bool writes_it =
+    const bool is_write =
         logged.ok() && logged->command && !std::holds_alternative<coord::AlarmRequest>(logged->command->body);
-    writes += writes_it ? 1 : 0;
+    writes += is_write ? 1 : 0;
     return Status::Ok();
   }));
   return writes;
@@ -33,7 +33,7 @@ Result<std::uint64_t> CountWrites(const std::string& directory, std::uint64_t ap
 
 }  // namespace
 
-std::string WhatIsMissing(const std::string& path, LogIndex applied) {
+std::string DescribeMissingWrites(const std::string& path, LogIndex applied) {
   std::error_code ignored;
   const fs::path member = fs::absolute(path, ignored).parent_path().parent_path();
   const Result<std::uint64_t> writes = CountWrites((member / "wal").string(), applied.value);

@@ -13,6 +13,6 @@ namespace quorate::server::etcd_file {
 
 // A sentence that says what is missing from the file at `path`, whose state is that after the entry `applied`, and how
 // to have it; empty: nothing.
-std::string WhatIsMissing(const std::string& path, LogIndex applied);
+std::string DescribeMissingWrites(const std::string& path, LogIndex applied);
 
 }  // namespace quorate::server::etcd_file

@@ -18,18 +18,18 @@ constexpr std::uint64_t kSectorBytes = 512;                          // that a d
 
 }  // namespace
 
-LogRecords::LogRecords(std::string path, bool last)
-    : path_(std::move(path)), last_(last), input_(path_, std::ios::binary | std::ios::ate) {
+LogFileReader::LogFileReader(std::string path, bool is_last_file)
+    : path_(std::move(path)), is_last_file_(is_last_file), input_(path_, std::ios::binary | std::ios::ate) {
   if (input_) size_ = static_cast<std::uint64_t>(input_.tellg());
 }
 
-Status LogRecords::Damaged(const std::string& what) const {
-  return Status::DataLoss(path_ + ": damaged at offset " + std::to_string(at_) + ": " + what);
+Status LogFileReader::CorruptionError(const std::string& message) const {
+  return Status::DataLoss(path_ + ": damaged at offset " + std::to_string(offset_) + ": " + message);
 }
 
 // Of what a crash left half written the rest is zeros, in whole sectors.
-bool LogRecords::HasEmptySector(std::string_view frame) const {
-  for (std::uint64_t from = at_ + kLengthBytes; !frame.empty();) {
+bool LogFileReader::HasEmptySector(std::string_view frame) const {
+  for (std::uint64_t from = offset_ + kLengthBytes; !frame.empty();) {
     const std::string_view sector = frame.substr(0, kSectorBytes - from % kSectorBytes);
     if (std::all_of(sector.begin(), sector.end(), [](char byte) { return byte == 0; })) return true;
     from += sector.size();
@@ -38,64 +38,64 @@ bool LogRecords::HasEmptySector(std::string_view frame) const {
   return false;
 }
 
-Result<bool> LogRecords::End(const std::string& what) {
-  if (!last_) return Damaged(what);
+Result<bool> LogFileReader::OnTornRecord(const std::string& message) {
+  if (!is_last_file_) return CorruptionError(message);
   torn_ = true;
   return false;
 }
 
-Result<std::string_view> LogRecords::ReadFrame(std::size_t* length) {
-  const std::uint64_t left = size_ - std::min(size_, at_);
+Result<std::string_view> LogFileReader::ReadFrame(std::size_t* length) {
+  const std::uint64_t remaining = size_ - std::min(size_, offset_);
   char head[kLengthBytes] = {};
   input_.clear();
-  input_.seekg(static_cast<std::streamoff>(at_));
-  if (left >= kLengthBytes && !input_.read(head, sizeof head)) return Damaged("it cannot be read");
-  const std::uint64_t word = Reader(std::string_view(head, sizeof head)).Get64();
-  const std::uint64_t padding = word >> 63 != 0 ? word >> 56 & 7 : 0;
-  *length = word & kLengthMask;
+  input_.seekg(static_cast<std::streamoff>(offset_));
+  if (remaining >= kLengthBytes && !input_.read(head, sizeof head)) return CorruptionError("it cannot be read");
+  const std::uint64_t length_field = Reader(std::string_view(head, sizeof head)).Get64();
+  const std::uint64_t padding = length_field >> 63 != 0 ? length_field >> 56 & 7 : 0;
+  *length = length_field & kLengthMask;
   if (*length == 0) return std::string_view();
-  if (*length > kFrameBytesMax || *length + padding > left - kLengthBytes) {
+  if (*length > kFrameBytesMax || *length + padding > remaining - kLengthBytes) {
     torn_ = true;
     return std::string_view();
   }
   frame_.resize(*length + padding);
-  if (!input_.read(frame_.data(), static_cast<std::streamsize>(frame_.size()))) return Damaged("it cannot be read");
-  next_ = at_ + kLengthBytes + frame_.size();
+  if (!input_.read(frame_.data(), static_cast<std::streamsize>(frame_.size()))) return CorruptionError("it cannot be read");
+  next_offset_ = offset_ + kLengthBytes + frame_.size();
   return std::string_view(frame_);
 }
 
-Result<bool> LogRecords::Next(std::uint32_t* crc, walpb::Record* record) {
+Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   if (!input_.is_open()) return Status::NotFound(path_ + ": cannot be opened: " + std::strerror(errno));
   if (torn_) return false;
-  at_ = next_;
+  offset_ = next_offset_;
   std::size_t length = 0;
   const Result<std::string_view> frame = ReadFrame(&length);
   if (!frame.ok()) return frame.status();
-  if (frame->empty()) return torn_ ? End("a record goes on behind the file's end") : Result<bool>(false);
+  if (frame->empty()) return torn_ ? OnTornRecord("a record goes on behind the file's end") : Result<bool>(false);
   if (!record->ParseFromArray(frame->data(), static_cast<int>(length))) {
-    return HasEmptySector(*frame) ? End("a record is cut off") : Damaged("this is no record");
+    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off") : CorruptionError("this is no record");
   }
   if (record->type() == kCrcRecord) {  // says what the records before it came to
-    if (*crc != 0 && record->crc() != *crc) return Damaged("what was before it is not what was written");
+    if (*crc != 0 && record->crc() != *crc) return CorruptionError("what was before it is not what was written");
     *crc = record->crc();
     return true;
   }
-  const std::uint32_t now = ExtendCrc32c(*crc, record->data());
-  if (record->crc() != now) {
-    return HasEmptySector(*frame) ? End("a record is cut off") : Damaged("the record's checksum is another");
+  const std::uint32_t actual_crc = ExtendCrc32c(*crc, record->data());
+  if (record->crc() != actual_crc) {
+    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off") : CorruptionError("the record's checksum is another");
   }
-  *crc = now;
+  *crc = actual_crc;
   return true;
 }
 
-Result<walpb::Record> LogRecords::ReadAgain(std::uint64_t at) {
-  at_ = at;
+Result<walpb::Record> LogFileReader::ReadAt(std::uint64_t offset) {
+  offset_ = offset;
   std::size_t length = 0;
   const Result<std::string_view> frame = ReadFrame(&length);
   if (!frame.ok()) return frame.status();
   walpb::Record record;
   if (frame->empty() || !record.ParseFromArray(frame->data(), static_cast<int>(length))) {
-    return Damaged("the record is another than a moment ago");
+    return CorruptionError("the record is another than a moment ago");
   }
   return record;
 }

@@ -21,33 +21,33 @@ inline constexpr std::int64_t kStateRecord = 3;
 inline constexpr std::int64_t kCrcRecord = 4;
 inline constexpr std::int64_t kSnapshotRecord = 5;
 
-class LogRecords {
+class LogFileReader {
  public:
   // `last`: no file follows, so that it may end in the middle of a record.
-  LogRecords(std::string path, bool last);
+  LogFileReader(std::string path, bool is_last_file);
 
   // From the beginning, with the CRC of the file before. False: there are no more.
   Result<bool> Next(std::uint32_t* crc, walpb::Record* record);
   // Of the record that Next gave.
-  std::uint64_t at() const { return at_; }
+  std::uint64_t offset() const { return offset_; }
   // A record that was whole before.
-  Result<walpb::Record> ReadAgain(std::uint64_t at);
+  Result<walpb::Record> ReadAt(std::uint64_t offset);
   bool torn() const { return torn_; }  // a crash cut the last record
   const std::string& path() const { return path_; }
-  Status Damaged(const std::string& what) const;  // with the place of the record at hand
+  Status CorruptionError(const std::string& message) const;  // with the place of the record at hand
 
  private:
   // The record's bytes and the padding behind them; empty: there is none.
   Result<std::string_view> ReadFrame(std::size_t* length);
-  Result<bool> End(const std::string& what);
+  Result<bool> OnTornRecord(const std::string& message);
   bool HasEmptySector(std::string_view frame) const;
 
   const std::string path_;
-  const bool last_;
+  const bool is_last_file_;
   std::ifstream input_;
   std::uint64_t size_ = 0;
-  std::uint64_t at_ = 0;
-  std::uint64_t next_ = 0;
+  std::uint64_t offset_ = 0;
+  std::uint64_t next_offset_ = 0;
   bool torn_ = false;
   std::string frame_;
 };

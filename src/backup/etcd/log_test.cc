@@ -105,7 +105,7 @@ std::map<std::uint64_t, std::string> Entries(EtcdLog& log) {
   return entries;
 }
 
-using Found = std::map<std::uint64_t, std::string>;
+using EntryMap = std::map<std::uint64_t, std::string>;
 
 TEST(EtcdLogTest, ALaterLeadersEntriesReplaceTheTail) {
   LogWriter writer;
@@ -114,19 +114,19 @@ TEST(EtcdLogTest, ALaterLeadersEntriesReplaceTheTail) {
   ASSERT_TRUE(log.ok()) << log.status().message();
   EXPECT_EQ((*log)->cluster(), 7u);
   EXPECT_EQ((*log)->end(), (LogEnd{2, 3}));
-  EXPECT_EQ(Entries(**log), (Found{{1, "a"}, {2, "b"}, {3, "c"}}));
+  EXPECT_EQ(Entries(**log), (EntryMap{{1, "a"}, {2, "b"}, {3, "c"}}));
 }
 
 TEST(EtcdLogTest, FilesFollowOneAnotherAndTheOldestMayBeGone) {
   LogWriter writer;
   writer.Entry(1, 1, "a").Entry(2, 1, "b").Cut(3).Entry(3, 1, "c").Snapshot(2, 1).Entry(2, 2, "d").Cut(3).Entry(3, 2,
                                                                                                                 "e");
-  EXPECT_EQ(Entries(**EtcdLog::Open(writer.Write())), (Found{{1, "a"}, {2, "d"}, {3, "e"}}));
+  EXPECT_EQ(Entries(**EtcdLog::Open(writer.Write())), (EntryMap{{1, "a"}, {2, "d"}, {3, "e"}}));
   writer.files().erase(writer.files().begin());
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Write());
   ASSERT_TRUE(log.ok()) << log.status().message();
   EXPECT_EQ((*log)->begin(), 1u);
-  EXPECT_EQ(Entries(**log), (Found{{2, "d"}, {3, "e"}}));
+  EXPECT_EQ(Entries(**log), (EntryMap{{2, "d"}, {3, "e"}}));
 }
 
 TEST(EtcdLogTest, AFileMissingBetweenIsNamed) {
@@ -145,7 +145,7 @@ TEST(EtcdLogTest, AStateThatTheLeaderSentReplacesWhatWasBefore) {
   EXPECT_EQ((*EtcdLog::Open(writer.Write()))->end(), (LogEnd{3, 50}));
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Entry(51, 3, "a").Write());
   EXPECT_EQ((*log)->begin(), 50u);
-  EXPECT_EQ(Entries(**log), (Found{{51, "a"}}));
+  EXPECT_EQ(Entries(**log), (EntryMap{{51, "a"}}));
   writer.Entry(52, 3).Snapshot(52, 4);  // entry 52 was another's
   EXPECT_EQ((*EtcdLog::Open(writer.Write()))->begin(), 52u);
 }
@@ -155,13 +155,13 @@ TEST(EtcdLogTest, ARecordThatACrashCutDoesNotCount) {
   writer.Entry(1, 1, "a");
   const std::size_t before = writer.last().size();
   writer.Entry(2, 1, std::string(3000, 'x'));
-  const std::string whole = writer.last();
+  const std::string intact = writer.last();
   writer.last().resize(before + 1024);
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Write());
   ASSERT_TRUE(log.ok()) << log.status().message();
   EXPECT_EQ((*log)->end(), (LogEnd{1, 1}));
-  EXPECT_NE((*log)->torn().find("offset " + std::to_string(before)), std::string::npos) << (*log)->torn();
-  writer.last() = whole.substr(0, before + 1024);
+  EXPECT_NE((*log)->torn_location().find("offset " + std::to_string(before)), std::string::npos) << (*log)->torn_location();
+  writer.last() = intact.substr(0, before + 1024);
   writer.Cut(2).Entry(2, 1);  // but a file that another follows was whole
   EXPECT_FALSE(EtcdLog::Open(writer.Write()).ok());
 }
@@ -171,9 +171,9 @@ TEST(EtcdLogTest, AnyOtherDamageIsNamedWithItsPlace) {
   writer.Entry(1, 1, "a");
   const std::size_t at = writer.last().size();
   writer.Entry(2, 1, std::string(100, 'b')).Entry(3, 1, "c");
-  const std::string whole = writer.last();
+  const std::string intact = writer.last();
   for (std::size_t i = at + 8; i < at + 100; ++i) {  // the length is what finds the end: etcd cannot tell either
-    writer.last() = whole;
+    writer.last() = intact;
     writer.last()[i] = static_cast<char>(writer.last()[i] ^ 2);
     const Status status = EtcdLog::Open(writer.Write()).status();
     ASSERT_EQ(status.code(), StatusCode::kDataLoss) << i;
@@ -212,8 +212,8 @@ TEST(EtcdDirectoryTest, AReceivedDatabaseCountsUntilItHasTakenTheOldOnesPlace) {
   const std::string later = MakeMember({{"db", 60}, {received, 50}});
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->database(), later + "/member/snap/db");
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->end(), (LogEnd{3, 60})) << "the log lost what the database has";
-  const std::string without = MakeMember({{"db", 1}});
-  EXPECT_NE(EtcdDirectory::Open(without, without).status().message().find("begins behind entry 50"), std::string::npos);
+  const std::string missing_snapshot = MakeMember({{"db", 1}});
+  EXPECT_NE(EtcdDirectory::Open(missing_snapshot, missing_snapshot).status().message().find("begins behind entry 50"), std::string::npos);
 }
 
 class RequestTest : public ::testing::Test {

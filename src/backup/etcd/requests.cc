@@ -32,22 +32,22 @@ void StripUnusedResults(bool keep_prev_kv, etcdserverpb::TxnRequest* txn) {
   StripUnusedResults(keep_prev_kv, txn->mutable_failure());
 }
 
-coord::CommandBody KeysFrom(InternalRaftRequest* request) {
-  const bool user = request->header().auth_revision() != 0;
+coord::CommandBody ToKvCommand(InternalRaftRequest* request) {
+  const bool has_user = request->header().auth_revision() != 0;
   if (request->has_put()) {
-    if (!user) request->mutable_put()->set_prev_kv(false);
+    if (!has_user) request->mutable_put()->set_prev_kv(false);
     return frontend::etcd::FromWire(request->mutable_put());
   }
   if (request->has_delete_range()) {
-    if (!user) request->mutable_delete_range()->set_prev_kv(false);
+    if (!has_user) request->mutable_delete_range()->set_prev_kv(false);
     return frontend::etcd::FromWire(request->mutable_delete_range());
   }
-  StripUnusedResults(user, request->mutable_txn());
+  StripUnusedResults(has_user, request->mutable_txn());
   return frontend::etcd::FromWire(request->mutable_txn());
 }
 
 // Since 3.5 the member that was asked hashes it.
-Result<std::string> HashFrom(const std::string& password, const std::string& hashed, const PasswordHash& hash) {
+Result<std::string> ResolvePasswordHash(const std::string& password, const std::string& hashed, const PasswordHasher& hash) {
   if (hashed.empty()) return password.empty() ? std::string() : hash(password);
   std::string decoded;
   std::string error;
@@ -55,7 +55,7 @@ Result<std::string> HashFrom(const std::string& password, const std::string& has
   return decoded;
 }
 
-coord::CommandBody RoleChangeFrom(const InternalRaftRequest& request) {
+coord::CommandBody ToRoleCommand(const InternalRaftRequest& request) {
   if (request.has_auth_role_add()) return coord::AddRole{request.auth_role_add().name()};
   if (request.has_auth_role_delete()) return coord::DeleteRole{request.auth_role_delete().role()};
   if (request.has_auth_role_revoke_permission()) {
@@ -68,17 +68,17 @@ coord::CommandBody RoleChangeFrom(const InternalRaftRequest& request) {
       {static_cast<coord::Permission::Type>(grant.perm().permtype()), grant.perm().key(), grant.perm().range_end()}};
 }
 
-Result<coord::CommandBody> UserChangeFrom(const InternalRaftRequest& request, const PasswordHash& hash) {
+Result<coord::CommandBody> ToUserCommand(const InternalRaftRequest& request, const PasswordHasher& hash) {
   if (request.has_auth_user_add()) {
     const auto& add = request.auth_user_add();
-    const bool none = add.options().no_password();
-    const Result<std::string> password_hash = none ? std::string() : HashFrom(add.password(), add.hashedpassword(), hash);
+    const bool no_password = add.options().no_password();
+    const Result<std::string> password_hash = no_password ? std::string() : ResolvePasswordHash(add.password(), add.hashedpassword(), hash);
     if (!password_hash.ok()) return password_hash.status();
-    return coord::CommandBody(coord::AddUser{add.name(), *password_hash, none});
+    return coord::CommandBody(coord::AddUser{add.name(), *password_hash, no_password});
   }
   if (request.has_auth_user_change_password()) {
     const auto& change = request.auth_user_change_password();
-    const Result<std::string> password_hash = HashFrom(change.password(), change.hashedpassword(), hash);
+    const Result<std::string> password_hash = ResolvePasswordHash(change.password(), change.hashedpassword(), hash);
     if (!password_hash.ok()) return password_hash.status();
     return coord::CommandBody(coord::ChangePassword{change.name(), *password_hash});
   }
@@ -103,7 +103,7 @@ bool ChangesRoles(const InternalRaftRequest& request) {
 }
 
 // What etcd executes whoever asked: its servers compact and grant without a user.
-std::optional<coord::CommandBody> AnybodysFrom(const InternalRaftRequest& request) {
+std::optional<coord::CommandBody> ToServerCommand(const InternalRaftRequest& request) {
   if (request.has_compaction()) return coord::CompactRequest{request.compaction().revision()};
   if (request.has_lease_grant()) {
     return coord::LeaseGrantRequest{request.lease_grant().id(), request.lease_grant().ttl()};
@@ -114,22 +114,22 @@ std::optional<coord::CommandBody> AnybodysFrom(const InternalRaftRequest& reques
       activate, {ReplicaId(request.alarm().memberid()), static_cast<coord::AlarmType>(request.alarm().alarm())}};
 }
 
-Result<std::optional<coord::CommandBody>> UsersFrom(InternalRaftRequest* request, const PasswordHash& hash) {
+Result<std::optional<coord::CommandBody>> ToAuthorizedCommand(InternalRaftRequest* request, const PasswordHasher& hash) {
   using Body = std::optional<coord::CommandBody>;
-  if (request->has_put() || request->has_delete_range() || request->has_txn()) return Body(KeysFrom(request));
+  if (request->has_put() || request->has_delete_range() || request->has_txn()) return Body(ToKvCommand(request));
   if (request->has_lease_revoke()) return Body(coord::LeaseRevokeRequest{request->lease_revoke().id()});
   if (request->has_auth_enable()) return Body(coord::AuthEnable{});
   if (request->has_auth_disable()) return Body(coord::AuthDisable{});
-  if (ChangesRoles(*request)) return Body(RoleChangeFrom(*request));
+  if (ChangesRoles(*request)) return Body(ToRoleCommand(*request));
   if (!ChangesUsers(*request)) return Body();
-  Result<coord::CommandBody> change = UserChangeFrom(*request, hash);
+  Result<coord::CommandBody> change = ToUserCommand(*request, hash);
   if (!change.ok()) return change.status();
   return Body(*std::move(change));
 }
 
 }  // namespace
 
-Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHash& hash) {
+Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHasher& hash) {
   LoggedRequest logged;
   etcdserverpb::AnyRaftRequest any;
   if (encoded.empty() || !ParseMessage(encoded, &any) || !any.has_header()) return logged;  // of the v2 store
@@ -141,12 +141,12 @@ Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHash
   for (const etcdserverpb::LeaseCheckpoint& lease : request.lease_checkpoint().checkpoints()) {
     logged.leases.push_back({lease.id(), lease.remaining_ttl()});
   }
-  if (std::optional<coord::CommandBody> body = AnybodysFrom(request)) {
+  if (std::optional<coord::CommandBody> body = ToServerCommand(request)) {
     logged.command = coord::Command{{}, *std::move(body)};
     logged.command->envelope.auth_revision = coord::kServerAuthRevision;
     return logged;
   }
-  Result<std::optional<coord::CommandBody>> body = UsersFrom(&request, hash);
+  Result<std::optional<coord::CommandBody>> body = ToAuthorizedCommand(&request, hash);
   if (!body.ok()) return body.status();
   if (!body->has_value()) return logged;
   logged.command = coord::Command{{}, **std::move(body)};

@@ -18,20 +18,20 @@
 namespace quorate::server::etcd_file {
 
 // What a lease has left, noted by the leader now and then; no command of ours can say it.
-struct LeaseLeft {
+struct LeaseCheckpoint {
   std::int64_t id = 0;
   std::int64_t seconds = 0;  // 0: all of it
 };
 
 struct LoggedRequest {
   std::optional<coord::Command> command;  // none: it changes neither keys nor leases nor users
-  std::vector<LeaseLeft> leases;
+  std::vector<LeaseCheckpoint> leases;
 };
 
 // `hash`: makes of a password what is kept of it. etcd 3.4 logs passwords as they were typed.
-using PasswordHash = std::function<std::string(const std::string& password)>;
+using PasswordHasher = std::function<std::string(const std::string& password)>;
 
 // DATA_LOSS: it is damaged, or of an etcd newer than this knows.
-Result<LoggedRequest> DecodeRequest(std::string_view request, const PasswordHash& hash);
+Result<LoggedRequest> DecodeRequest(std::string_view request, const PasswordHasher& hash);
 
 }  // namespace quorate::server::etcd_file

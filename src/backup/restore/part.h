@@ -8,12 +8,12 @@
 
 namespace quorate::server {
 
-class Part {
+class ScratchDirectory {
  public:
-  explicit Part(std::string path) : path_(std::move(path)) { Remove(); }
-  ~Part() { Remove(); }
-  Part(const Part&) = delete;
-  Part& operator=(const Part&) = delete;
+  explicit ScratchDirectory(std::string path) : path_(std::move(path)) { Remove(); }
+  ~ScratchDirectory() { Remove(); }
+  ScratchDirectory(const ScratchDirectory&) = delete;
+  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
   const std::string& path() const { return path_; }
 
  private:

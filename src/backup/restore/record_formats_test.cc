@@ -51,7 +51,7 @@ void Fill(store::Harness& h) {
   h.End();
 }
 
-std::string Written() {
+std::string BuildSnapshot() {
   store::Harness h;
   Fill(h);
   store::ImageReader image(h.buffer().Pin());
@@ -78,19 +78,19 @@ std::string Written() {
   return file += writer.End();
 }
 
-std::string Golden() {
+std::string ReadGoldenFile() {
   std::ifstream file(kGolden, std::ios::binary);
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
 TEST(RecordFormats, RecordsOfSeveralModelsAreWrittenAsEver) {
-  if (std::getenv("QUORATE_WRITE_GOLDEN") != nullptr) std::ofstream(kGolden, std::ios::binary) << Written();
-  EXPECT_TRUE(Written() == Golden()) << "what later builds must read has changed";
+  if (std::getenv("QUORATE_WRITE_GOLDEN") != nullptr) std::ofstream(kGolden, std::ios::binary) << BuildSnapshot();
+  EXPECT_TRUE(BuildSnapshot() == ReadGoldenFile()) << "what later builds must read has changed";
 }
 
 TEST(RecordFormats, AMachineTakesRecordsOfSeveralModelsAndGivesThemOn) {
   replica::SnapshotReader reader;
-  const Status added = reader.Add(Golden());
+  const Status added = reader.Add(ReadGoldenFile());
   ASSERT_TRUE(added.ok() && reader.Finish().ok()) << added.message();
   const std::vector<SnapshotRow> rows = reader.TakeRows();
   coord::MachineHarness m;
@@ -101,11 +101,11 @@ TEST(RecordFormats, AMachineTakesRecordsOfSeveralModelsAndGivesThemOn) {
     EXPECT_EQ(m.Value("a"), "etcd's again");
     EXPECT_EQ(m.Value("/a"), "(none)") << "a znode is no key of etcd's";
     EXPECT_EQ(m.WalkedHash(), reader.header()->state_hash);
-    const std::vector<SnapshotRow> given_on = m.Rows(*m->OpenSnapshot());
-    ASSERT_EQ(given_on.size(), rows.size());
+    const std::vector<SnapshotRow> exported = m.Rows(*m->OpenSnapshot());
+    ASSERT_EQ(exported.size(), rows.size());
     for (std::size_t i = 0; i < rows.size(); ++i) {
-      EXPECT_EQ(given_on[i].key, rows[i].key);
-      EXPECT_EQ(given_on[i].value, rows[i].value) << "row " << i;
+      EXPECT_EQ(exported[i].key, rows[i].key);
+      EXPECT_EQ(exported[i].value, rows[i].value) << "row " << i;
     }
     m.Reopen();
   }

@@ -28,7 +28,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr GroupId kGroup{1};
+constexpr GroupId kSystemGroup{1};
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
 constexpr std::int64_t kMinuteNs = 60'000'000'000;
 
@@ -47,7 +47,7 @@ Status CloneKeyspace(const std::string& from, const std::string& to) {
 }
 
 // All that a stopped member has of one group, over what its keyspace has.
-class GroupRemains {
+class GroupRecovery {
  public:
   struct Files {
     env::Disk& disk;
@@ -55,7 +55,7 @@ class GroupRemains {
     std::unique_ptr<wal::ArchiveReader> log = nullptr;
     std::map<GroupId, wal::ArchiveRange> ranges = {};
   };
-  GroupRemains(Files& files, GroupId group, std::shared_ptr<ReplayMachine> state)
+  GroupRecovery(Files& files, GroupId group, std::shared_ptr<ReplayMachine> state)
       : disk_(files.disk),
         directory_(files.directory),
         log_(files.log.get()),
@@ -63,9 +63,9 @@ class GroupRemains {
         range_(files.ranges[group]),
         state_(std::move(state)) {}
 
-  Result<OldState> Gather(RecoverReport* report) {
-    RETURN_IF_ERROR(LoadInstalled());
-    OldState old;
+  Result<SourceState> LoadState(RecoverReport* report) {
+    RETURN_IF_ERROR(InstallNewerSnapshots());
+    SourceState old;
     old.header.meta.ballot = range_.snapshot.ballot;
     RETURN_IF_ERROR(Replay(&old.header));
     if (!machine().applied() || machine().applied() < range_.snapshot.last) {
@@ -74,12 +74,12 @@ class GroupRemains {
     }
     report->protocol = log_->identity().protocol;
     report->old_cluster = old.header.cluster = log_->identity().cluster;
-    report->last = old.header.meta.last = machine().applied();
+    report->last_index = old.header.meta.last = machine().applied();
     report->revision = old.header.revision = machine().revision();
     report->term = old.header.meta.ballot.number;
     report->last_wall_ns = old.header.created_wall_ns;
-    report->writes_in_last_minute = minute_.size();
-    report->unusable_entries = std::max(range_.last, report->last).value - report->last.value;
+    report->writes_in_last_minute = last_minute_wall_ns_.size();
+    report->unusable_entries = std::max(range_.last, report->last_index).value - report->last_index.value;
     old.header.state_hash = machine().StateHash();
     old.header.feature_level = machine().feature_level();
     old.walk = [state = state_](const Visit& visit) { return state->Walk(visit); };
@@ -89,12 +89,12 @@ class GroupRemains {
 
  private:
   // As a start: a snapshot that the log has installed since.
-  Status LoadInstalled() {
+  Status InstallNewerSnapshots() {
     for (const std::uint64_t id : replica::ListSnapshots(disk_, group_)) {
       if (machine().applied() >= range_.snapshot.last) break;
       RestoreOptions from;
       from.file = directory_ + "/" + replica::SnapshotPath(id, group_);
-      const Result<OldState> file = FromFile(from);
+      const Result<SourceState> file = FromFile(from);
       if (!file.ok() || file->header.meta.last <= machine().applied()) continue;
       RETURN_IF_ERROR(state_->Install(file->header.meta.last, file->header.state_hash, file->walk));
     }
@@ -114,8 +114,8 @@ class GroupRemains {
         const std::int64_t wall_ns = WallOf(entry);
         if (wall_ns <= 0) continue;
         header->created_wall_ns = wall_ns;
-        minute_.push_back(wall_ns);
-        while (minute_.front() < wall_ns - kMinuteNs) minute_.pop_front();
+        last_minute_wall_ns_.push_back(wall_ns);
+        while (last_minute_wall_ns_.front() < wall_ns - kMinuteNs) last_minute_wall_ns_.pop_front();
       }
       next = entries->back().index.Next();
     }
@@ -127,17 +127,17 @@ class GroupRemains {
   const GroupId group_;
   const wal::ArchiveRange range_;
   const std::shared_ptr<ReplayMachine> state_;
-  std::deque<std::int64_t> minute_;  // when the commands of the last one were made
+  std::deque<std::int64_t> last_minute_wall_ns_;  // when the commands of the last one were made
 };
 
 // All that a stopped member has, in machines of its own below `scratch`.
-class Remains {
+class NodeRecovery {
  public:
-  Remains(env::Disk& disk, std::string directory, std::string scratch)
+  NodeRecovery(env::Disk& disk, std::string directory, std::string scratch)
       : files_{disk, std::move(directory)}, scratch_(std::move(scratch)) {}
 
   // Of group 1, and before all else.
-  Result<OldState> Gather(RecoverReport* report) {
+  Result<SourceState> LoadState(RecoverReport* report) {
     Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(files_.disk);
     if (!log.ok()) return log.status();
     files_.log = *std::move(log);
@@ -150,57 +150,57 @@ class Remains {
     if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/anew");
     if (!opened.ok()) return opened.status();
     state_ = *std::move(opened);
-    return GroupRemains(files_, kGroup, state_).Gather(report);
+    return GroupRecovery(files_, kSystemGroup, state_).LoadState(report);
   }
   coord::Machine& machine() { return state_->machine(); }
 
   // DATA_LOSS: it has no copy, or none of any use.
-  Result<OldState> Space(GroupId group) {
+  Result<SourceState> LoadSpace(GroupId group) {
     Result<std::unique_ptr<ReplayMachine>> state = state_->Beside(group);
     if (!state.ok()) return state.status();
     RecoverReport unused;
-    return GroupRemains(files_, group, *std::move(state)).Gather(&unused);
+    return GroupRecovery(files_, group, *std::move(state)).LoadState(&unused);
   }
 
-  Status AddSpaces(OldState* old, RecoverReport* report) {
+  Status AddSpaces(SourceState* old, RecoverReport* report) {
     for (const auto& [group, row] : machine().spaces().all()) {
       if (row.phase != coord::Space::Phase::kServing) continue;
-      Status found = Space(group).status();
-      if (!found.ok() && found.code() != StatusCode::kDataLoss) return found;
-      (found.ok() ? report->spaces : report->spaces_left_out).push_back(row.name);
-      if (found.ok()) old->spaces.push_back({row, [this, id = group] { return Space(id); }});
+      Status status = LoadSpace(group).status();
+      if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
+      (status.ok() ? report->spaces : report->skipped_spaces).push_back(row.name);
+      if (status.ok()) old->spaces.push_back({row, [this, id = group] { return LoadSpace(id); }});
     }
     std::ranges::sort(report->spaces);
-    std::ranges::sort(report->spaces_left_out);
+    std::ranges::sort(report->skipped_spaces);
     return Status::Ok();
   }
 
  private:
-  GroupRemains::Files files_;
+  GroupRecovery::Files files_;
   const std::string scratch_;
   std::shared_ptr<ReplayMachine> state_;
 };
 
-void CallTheOthers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
-  const auto votes = [&table](const Member& member) {
-    const auto learns = [&member](const coord::MemberInfo& row) {
+void ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
+  const auto vote_count = [&table](const Member& member) {
+    const auto is_non_voter = [&member](const coord::MemberInfo& row) {
       return row.id == member.id && (row.learner || row.name.empty());
     };
-    return std::any_of(table.begin(), table.end(), learns) ? 0 : 1;
+    return std::any_of(table.begin(), table.end(), is_non_voter) ? 0 : 1;
   };
-  std::vector<std::future<bool>> calls;
-  calls.reserve(report->others.size());
-  for (const Member& member : report->others) calls.push_back(std::async(std::launch::async, AnswersAt, member.peer));
-  int voters = votes(report->self);
-  int there = voters;
-  for (std::size_t i = 0; i < calls.size(); ++i) {
-    const Member& member = report->others[i];
-    voters += votes(member);
-    if (!calls[i].get()) continue;
-    there += votes(member);
-    report->answering.push_back(member.name.empty() ? member.peer.ToString() : member.name);
+  std::vector<std::future<bool>> probes;
+  probes.reserve(report->peers.size());
+  for (const Member& member : report->peers) probes.push_back(std::async(std::launch::async, AnswersAt, member.peer));
+  int voters = vote_count(report->self);
+  int reachable_voters = voters;
+  for (std::size_t i = 0; i < probes.size(); ++i) {
+    const Member& member = report->peers[i];
+    voters += vote_count(member);
+    if (!probes[i].get()) continue;
+    reachable_voters += vote_count(member);
+    report->reachable_peers.push_back(member.name.empty() ? member.peer.ToString() : member.name);
   }
-  report->majority = 2 * there > voters;
+  report->has_majority = 2 * reachable_voters > voters;
 }
 
 // Root may mend a service's directory, and must leave nothing in it that the service cannot open.
@@ -212,29 +212,29 @@ Status BecomeOwnerOf(const std::string& path) {
 }
 
 // Up to the durable mark.
-Status Prepare(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
+Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
   const Result<ClusterFile> cluster = ReadClusterFile(disk);
   if (!cluster.ok()) return cluster.status();
   for (const Member& member : cluster->members) {
-    (member.id == cluster->self ? report->self : report->others.emplace_back()) = member;
+    (member.id == cluster->self ? report->self : report->peers.emplace_back()) = member;
   }
   if (!report->self.id)
     return Status::FailedPrecondition(options.data_dir +
                                       " does not say whose it is: start its member once with this build");
-  std::sort(report->others.begin(), report->others.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  const Part scratch(options.data_dir + "/recovery.scratch");
+  std::sort(report->peers.begin(), report->peers.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  const ScratchDirectory scratch(options.data_dir + "/recovery.scratch");
   RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
-  Remains remains(disk, options.data_dir, scratch.path());
-  Result<OldState> old = remains.Gather(report);
+  NodeRecovery recovery(disk, options.data_dir, scratch.path());
+  Result<SourceState> old = recovery.LoadState(report);
   if (!old.ok()) return old.status();
-  RETURN_IF_ERROR(remains.AddSpaces(&*old, report));
-  CallTheOthers(remains.machine().members(), report);
+  RETURN_IF_ERROR(recovery.AddSpaces(&*old, report));
+  ProbePeers(recovery.machine().members(), report);
   if (options.dry_run) return Status::Ok();
-  if (report->majority && !options.force) {
-    std::string with;
-    for (const std::string& name : report->answering) with.append(with.empty() ? " with " : " and ").append(name);
+  if (report->has_majority && !options.force) {
+    std::string peer_list;
+    for (const std::string& name : report->reachable_peers) peer_list.append(peer_list.empty() ? " with " : " and ").append(name);
     return Status::FailedPrecondition(
-        "no majority is lost: " + report->self.name + " is one" + (with.empty() ? " by itself" : with) +
+        "no majority is lost: " + report->self.name + " is one" + (peer_list.empty() ? " by itself" : peer_list) +
         ". Start it, and nothing is missing. Nothing was changed; --force gives the cluster up all the same");
   }
   RestoreOptions restore;
@@ -253,7 +253,7 @@ Status Prepare(env::Disk& disk, const RecoverOptions& options, RecoverReport* re
 
 }  // namespace
 
-Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::string& name, const std::string& scratch) {
+Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name, const std::string& scratch) {
   if (std::error_code error; !fs::is_directory(directory + "/wal", error)) {
     return Status::NotFound(directory + " is no member's data directory: it has no folder \"wal\"");
   }
@@ -261,36 +261,36 @@ Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::strin
   const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
   if (!disk.ok()) return disk.status();
   if ((*disk)->Exists("lock")) RETURN_IF_ERROR((*disk)->Lock("lock"));
-  Remains remains(**disk, directory, scratch);
+  NodeRecovery recovery(**disk, directory, scratch);
   RecoverReport unused;
-  RETURN_IF_ERROR(remains.Gather(&unused).status());
-  const coord::Space* row = remains.machine().spaces().Named(name);
+  RETURN_IF_ERROR(recovery.LoadState(&unused).status());
+  const coord::Space* row = recovery.machine().spaces().FindByName(name);
   if (row == nullptr) return Status::NotFound(directory + " knows no space " + name);
-  Result<OldState> state = remains.Space(row->group);
+  Result<SourceState> state = recovery.LoadSpace(row->group);
   if (state.status().code() == StatusCode::kDataLoss)
     return Status::NotFound(directory + " has no whole copy of space " + name);
-  return OldSpace{*row, [state] { return state; }};
+  return SourceSpace{*row, [state] { return state; }};
 }
 
 Result<RecoverReport> Recover(const RecoverOptions& options) {
   std::error_code error;
-  std::string mark = options.data_dir + "/cluster";
-  if (!fs::exists(mark, error)) mark = options.data_dir + "/" + kRecoveryFolder;
-  if (!fs::exists(mark, error)) {
+  std::string marker_path = options.data_dir + "/cluster";
+  if (!fs::exists(marker_path, error)) marker_path = options.data_dir + "/" + kRecoveryFolder;
+  if (!fs::exists(marker_path, error)) {
     return Status::NotFound(options.data_dir + (error ? ": " + error.message()
                                                       : " is no member's data directory: it has no file \"cluster\""));
   }
-  RETURN_IF_ERROR(BecomeOwnerOf(mark));
+  RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
   env::AsioExecutor executor;
   const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options.data_dir, executor);
   if (!disk.ok()) return disk.status();
   RETURN_IF_ERROR((*disk)->Lock("lock"));
-  const Result<std::optional<std::string>> earlier = FinishRecovery(**disk);
-  if (!earlier.ok()) return earlier.status();
-  if (*earlier)
+  const Result<std::optional<std::string>> earlier_recovery = FinishRecovery(**disk);
+  if (!earlier_recovery.ok()) return earlier_recovery.status();
+  if (*earlier_recovery)
     return Status::FailedPrecondition("an earlier recovery was interrupted, and is complete now: start the member");
   RecoverReport report;
-  RETURN_IF_ERROR(Prepare(**disk, options, &report));
+  RETURN_IF_ERROR(PrepareRecovery(**disk, options, &report));
   const Result<std::optional<std::string>> folder = FinishRecovery(**disk);
   if (!folder.ok()) return folder.status();
   if (*folder) report.old_data_path = options.data_dir + "/" + **folder;

@@ -26,18 +26,18 @@ struct RecoverReport {
   ClusterId old_cluster;
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   Member self;
-  std::vector<Member> others;
-  std::vector<std::string> answering;  // the names of some of them
-  bool majority = false;               // those and this one are one
+  std::vector<Member> peers;
+  std::vector<std::string> reachable_peers;  // the names of some of them
+  bool has_majority = false;               // those and this one are one
   // How far its state goes.
   Revision revision = 0;
-  LogIndex last;
+  LogIndex last_index;
   std::uint64_t term = 0;
   std::int64_t last_wall_ns = 0;            // of the last command; 0: the log has none
   std::uint64_t writes_in_last_minute = 0;  // before that one, as far as the log goes back
   std::uint64_t unusable_entries = 0;       // behind a hole in its log
   std::vector<std::string> spaces;          // of which it has a copy
-  std::vector<std::string> spaces_left_out;
+  std::vector<std::string> skipped_spaces;
   // What was done, unless it was a dry run.
   std::optional<RestoreReport> restored;
   std::string old_data_path;  // what the directory held
@@ -49,6 +49,6 @@ struct RecoverReport {
 Result<RecoverReport> Recover(const RecoverOptions& options);
 
 // All that a stopped member's directory has of one space; it is only read. `scratch`: a directory that outlives this.
-Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::string& name, const std::string& scratch);
+Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name, const std::string& scratch);
 
 }  // namespace quorate::server

@@ -44,14 +44,14 @@ constexpr GroupId kGroup{1};
 constexpr std::size_t kReadBytes = 1 << 20;
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
 
-SpacePart WholeFile() {
+SpaceFilePart WholeFile() {
   return {std::nullopt, 0, UINT64_MAX};
 }
 
 // A snapshot file, read from its beginning as often as it is wanted.
 class FileRows {
  public:
-  FileRows(std::string path, SpacePart part) : path_(std::move(path)), part_(std::move(part)) {}
+  FileRows(std::string path, SpaceFilePart part) : path_(std::move(path)), part_(std::move(part)) {}
 
   // Ok: the whole file was right.
   Status Walk(const Visit& visit) {
@@ -80,7 +80,7 @@ class FileRows {
   }
 
   const std::string path_;
-  const SpacePart part_;
+  const SpaceFilePart part_;
   std::optional<SnapshotReader> reader_;
 };
 
@@ -171,7 +171,7 @@ class Replay {
     if (!base.ok()) return base.status();
     header_.cluster = log_.cluster();
     if (base->empty()) return Status::Ok();
-    const Result<std::vector<SpacePart>> parts = PartsOf(*base);
+    const Result<std::vector<SpaceFilePart>> parts = ReadSpaceFileParts(*base);
     if (!parts.ok()) return parts.status();
     FileRows file(*base, parts->empty() ? WholeFile() : parts->front());
     RETURN_IF_ERROR(file.Walk([](const auto&) { return Status::Ok(); }));  // whole, before anything is made of it
@@ -190,7 +190,7 @@ class Replay {
   }
 
   // Up to the revision or moment that was asked for.
-  Result<OldState> Run() {
+  Result<SourceState> Run() {
     const Revision base = revision();
     if (options_.to_revision && *options_.to_revision < base) {
       RETURN_IF_ERROR(Range().status());  // goes on to the end, for the message
@@ -254,8 +254,8 @@ class Replay {
     }
     return true;
   }
-  OldState Old() {
-    OldState old;
+  SourceState Old() {
+    SourceState old;
     old.header = header_;
     old.header.revision = revision();
     old.header.state_hash = machine_->machine().StateHash();
@@ -282,12 +282,12 @@ class Replay {
   SnapshotHeader header_;  // of the state that the machine is at
 };
 
-Revision BumpOf(const RestoreOptions& options, const OldState& old) {
-  return options.bump.value_or(old.newest ? 0 : kDefaultBump);
+Revision BumpOf(const RestoreOptions& options, const SourceState& old) {
+  return options.bump.value_or(old.is_complete ? 0 : kDefaultBump);
 }
 
 // The same for all members that restore the same: a part of the new token, so that ids of members and cluster are new.
-std::string NewToken(const RestoreOptions& options, const OldState& old, Revision bump) {
+std::string NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
   Writer w;
   w.PutBytes("quorate restore");
   w.PutId(old.header.cluster);
@@ -300,7 +300,7 @@ std::string NewToken(const RestoreOptions& options, const OldState& old, Revisio
   return RestoredToken(options.config.token, replica::SnapshotDigestText(sha.Digest()).substr(0, 16));
 }
 
-Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const OldState& old, Revision bump,
+Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const SourceState& old, Revision bump,
                  const std::vector<SnapshotRow>& spaces, RestoreReport* report) {
   Result<std::unique_ptr<env::File>> file = disk.Create(replica::SnapshotPath(header.meta.id, header.group));
   if (!file.ok()) return file.status();
@@ -315,29 +315,29 @@ Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const OldSt
 }
 
 // Those that are placed on this member.
-Status WriteSpaces(env::PosixDisk& disk, const OldState& old, const std::vector<coord::Space>& spaces, Revision bump,
+Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vector<coord::Space>& spaces, Revision bump,
                    wal::RestoredLog* log, RestoreReport* report) {
   for (std::size_t i = 0; i < spaces.size(); ++i) {
     const coord::Space& space = spaces[i];
     report->spaces.push_back(space.name);
-    const ReplicaId copy = coord::ReplicaOnNode(log->identity.self, space.wanted);
+    const ReplicaId copy = coord::ReplicaOnNode(log->identity.self, space.desired);
     if (!copy) continue;
-    const Result<OldState> state = old.spaces[i].open();
+    const Result<SourceState> state = old.spaces[i].open();
     if (!state.ok()) return state.status();
     SnapshotHeader header = state->header;
     header.cluster = ClusterId(space.group.value);
     header.group = space.group;
     header.meta.last = std::max(header.meta.last, LogIndex(1));
-    header.meta.members = {space.first, {}, {}};
+    header.meta.members = {space.initial_voters, {}, {}};
     header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
     RETURN_IF_ERROR(WriteFile(disk, header, *state, bump, {}, report));
-    log->begun.push_back({space.group, fleet::EncodeReplicaSpec(fleet::SpecOf(space, copy)), header.meta});
+    log->begun.push_back({space.group, fleet::EncodeReplicaSpec(fleet::MakeReplicaSpec(space, copy)), header.meta});
   }
   std::ranges::sort(report->spaces);
   return Status::Ok();
 }
 
-SnapshotHeader NewHeader(const OldState& old, const ServeConfig& config) {
+SnapshotHeader NewHeader(const SourceState& old, const ServeConfig& config) {
   SnapshotHeader header = old.header;
   header.cluster = MakeClusterId(config.members, config.token);
   header.group = kGroup;
@@ -365,7 +365,7 @@ Status WriteClusterFile(env::PosixDisk& disk, const ServeConfig& config) {
 }
 
 // Everything below the directory that gets its name at the end.
-Status Fill(const std::string& part, const OldState& old, const RestoreOptions& options, ServeConfig config,
+Status Fill(const std::string& part, const SourceState& old, const RestoreOptions& options, ServeConfig config,
             RestoreReport* report) {
   const Revision bump = BumpOf(options, old);
   config.token = NewToken(options, old, bump);
@@ -377,15 +377,15 @@ Status Fill(const std::string& part, const OldState& old, const RestoreOptions& 
   const SnapshotHeader header = NewHeader(old, config);
   const Result<SourceSpaceTable> former = ReadSpaceTable(old);
   if (!former.ok()) return former.status();
-  report->spaces_left_out = former->left_out;
-  const std::vector<coord::Space> spaces = PlaceRestored(old, former->policy, config);
+  report->spaces_left_out = former->missing_spaces;
+  const std::vector<coord::Space> spaces = PlaceRestoredSpaces(old, former->policy, config);
 
   env::AsioExecutor executor;
   Result<std::unique_ptr<env::PosixDisk>> opened = env::PosixDisk::Open(part, executor);
   if (!opened.ok()) return opened.status();
   env::PosixDisk& disk = **opened;
   RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(disk));
-  RETURN_IF_ERROR(WriteFile(disk, header, old, bump, TableOf(spaces, former->policy), report));
+  RETURN_IF_ERROR(WriteFile(disk, header, old, bump, MakeSpaceTableRows(spaces, former->policy), report));
   wal::RestoredLog log;
   log.identity = {header.cluster, self->id, config.protocol};
   log.group = kGroup;
@@ -407,8 +407,8 @@ std::string WithoutSlash(std::string path) {
   return path;
 }
 
-Result<OldState> FromParts(const std::string& path, const std::vector<SpacePart>& parts, const std::string& scratch) {
-  Result<OldState> old = FromPart(path, parts.front(), scratch);
+Result<SourceState> FromParts(const std::string& path, const std::vector<SpaceFilePart>& parts, const std::string& scratch) {
+  Result<SourceState> old = FromPart(path, parts.front(), scratch);
   for (std::size_t i = 1; old.ok() && i < parts.size(); ++i) {
     old->spaces.push_back(
         {*parts[i].space, [path, part = parts[i], scratch] { return FromPart(path, part, scratch + "-space"); }});
@@ -442,12 +442,12 @@ std::int64_t WallOf(const consensus::Entry& entry) {
   return command.ok() ? command->envelope.wall_time_ns : 0;
 }
 
-Result<OldState> FromFile(const RestoreOptions& options) {
+Result<SourceState> FromFile(const RestoreOptions& options) {
   const std::string& path = options.file;
-  const Result<std::vector<SpacePart>> parts = PartsOf(path);
+  const Result<std::vector<SpaceFilePart>> parts = ReadSpaceFileParts(path);
   if (!parts.ok()) return parts.status();
   if (!parts->empty()) return FromParts(path, *parts, WithoutSlash(options.config.data_dir) + ".replay");
-  OldState old;
+  SourceState old;
   if (etcd_file::EtcdFileReader::Recognizes(path)) {
     Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Acquire(path);
     if (!lock.ok()) return lock.status();
@@ -455,7 +455,7 @@ Result<OldState> FromFile(const RestoreOptions& options) {
     if (!state.ok()) return state.status();
     old.header = (*state)->header();
     if ((*state)->file().digest().empty() && options.progress) {
-      const std::string missing = etcd_file::WhatIsMissing(path, old.header.meta.last);
+      const std::string missing = etcd_file::DescribeMissingWrites(path, old.header.meta.last);
       if (!missing.empty()) options.progress("warning: " + missing);
     }
     old.walk = [state = *state, lock = std::make_shared<etcd_file::DatabaseLock>(*std::move(lock))](
@@ -465,15 +465,15 @@ Result<OldState> FromFile(const RestoreOptions& options) {
   return FromPart(path, WholeFile(), {});
 }
 
-Result<OldState> FromPart(const std::string& path, const SpacePart& part, const std::string& scratch) {
+Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch) {
   const auto file = std::make_shared<FileRows>(path, part);
   // All of it is read before anything is made of it.
   RETURN_IF_ERROR(file->Walk([](const auto&) { return Status::Ok(); }));
-  OldState old;
+  SourceState old;
   old.header = file->header();
   old.walk = [file](const Visit& visit) { return file->Walk(visit); };
   if (part.log_bytes == 0) return old;
-  const auto replayed = std::make_shared<std::pair<Part, std::unique_ptr<ReplayMachine>>>(scratch, nullptr);
+  const auto replayed = std::make_shared<std::pair<ScratchDirectory, std::unique_ptr<ReplayMachine>>>(scratch, nullptr);
   Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(scratch, old.header.group);
   if (!opened.ok()) return opened.status();
   ReplayMachine& state = *(replayed->second = *std::move(opened));
@@ -491,7 +491,7 @@ Result<OldState> FromPart(const std::string& path, const SpacePart& part, const 
   return old;
 }
 
-Result<std::uint64_t> WriteRestored(const OldState& old, SnapshotHeader header, Revision bump,
+Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader header, Revision bump,
                                     const std::vector<SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write) {
   if (bump < 0 || old.header.revision > std::numeric_limits<Revision>::max() - bump) {
@@ -521,9 +521,9 @@ Result<std::uint64_t> WriteRestored(const OldState& old, SnapshotHeader header, 
   return writer.rows();
 }
 
-Result<RestoreReport> RestoreFrom(const OldState& old, const RestoreOptions& options) {
+Result<RestoreReport> RestoreFrom(const SourceState& old, const RestoreOptions& options) {
   const std::string directory = WithoutSlash(options.config.data_dir);
-  const Part part(directory + ".part");
+  const ScratchDirectory part(directory + ".part");
   RestoreReport report;
   RETURN_IF_ERROR(Fill(part.path(), old, options, options.config, &report));
   RETURN_IF_ERROR(MoveInPlace(part.path(), directory));
@@ -534,10 +534,10 @@ Result<RestoreReport> Restore(const RestoreOptions& options) {
   RETURN_IF_ERROR(CheckSelf(options.config));
   const std::string directory = WithoutSlash(options.config.data_dir);
   RETURN_IF_ERROR(CheckTarget(directory));
-  const Part scratch(directory + ".replay");
+  const ScratchDirectory scratch(directory + ".replay");
   Replay replay(options, scratch.path());
   if (!options.from_data_dir.empty()) RETURN_IF_ERROR(replay.Begin());
-  Result<OldState> old = !options.etcd_directories.empty() ? FromEtcd(options, scratch.path())
+  Result<SourceState> old = !options.etcd_directories.empty() ? ReadEtcdState(options, scratch.path())
                          : options.from_data_dir.empty()   ? FromFile(options)
                                                            : replay.Run();
   if (!old.ok()) return old.status();
@@ -545,7 +545,7 @@ Result<RestoreReport> Restore(const RestoreOptions& options) {
 }
 
 Result<RestoreRange> ShowRestoreRange(const RestoreOptions& options) {
-  const Part scratch(WithoutSlash(options.from_data_dir) + ".replay");
+  const ScratchDirectory scratch(WithoutSlash(options.from_data_dir) + ".replay");
   Replay replay(options, scratch.path());
   RETURN_IF_ERROR(replay.Begin());
   return replay.Range();

@@ -40,32 +40,32 @@ std::string HashLoggedPassword(const std::string& password, std::uint64_t cluste
 }
 
 // What leases have left after their leader's notes. No command can say it, so it is put into their rows.
-class LeasesLeft {
+class LeaseCheckpoints {
  public:
-  void Set(std::int64_t lease, std::int64_t seconds) { left_[lease] = seconds; }
-  void Forget(std::int64_t lease) { left_.erase(lease); }
-  bool empty() const { return left_.empty(); }
+  void Set(std::int64_t lease, std::int64_t seconds) { remaining_seconds_[lease] = seconds; }
+  void Erase(std::int64_t lease) { remaining_seconds_.erase(lease); }
+  bool empty() const { return remaining_seconds_.empty(); }
 
   // Returns what that adds to the state's hash, modulo 2^64.
-  std::uint64_t PutInto(std::vector<SnapshotRow>* rows) const {
-    std::uint64_t change = 0;
+  std::uint64_t ApplyTo(std::vector<SnapshotRow>* rows) const {
+    std::uint64_t hash_delta = 0;
     for (SnapshotRow& row : *rows) {
       if (row.table != static_cast<std::uint8_t>(store::Table::kSession)) continue;
-      const auto left = left_.find(static_cast<std::int64_t>(Reader(row.key).GetOrdered64()));
+      const auto remaining = remaining_seconds_.find(static_cast<std::int64_t>(Reader(row.key).GetOrdered64()));
       std::optional<coord::SessionRecord> session = coord::DecodeSession(row.value.view());
-      if (left == left_.end() || !session) continue;
+      if (remaining == remaining_seconds_.end() || !session) continue;
       session->deadline_ns =
-          left->second > 0 ? static_cast<std::uint64_t>(left->second) * kNsPerSecond : session->ttl_ms * kNsPerMs;
+          remaining->second > 0 ? static_cast<std::uint64_t>(remaining->second) * kNsPerSecond : session->ttl_ms * kNsPerMs;
       const Bytes changed(coord::EncodeSession(*session));
-      change += store::RecordHash(store::Table::kSession, row.key, changed.view()) -
+      hash_delta += store::RecordHash(store::Table::kSession, row.key, changed.view()) -
                 store::RecordHash(store::Table::kSession, row.key, row.value.view());
       row.value = changed;
     }
-    return change;
+    return hash_delta;
   }
 
  private:
-  std::map<std::int64_t, std::int64_t> left_;  // seconds; 0: all of it
+  std::map<std::int64_t, std::int64_t> remaining_seconds_;  // seconds; 0: all of it
 };
 
 // Executes the log on the database's state. As long as nothing in the log changes that, it is what it was.
@@ -75,7 +75,7 @@ class LogReplay {
             std::shared_ptr<EtcdState> state, std::string scratch)
       : options_(options), directory_(std::move(directory)), state_(std::move(state)), scratch_(std::move(scratch)) {}
 
-  Status Execute(std::uint64_t index, std::uint64_t cluster, std::string_view request) {
+  Status ApplyRequest(std::uint64_t index, std::uint64_t cluster, std::string_view request) {
     const auto hash = [&](const std::string& password) {
       return HashLoggedPassword(password, cluster, index, options_.config.bcrypt_cost);
     };
@@ -84,21 +84,21 @@ class LogReplay {
       return Status(logged.status().code(), "entry " + std::to_string(index) + ": " + logged.status().message());
     }
     if (!logged->command && logged->leases.empty()) return Status::Ok();
-    if (machine_ == nullptr) RETURN_IF_ERROR(Begin());
-    for (const etcd_file::LeaseLeft& lease : logged->leases) {
-      if (HasLease(lease.id)) left_->Set(lease.id, lease.seconds);
+    if (machine_ == nullptr) RETURN_IF_ERROR(OpenMachine());
+    for (const etcd_file::LeaseCheckpoint& lease : logged->leases) {
+      if (HasLease(lease.id)) checkpoints_->Set(lease.id, lease.seconds);
     }
     if (!logged->command) return Status::Ok();
     const auto* grant = std::get_if<coord::LeaseGrantRequest>(&logged->command->body);
-    if (grant != nullptr && !HasLease(grant->id)) left_->Forget(grant->id);
-    ++executed_;
+    if (grant != nullptr && !HasLease(grant->id)) checkpoints_->Erase(grant->id);
+    ++applied_count_;
     return Apply(*logged->command);
   }
 
-  std::uint64_t executed() const { return executed_; }
+  std::uint64_t applied_count() const { return applied_count_; }
 
-  Result<OldState> State() {
-    OldState old;
+  Result<SourceState> BuildState() {
+    SourceState old;
     old.header = state_->header();
     if (machine_ == nullptr) {
       old.walk = [state = state_, locked = directory_](const Visit& visit) { return state->Walk(visit); };
@@ -106,27 +106,27 @@ class LogReplay {
     }
     old.header.revision = machine_->machine().revision();
     old.header.state_hash = machine_->machine().StateHash();
-    old.walk = [machine = machine_, left = left_](const Visit& visit) {
+    old.walk = [machine = machine_, checkpoints = checkpoints_](const Visit& visit) {
       return machine->Walk([&](std::vector<SnapshotRow> rows) {
-        left->PutInto(&rows);
+        checkpoints->ApplyTo(&rows);
         return visit(std::move(rows));
       });
     };
-    if (left_->empty()) return old;
+    if (checkpoints_->empty()) return old;
     RETURN_IF_ERROR(machine_->Walk([&](std::vector<SnapshotRow> rows) {
-      old.header.state_hash += left_->PutInto(&rows);
+      old.header.state_hash += checkpoints_->ApplyTo(&rows);
       return Status::Ok();
     }));
     return old;
   }
 
  private:
-  Status Begin() {
+  Status OpenMachine() {
     Result<std::unique_ptr<ReplayMachine>> machine = ReplayMachine::Open(scratch_);
     if (!machine.ok()) return machine.status();
     machine_ = *std::move(machine);
-    last_ = state_->header().meta.last;
-    RETURN_IF_ERROR(machine_->Install(last_, state_->header().state_hash,
+    last_index_ = state_->header().meta.last;
+    RETURN_IF_ERROR(machine_->Install(last_index_, state_->header().state_hash,
                                       [this](const Visit& visit) { return state_->Walk(visit); }));
     for (const coord::Alarm& alarm : directory_->alarms()) {  // an etcd without room refuses to write
       coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
@@ -138,9 +138,9 @@ class LogReplay {
 
   // Numbered anew: only what changes something is executed.
   Status Apply(const coord::Command& command) {
-    last_ = last_.Next();
+    last_index_ = last_index_.Next();
     consensus::Entry entry;
-    entry.index = last_;
+    entry.index = last_index_;
     entry.kind = consensus::EntryKind::kCommand;
     entry.payload = Bytes(coord::EncodeCommand(command));
     return machine_->Apply(entry);
@@ -153,19 +153,19 @@ class LogReplay {
   const std::shared_ptr<EtcdState> state_;
   const std::string scratch_;
   std::shared_ptr<ReplayMachine> machine_;
-  const std::shared_ptr<LeasesLeft> left_ = std::make_shared<LeasesLeft>();
-  LogIndex last_;
-  std::uint64_t executed_ = 0;
+  const std::shared_ptr<LeaseCheckpoints> checkpoints_ = std::make_shared<LeaseCheckpoints>();
+  LogIndex last_index_;
+  std::uint64_t applied_count_ = 0;
 };
 
 using Directories = std::vector<std::shared_ptr<EtcdDirectory>>;
 
-std::string EndOf(const EtcdDirectory& directory) {
+std::string DescribeLogEnd(const EtcdDirectory& directory) {
   const etcd_file::LogEnd end = directory.end();
   return directory.path() + " ends with entry " + std::to_string(end.index) + " of term " + std::to_string(end.term);
 }
 
-Result<Directories> Open(const RestoreOptions& options) {
+Result<Directories> OpenDirectories(const RestoreOptions& options) {
   Directories directories;
   for (std::size_t i = 0; i < options.etcd_directories.size(); ++i) {
     const std::string log = i < options.etcd_wal_directories.size() ? options.etcd_wal_directories[i] : std::string();
@@ -181,46 +181,46 @@ Result<Directories> Open(const RestoreOptions& options) {
 }
 
 // What clients have seen a majority has, so that any majority has all of it.
-bool HaveAll(const Directories& directories, const EtcdDirectory& chosen) {
+bool IncludesMajority(const Directories& directories, const EtcdDirectory& chosen) {
   return chosen.voters() > 0 && directories.size() > chosen.voters() / 2;
 }
 
 }  // namespace
 
-Result<OldState> FromEtcd(const RestoreOptions& options, const std::string& scratch) {
+Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::string& scratch) {
   const auto log_progress = [&options](const std::string& line) {
     if (options.progress && !line.empty()) options.progress(line);
   };
-  const Result<Directories> directories = Open(options);
+  const Result<Directories> directories = OpenDirectories(options);
   if (!directories.ok()) return directories.status();
   const auto longest = std::max_element(directories->begin(), directories->end(),
                                         [](const auto& a, const auto& b) { return a->end() < b->end(); });
   EtcdDirectory& chosen = **longest;
   if (directories->size() > 1) {
-    for (const auto& directory : *directories) log_progress(EndOf(*directory));
+    for (const auto& directory : *directories) log_progress(DescribeLogEnd(*directory));
     log_progress(chosen.path() + " is taken: its log would win an election");
   }
-  const bool whole = HaveAll(*directories, chosen);
-  if (!whole && chosen.voters() > 0) {
+  const bool has_majority = IncludesMajority(*directories, chosen);
+  if (!has_majority && chosen.voters() > 0) {
     log_progress("warning: this etcd has " + std::to_string(chosen.voters()) + " members; the last writes may be missing from " +
          std::to_string(directories->size()) + " of their directories. Name more than half of them if you can");
   }
-  if (!chosen.log().torn().empty()) log_progress(chosen.log().torn() + ": a crash cut the log's last record; it does not count");
+  if (!chosen.log().torn_location().empty()) log_progress(chosen.log().torn_location() + ": a crash cut the log's last record; it does not count");
 
   Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(chosen.database());
   if (!state.ok()) return state.status();
   const std::uint64_t cluster = chosen.log().cluster();
   LogReplay replay(options, *longest, *state, scratch);
   RETURN_IF_ERROR(chosen.log().Read(chosen.applied(), [&](std::uint64_t index, std::string_view request) {
-    return replay.Execute(index, cluster, request);
+    return replay.ApplyRequest(index, cluster, request);
   }));
-  Result<OldState> old = replay.State();
+  Result<SourceState> old = replay.BuildState();
   if (!old.ok()) return old.status();
-  old->newest = whole;
+  old->is_complete = has_majority;
   old->header.cluster = ClusterId(cluster);
   old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, chosen.end().index));
   log_progress(chosen.database() + " ends at entry " + std::to_string(chosen.applied()) + "; " +
-       std::to_string(replay.executed()) + " requests of the log behind it were executed");
+       std::to_string(replay.applied_count()) + " requests of the log behind it were executed");
   return old;
 }
 

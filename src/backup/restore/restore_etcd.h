@@ -12,6 +12,6 @@
 namespace quorate::server {
 
 // `scratch`: a directory for what does not fit into memory; the caller removes it, and keeps it while the state lives.
-Result<OldState> FromEtcd(const RestoreOptions& options, const std::string& scratch);
+Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::string& scratch);
 
 }  // namespace quorate::server

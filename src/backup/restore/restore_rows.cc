@@ -18,14 +18,14 @@ namespace {
 using replica::SnapshotRow;
 using store::Table;
 
-bool IsOf(const SnapshotRow& row, Table table) {
+bool IsInTable(const SnapshotRow& row, Table table) {
   return row.table == static_cast<std::uint8_t>(table);
 }
 
-bool IsOfGrants(const SnapshotRow& row) {
-  const auto is = [&row](coord::LockRow kind) { return row.key.starts_with(static_cast<char>(kind)); };
-  const bool lasts = is(coord::LockRow::kGuard) || is(coord::LockRow::kIncident) || is(coord::LockRow::kCalls);
-  return IsOf(row, Table::kLock) && !lasts;
+bool IsLockGrantRow(const SnapshotRow& row) {
+  const auto has_kind = [&row](coord::LockRow kind) { return row.key.starts_with(static_cast<char>(kind)); };
+  const bool survives_restore = has_kind(coord::LockRow::kGuard) || has_kind(coord::LockRow::kIncident) || has_kind(coord::LockRow::kCalls);
+  return IsInTable(row, Table::kLock) && !survives_restore;
 }
 
 std::uint64_t HashOf(const SnapshotRow& row) {
@@ -51,7 +51,7 @@ void RestoreRows::InsertSpaces(std::vector<SnapshotRow>* out) {
 void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   has_locks_ = true;
   out->push_back({static_cast<std::uint8_t>(Table::kLock),
-                  std::string(1, static_cast<char>(coord::LockRow::kForgotten)),
+                  std::string(1, static_cast<char>(coord::LockRow::kMaxEvictedToken)),
                   Bytes(coord::EncodeFieldsRow(revision_))});
   hash_change_ += HashOf(out->back());
 }
@@ -63,7 +63,7 @@ void RestoreRows::LiftConsul(SnapshotRow row, std::vector<SnapshotRow>* out) {
   }
   hash_change_ -= HashOf(row);
   if (row.key == coord::consul::kFloorKey) return;
-  row.value = Bytes(coord::consul::LiftedRow(row.key, row.value.view(), revision_));
+  row.value = Bytes(coord::consul::RowWithRevision(row.key, row.value.view(), revision_));
   hash_change_ += HashOf(out->emplace_back(std::move(row)));
 }
 
@@ -71,20 +71,20 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
   std::vector<SnapshotRow> out;
   out.reserve(rows.size() + 1);
   for (SnapshotRow& row : rows) {
-    const bool meta = IsOf(row, Table::kMeta);
-    const bool behind =
+    const bool meta = IsInTable(row, Table::kMeta);
+    const bool past_compaction_key =
         row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
-    if (compacted_ && !inserted_ && behind) InsertCompaction(&out);
-    if (!has_locks_ && IsOf(row, Table::kLock)) InsertTokenBound(&out);
+    if (compacted_ && !inserted_ && past_compaction_key) InsertCompaction(&out);
+    if (!has_locks_ && IsInTable(row, Table::kLock)) InsertTokenBound(&out);
     if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
-    const bool replaced = IsOf(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
-    const bool leader = IsOf(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
-    if (replaced || leader || IsOfGrants(row) || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) ||
-        IsOf(row, Table::kToken) || IsOf(row, Table::kIntent)) {
+    const bool replaced = IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
+    const bool leader = IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
+    if (replaced || leader || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) || IsInTable(row, Table::kAlarm) ||
+        IsInTable(row, Table::kToken) || IsInTable(row, Table::kIntent)) {
       hash_change_ -= HashOf(row);
       continue;
     }
-    if (compacted_ && IsOf(row, Table::kConsul)) {
+    if (compacted_ && IsInTable(row, Table::kConsul)) {
       LiftConsul(std::move(row), &out);
     } else {
       out.push_back(std::move(row));

@@ -14,30 +14,30 @@ namespace quorate::server {
 
 using Visit = ReplayMachine::Visit;
 
-struct OldState;
-struct OldSpace {
+struct SourceState;
+struct SourceSpace {
   coord::Space row;
-  std::function<Result<OldState>()> open;  // one of it at a time
+  std::function<Result<SourceState>()> open;  // one of it at a time
 };
 
-struct OldState {
+struct SourceState {
   replica::SnapshotHeader header;
   std::function<Status(const Visit&)> walk;  // all rows in order, as often as it is called
-  bool newest = false;                       // no client of the old cluster can have seen more
-  std::vector<OldSpace> spaces;
+  bool is_complete = false;                       // no client of the old cluster can have seen more
+  std::vector<SourceSpace> spaces;
 };
 
 // Of options.file, all of which was checked. Of a file of spaces the first, with the others as its `spaces`.
-Result<OldState> FromFile(const RestoreOptions& options);
+Result<SourceState> FromFile(const RestoreOptions& options);
 // `scratch`: a directory for replaying its log, if it has one; it goes with the state.
-Result<OldState> FromPart(const std::string& path, const SpacePart& part, const std::string& scratch);
+Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch);
 // Gives `write` the snapshot file of what restore_rows.h makes of it. Revision and hash of `header` are the old ones.
 // Returns the number of rows.
-Result<std::uint64_t> WriteRestored(const OldState& old, replica::SnapshotHeader header, Revision bump,
+Result<std::uint64_t> WriteRestored(const SourceState& old, replica::SnapshotHeader header, Revision bump,
                                     const std::vector<replica::SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write);
 // Makes options.config.data_dir, whole or not at all.
-Result<RestoreReport> RestoreFrom(const OldState& old, const RestoreOptions& options);
+Result<RestoreReport> RestoreFrom(const SourceState& old, const RestoreOptions& options);
 // By the leader's clock; 0: it is no command.
 std::int64_t WallOf(const consensus::Entry& entry);
 

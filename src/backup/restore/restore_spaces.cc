@@ -10,43 +10,43 @@
 namespace quorate::server {
 namespace {
 
-constexpr auto kTableOfSpaces = static_cast<std::uint8_t>(store::Table::kSpace);
+constexpr auto kSpaceTable = static_cast<std::uint8_t>(store::Table::kSpace);
 
-void PlaceAnyhow(coord::Space& space, const fleet::Nodes& nodes) {
-  if (fleet::PlaceFirst(space, nodes).ok()) return;
-  coord::Space modest = space;
-  modest.nodes.clear();
-  modest.distinct_zones = false;
-  modest.replica_count = std::clamp<std::size_t>(space.replica_count, 1, nodes.size());
-  CHECK(fleet::PlaceFirst(modest, nodes).ok());
-  space.first = space.voters = space.wanted = modest.wanted;
+void PlaceBestEffort(coord::Space& space, const fleet::Nodes& nodes) {
+  if (fleet::PlaceInitialReplicas(space, nodes).ok()) return;
+  coord::Space relaxed = space;
+  relaxed.nodes.clear();
+  relaxed.distinct_zones = false;
+  relaxed.replica_count = std::clamp<std::size_t>(space.replica_count, 1, nodes.size());
+  CHECK(fleet::PlaceInitialReplicas(relaxed, nodes).ok());
+  space.initial_voters = space.voters = space.desired = relaxed.desired;
 }
 
 }  // namespace
 
-Result<SourceSpaceTable> ReadSpaceTable(const OldState& old) {
-  SourceSpaceTable found;
-  if (old.header.feature_level < coord::kSpacesLevel) return found;
+Result<SourceSpaceTable> ReadSpaceTable(const SourceState& old) {
+  SourceSpaceTable table;
+  if (old.header.feature_level < coord::kSpacesLevel) return table;
   std::set<GroupId> included;
-  for (const OldSpace& space : old.spaces) included.insert(space.row.group);
+  for (const SourceSpace& space : old.spaces) included.insert(space.row.group);
   const Status walked = old.walk([&](const std::vector<replica::SnapshotRow>& rows) {
     for (const replica::SnapshotRow& row : rows) {
-      if (row.table > kTableOfSpaces) return Status(StatusCode::kCancelled, "far enough");
-      if (row.table < kTableOfSpaces) continue;
-      if (row.key == coord::kPolicyRowKey) found.policy = coord::PolicyIn(row.value.view()).value_or(found.policy);
-      const std::optional<coord::Space> space = coord::SpaceIn(row.value.view());
+      if (row.table > kSpaceTable) return Status(StatusCode::kCancelled, "far enough");
+      if (row.table < kSpaceTable) continue;
+      if (row.key == coord::kPolicyRowKey) table.policy = coord::DecodePolicyRow(row.value.view()).value_or(table.policy);
+      const std::optional<coord::Space> space = coord::DecodeSpaceRow(row.value.view());
       if (space && space->phase == coord::Space::Phase::kServing && !included.contains(space->group)) {
-        found.left_out.push_back(space->name);
+        table.missing_spaces.push_back(space->name);
       }
     }
     return Status();
   });
   if (!walked.ok() && walked.code() != StatusCode::kCancelled) return walked;
-  std::ranges::sort(found.left_out);
-  return found;
+  std::ranges::sort(table.missing_spaces);
+  return table;
 }
 
-std::string SomeNames(const std::vector<std::string>& names) {
+std::string AbbreviateNames(const std::vector<std::string>& names) {
   constexpr std::size_t kNamesMax = 20;
   std::string text;
   for (std::size_t i = 0; i < std::min(names.size(), kNamesMax); ++i) text.append(i == 0 ? "" : ", ").append(names[i]);
@@ -55,7 +55,7 @@ std::string SomeNames(const std::vector<std::string>& names) {
   return names.size() > kNamesMax ? text + " and " + std::to_string(names.size() - kNamesMax) + " more" : text;
 }
 
-std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::PlacementPolicy& policy,
+std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
                                         const ServeConfig& config) {
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   fleet::Nodes nodes;
@@ -64,24 +64,24 @@ std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::Placem
     nodes.push_back({member.id, member.name, zone == policy.zones.end() ? "" : zone->zone});
   }
   std::vector<coord::Space> spaces;
-  for (const OldSpace& former : old.spaces) {
-    coord::Space& space = spaces.emplace_back(former.row);
+  for (const SourceSpace& source_space : old.spaces) {
+    coord::Space& space = spaces.emplace_back(source_space.row);
     space.group = GroupId(kLowestGroup + (space.group.value + config.cluster.value) % kLowestGroup);
     space.version = 1;
     space.phase = coord::Space::Phase::kServing;
-    PlaceAnyhow(space, nodes);
-    for (fleet::NodeFacts& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.wanted) ? 1 : 0;
+    PlaceBestEffort(space, nodes);
+    for (fleet::NodeInfo& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.desired) ? 1 : 0;
   }
   return spaces;
 }
 
-std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy) {
+std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy) {
   std::vector<replica::SnapshotRow> rows;
   policy.draining.clear();
   if (policy.version != 0)
-    rows.push_back({kTableOfSpaces, std::string(coord::kPolicyRowKey), Bytes(coord::RowOf(policy))});
+    rows.push_back({kSpaceTable, std::string(coord::kPolicyRowKey), Bytes(coord::EncodeRow(policy))});
   for (const coord::Space& space : spaces)
-    rows.push_back({kTableOfSpaces, coord::SpaceRowKey(space.group), Bytes(coord::RowOf(space))});
+    rows.push_back({kSpaceTable, coord::SpaceRowKey(space.group), Bytes(coord::EncodeRow(space))});
   std::ranges::sort(rows, {}, &replica::SnapshotRow::key);
   return rows;
 }

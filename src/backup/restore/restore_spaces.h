@@ -13,15 +13,15 @@ namespace quorate::server {
 
 struct SourceSpaceTable {
   coord::PlacementPolicy policy;
-  std::vector<std::string> left_out;  // its table has them, and `spaces` does not
+  std::vector<std::string> missing_spaces;  // its table has them, and `spaces` does not
 };
-Result<SourceSpaceTable> ReadSpaceTable(const OldState& old);
+Result<SourceSpaceTable> ReadSpaceTable(const SourceState& old);
 // "a, b and 12 more"
-std::string SomeNames(const std::vector<std::string>& names);
+std::string AbbreviateNames(const std::vector<std::string>& names);
 
 // One for each of old.spaces. Where the members cannot give a space what it asks for, it begins with what they can.
-std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::PlacementPolicy& policy,
+std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
                                         const ServeConfig& config);
-std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy);
+std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy);
 
 }  // namespace quorate::server

@@ -16,9 +16,9 @@
 
 namespace quorate::server {
 
-struct SpacePart {
+struct SpaceFilePart {
   std::optional<coord::Space> space;  // none: default
-  std::uint64_t parts_behind = 0;
+  std::uint64_t parts_following = 0;
   std::uint64_t snapshot_bytes = 0;
   std::uint64_t log_bytes = 0;
   std::uint64_t offset = 0;  // in the file; not written
@@ -27,11 +27,11 @@ struct SpacePart {
 };
 
 std::string EncodePartEntry(const consensus::Entry& entry);
-std::string EncodePartFooter(const SpacePart& part);
+std::string EncodePartFooter(const SpaceFilePart& part);
 
 // None: it is no such file.
-Result<std::vector<SpacePart>> PartsOf(const std::string& path);
-Status WalkPartLog(const std::string& path, const SpacePart& part,
+Result<std::vector<SpaceFilePart>> ReadSpaceFileParts(const std::string& path);
+Status WalkPartLog(const std::string& path, const SpaceFilePart& part,
                    const std::function<Status(const consensus::Entry&)>& visit);
 
 }  // namespace quorate::server

@@ -20,6 +20,6 @@ struct VerifiedSnapshot {
 };
 
 // The scratch place is made in the folder `below`.
-Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::string& below);
+Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::string& scratch_parent);
 
 }  // namespace quorate::server

@@ -57,7 +57,7 @@ using CostScenario = std::function<Cost(std::size_t n)>;
 
 namespace cost_internal {
 
-inline thread_local Cost counted;
+inline thread_local Cost current_cost;
 inline thread_local std::int64_t live_bytes = 0;
 
 inline std::int64_t ThreadCpuNanos() {
@@ -109,11 +109,11 @@ inline ::testing::AssertionResult CheckGrowth(std::size_t n, const CostScenario&
 // Runs `code` and returns what it cost on the calling thread. Calls must not be nested.
 template <class Code>
 Cost MeasureCost(Code&& code) {
-  cost_internal::counted = {};
+  cost_internal::current_cost = {};
   cost_internal::live_bytes = 0;
   const std::int64_t start = cost_internal::ThreadCpuNanos();
   code();
-  Cost cost = cost_internal::counted;
+  Cost cost = cost_internal::current_cost;
   cost.cpu_nanos = cost_internal::ThreadCpuNanos() - start;
   return cost;
 }
@@ -136,15 +136,15 @@ inline ::testing::AssertionResult CostStaysFlat(std::size_t n, const CostScenari
 // nothrow forms call them.
 // NOLINTBEGIN(misc-definitions-in-headers, cppcoreguidelines-no-malloc)
 [[gnu::weak]] void* operator new(std::size_t size) {
-  using quorate::cost_internal::counted;
+  using quorate::cost_internal::current_cost;
   using quorate::cost_internal::live_bytes;
   void* block = std::malloc(std::max<std::size_t>(size, 1));
   if (block == nullptr) throw std::bad_alloc();
   const auto bytes = static_cast<std::int64_t>(malloc_usable_size(block));
-  ++counted.allocations;
-  counted.allocated_bytes += bytes;
+  ++current_cost.allocations;
+  current_cost.allocated_bytes += bytes;
   live_bytes += bytes;
-  counted.peak_bytes = std::max(counted.peak_bytes, live_bytes);
+  current_cost.peak_bytes = std::max(current_cost.peak_bytes, live_bytes);
   return block;
 }
 

@@ -38,11 +38,11 @@ inline std::string Unhex(std::string_view hex) {
 
 // Each value is written as these digits say, and read from them.
 template <class Value, class Encode, class Decode>
-void ExpectPinned(const std::vector<std::pair<Value, std::string_view>>& pinned, Encode encode, Decode decode) {
-  for (const auto& [value, hex] : pinned) {
+void ExpectGoldenBytes(const std::vector<std::pair<Value, std::string_view>>& cases, Encode encode, Decode decode) {
+  for (const auto& [value, hex] : cases) {
     EXPECT_EQ(Hex(encode(value)), hex);
-    const std::optional<Value> read = decode(Bytes(Unhex(hex)));
-    EXPECT_TRUE(read.has_value() && Hex(encode(*read)) == hex) << hex;
+    const std::optional<Value> decoded = decode(Bytes(Unhex(hex)));
+    EXPECT_TRUE(decoded.has_value() && Hex(encode(*decoded)) == hex) << hex;
   }
 }
 

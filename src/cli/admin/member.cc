@@ -99,8 +99,8 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
   }
   std::string_view peer = response.member().peerurls_size() > 0 ? std::string_view(response.member().peerurls(0)) : "";
   if (const std::size_t scheme = peer.find("://"); scheme != std::string_view::npos) peer.remove_prefix(scheme + 3);
-  return "quorate serve --join --name " + PastedWord(name) + " --listen-peer " + PastedWord(peer) +
-         " --initial-cluster " + PastedWord(others) + " --data-dir DIR --listen-etcd HOST:PORT";
+  return "quorate serve --join --name " + QuoteForShell(name) + " --listen-peer " + QuoteForShell(peer) +
+         " --initial-cluster " + QuoteForShell(others) + " --data-dir DIR --listen-etcd HOST:PORT";
 }
 
 int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
@@ -160,7 +160,7 @@ std::string_view Advice(const Status& status) {
 int FailMember(const std::string& command, const Status& status) {
   const int exit = Fail(command, status);
   if (const std::string_view advice = Advice(status); exit == kExitRefused && !advice.empty()) {
-    std::fprintf(stderr, "%s\n", AsTyped(std::string(advice)).c_str());
+    std::fprintf(stderr, "%s\n", WithProgramName(std::string(advice)).c_str());
   }
   return exit;
 }

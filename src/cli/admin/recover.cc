@@ -25,13 +25,13 @@ struct RecoverArguments {
 void PrintRecoveryAsJson(const server::RecoverReport& report) {
   JsonObject line;
   line.AddBytes("name", report.self.name).AddHex("old_cluster_id", report.old_cluster.value);
-  line.Add("old_revision", std::int64_t{report.revision}).Add("term", report.term).Add("last_index", report.last.value);
+  line.Add("old_revision", std::int64_t{report.revision}).Add("term", report.term).Add("last_index", report.last_index.value);
   if (report.last_wall_ns != 0) line.Add("last_write", FormatTime(report.last_wall_ns));
   line.Add("writes_in_last_minute", report.writes_in_last_minute).Add("unusable_entries", report.unusable_entries);
-  line.Add("answering", report.answering)
-      .Add("majority", report.majority)
+  line.Add("answering", report.reachable_peers)
+      .Add("majority", report.has_majority)
       .Add("recovered", report.restored.has_value());
-  line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
+  line.Add("spaces", report.spaces).Add("spaces_left_out", report.skipped_spaces);
   if (report.restored) {
     line.AddHex("cluster_id", report.restored->cluster.value).Add("revision", std::int64_t{report.restored->revision});
     line.AddBytes("kept_in", report.old_data_path);
@@ -39,16 +39,16 @@ void PrintRecoveryAsJson(const server::RecoverReport& report) {
   PrintLine(line.Line());
 }
 
-void PrintWhatMayBeMissing(const server::RecoverReport& report) {
-  const std::string name = PastedWord(report.self.name);
-  const bool timed = report.last_wall_ns != 0;
+void PrintPossibleDataLoss(const server::RecoverReport& report) {
+  const std::string name = QuoteForShell(report.self.name);
+  const bool has_write_time = report.last_wall_ns != 0;
   PrintLine(name + " has cluster " + Hex(report.old_cluster.value) + " up to revision " +
             std::to_string(report.revision) + " (term " + std::to_string(report.term) + ", entry " +
-            std::to_string(report.last.value) + ").");
+            std::to_string(report.last_index.value) + ").");
   PrintLine("May be missing: what the others acknowledged after " +
-            (timed ? FormatTime(report.last_wall_ns) : "that revision") + ".");
+            (has_write_time ? FormatTime(report.last_wall_ns) : "that revision") + ".");
   PrintLine("  If " + name + " was with them to their end, at most the writes of their last moment.");
-  if (timed) {
+  if (has_write_time) {
     PrintLine("  If they went on without it, about " + std::to_string(report.writes_in_last_minute) +
               " writes for each minute, going by its last one.");
   }
@@ -56,26 +56,26 @@ void PrintWhatMayBeMissing(const server::RecoverReport& report) {
     PrintLine("  " + std::to_string(report.unusable_entries) +
               " later entries are left out: its log has a hole before them.");
   }
-  for (const std::string& other : report.answering) PrintLine(PastedWord(other) + " answers, and may have more.");
+  for (const std::string& peer : report.reachable_peers) PrintLine(QuoteForShell(peer) + " answers, and may have more.");
   if (!report.spaces.empty())
-    PrintLine("It has copies of these spaces, which go on: " + server::SomeNames(report.spaces));
-  if (report.spaces_left_out.empty()) return;
-  PrintLine("It has NO copy of these, which are left out: " + server::SomeNames(report.spaces_left_out));
-  PrintLine(AsTyped("  quorate space restore") +
+    PrintLine("It has copies of these spaces, which go on: " + server::AbbreviateNames(report.spaces));
+  if (report.skipped_spaces.empty()) return;
+  PrintLine("It has NO copy of these, which are left out: " + server::AbbreviateNames(report.skipped_spaces));
+  PrintLine(WithProgramName("  quorate space restore") +
             " brings each back from a backup, or --from-data-dir of a node that had it.");
 }
 
-void PrintHowToGoOn(const server::RecoverReport& report, const std::string& data_dir) {
+void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::string& data_dir) {
   PrintLine("It is now the only member of the new cluster " + Hex(report.restored->cluster.value) + ", at revision " +
             std::to_string(report.restored->revision) + ".");
-  PrintLine("What its directory held is in " + PastedWord(report.old_data_path) + ".");
+  PrintLine("What its directory held is in " + QuoteForShell(report.old_data_path) + ".");
   PrintLine("Start it before any other member, with the command that it always had, or:");
   PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
-  if (report.others.empty()) return;
+  if (report.peers.empty()) return;
   PrintLine("Then add and start the others, one at a time. One that has its old data sets it aside:");
-  for (const server::Member& other : report.others) {
-    PrintLine(AsTyped("  quorate member add ") + PastedWord(other.name.empty() ? "NAME" : other.name) + " --peer " +
-              PastedWord(other.peer.ToString()));
+  for (const server::Member& peer : report.peers) {
+    PrintLine(WithProgramName("  quorate member add ") + QuoteForShell(peer.name.empty() ? "NAME" : peer.name) + " --peer " +
+              QuoteForShell(peer.peer.ToString()));
   }
 }
 
@@ -89,11 +89,11 @@ int RunRecover(const RecoverArguments& arguments) {
     PrintRecoveryAsJson(*report);
     return kExitGood;
   }
-  PrintWhatMayBeMissing(*report);
+  PrintPossibleDataLoss(*report);
   if (report->restored) {
-    PrintHowToGoOn(*report, arguments.options.data_dir);
+    PrintRecoveryNextSteps(*report, arguments.options.data_dir);
   } else {
-    PrintLine(report->majority ? "Nothing was changed. No majority is lost: start this member."
+    PrintLine(report->has_majority ? "Nothing was changed. No majority is lost: start this member."
                                : "Nothing was changed.");
   }
   return kExitGood;

@@ -23,7 +23,7 @@ struct ServeArguments {
 };
 
 int Refuse(const Status& status) {
-  std::fprintf(stderr, "quorate serve: %s\n", AsTyped(status.message()).c_str());
+  std::fprintf(stderr, "quorate serve: %s\n", WithProgramName(status.message()).c_str());
   return 2;
 }
 
@@ -44,8 +44,8 @@ int PrintOrRefuse(const Result<std::string>& text) {
 
 int Serve(ServeArguments& arguments) {
   NoteTyped(&arguments);
-  if (arguments.example) return PrintOrRefuse(ExampleFile(arguments.settings));
-  const Status filled = FillSettings(arguments.config_file, &arguments.settings);
+  if (arguments.example) return PrintOrRefuse(ExampleConfigFile(arguments.settings));
+  const Status filled = LoadSettings(arguments.config_file, &arguments.settings);
   if (!filled.ok()) return Refuse(filled);
   if (arguments.check) return PrintOrRefuse(CheckSettings(arguments.settings));
   const Result<server::ServeConfig> config = server::Validate(arguments.settings.flags);
@@ -63,7 +63,7 @@ void AddServe(CLI::App& app, Action* action) {
     CLI::Option* option =
         serve->add_option("--" + std::string(spec.name), arguments->settings.flags.*spec.field, std::string(spec.help));
     if (spec.kind == server::FlagKind::kSwitch) option->expected(0, 1);
-    if (server::TitleOf(spec.group).empty()) option->group("");
+    if (server::FlagGroupTitle(spec.group).empty()) option->group("");
     arguments->options[spec.name] = option;
   }
   serve->add_option("--config", arguments->config_file, "a TOML file with these flags")

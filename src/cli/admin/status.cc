@@ -290,7 +290,7 @@ int RunStatus(const ConnectionArguments& arguments) {
     good = false;
   }
   for (const server::health::Finding& finding : Divergences(reports)) {
-    std::fprintf(stderr, "quorate status: %s\n", finding.what.c_str());
+    std::fprintf(stderr, "quorate status: %s\n", finding.message.c_str());
     good = false;
   }
   return good ? kExitGood : kExitRefused;

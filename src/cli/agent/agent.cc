@@ -23,30 +23,30 @@ namespace quorate::cli::consul {
 namespace {
 
 // What the flags come to.
-struct AgentPlan {
+struct AgentConfig {
   coord::consul::Node node;
   std::vector<net::IpNetwork> networks;
   std::string default_token;
-  std::vector<Defined> files, inherited;
+  std::vector<AgentDefinition> file_definitions, inherited_checks;
 };
 
-Result<AgentPlan> PlanAgent(const AgentArguments& arguments) {
+Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   if (arguments.servers.connection.endpoints.empty()) return Status::InvalidArgument("--servers is required");
   if (arguments.data_dir.empty()) return Status::InvalidArgument("--data-dir is required");
-  const auto node = OwnNode(arguments);
+  const auto node = DescribeLocalNode(arguments);
   const auto networks = net::ParseNetworks(arguments.check_networks);
   const auto token =
       arguments.default_token_file.empty() ? std::string() : env::ReadTokenFile(arguments.default_token_file);
   const auto files = ReadDefinitions(arguments.definitions);
-  const auto inherited = arguments.from_dir.empty() ? std::vector<Defined>() : ReadChecksOfConsul(arguments.from_dir);
-  for (const Status& read : {node.status(), networks.status(), token.status(), files.status(), inherited.status()}) {
-    RETURN_IF_ERROR(read);
+  const auto inherited = arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
+  for (const Status& status : {node.status(), networks.status(), token.status(), files.status(), inherited.status()}) {
+    RETURN_IF_ERROR(status);
   }
-  return AgentPlan{*node, *networks, *token, *files, *inherited};
+  return AgentConfig{*node, *networks, *token, *files, *inherited};
 }
 
 // Each client's connection may need one to a server, and the rest is for checks and heartbeats.
-net::ServerLimits LimitsOfAgent() {
+net::ServerLimits AgentServerLimits() {
   net::ServerLimits limits;
   limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
   limits.max_unfinished_message_bytes = frontend::consul::kJsonBytesMax;
@@ -56,37 +56,37 @@ net::ServerLimits LimitsOfAgent() {
 
 class Agent {
  public:
-  Agent(const AgentArguments& arguments, AgentPlan plan, env::AsioExecutor& executor, Memory& memory)
+  Agent(const AgentArguments& arguments, AgentConfig config, env::AsioExecutor& executor, AgentState& state)
       : arguments_(arguments),
-        plan_(std::move(plan)),
+        config_(std::move(config)),
         executor_(executor),
         reactor_(executor.context()),
         signals_(executor.context(), SIGINT, SIGTERM, SIGHUP),
         servers_(executor, reactor_),
-        presence_(executor, servers_, plan_.node, static_cast<std::uint64_t>(arguments.ttl_seconds * kNsPerSecond)),
-        checks_(reactor_, executor, plan_.networks, servers_, memory),
-        registrar_(servers_, checks_, memory),
+        heartbeat_(executor, servers_, config_.node, static_cast<std::uint64_t>(arguments.ttl_seconds * kNsPerSecond)),
+        checks_(reactor_, executor, config_.networks, servers_, state),
+        registrar_(servers_, checks_, state),
         proxy_(servers_, checks_,
-               {plan_.node.name, plan_.default_token,
-                [this](Proxy::ResponseCallback done) { reloads_.push_back(std::move(done)); }, [this] { stops_ = true; }}),
-        listener_(reactor_, LimitsOfAgent(), nullptr, &proxy_) {}
+               {config_.node.name, config_.default_token,
+                [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); }, [this] { stop_requested_ = true; }}),
+        listener_(reactor_, AgentServerLimits(), nullptr, &proxy_) {}
 
-  Status Run(server::ServiceManager& manager) {
-    RETURN_IF_ERROR(servers_.Open(arguments_.servers, plan_.node.name));
+  Status Run(server::ServiceManager& service_manager) {
+    RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
     RETURN_IF_ERROR(Bind());
     AwaitSignal();
     Status status = Reconcile();  // before the first client, whose session needs the node
     listener_.Accept();
     LogInfo("serving Consul's API on " + arguments_.listen);
-    manager.Ready();
-    manager.Watch(executor_);
-    for (;; status = reloads_.empty() ? Reconcile() : Reload()) {
+    service_manager.NotifyReady();
+    service_manager.StartWatchdog(executor_);
+    for (;; status = pending_reloads_.empty() ? Reconcile() : Reload()) {
       if (status.code() == StatusCode::kAlreadyExists) return status;
       if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok()) LogWarn(last_logged_error_);
-      executor_.RunUntil([this] { return stops_ || !reloads_.empty(); }, kNsPerSecond);
-      if (stops_) break;
+      executor_.RunUntil([this] { return stop_requested_ || !pending_reloads_.empty(); }, kNsPerSecond);
+      if (stop_requested_) break;
     }
-    manager.Stopping();
+    service_manager.NotifyStopping();
     listener_.Drain([this] { drained_ = true; });
     executor_.RunUntil([this] { return drained_; }, kNsPerSecond);
     listener_.Close();
@@ -106,50 +106,50 @@ class Agent {
   void AwaitSignal() {
     signals_.async_wait([this](const boost::system::error_code& error, int signal) {
       if (error) return;
-      if (signal == SIGHUP) reloads_.emplace_back([](const net::HttpResponse&) {});
-      stops_ = stops_ || signal != SIGHUP;
+      if (signal == SIGHUP) pending_reloads_.emplace_back([](const net::HttpResponse&) {});
+      stop_requested_ = stop_requested_ || signal != SIGHUP;
       AwaitSignal();
     });
   }
 
   // Whatever is still to do.
   Status Reconcile() {
-    if (!presence_.joined()) {
-      registrar_.Want(plan_.files);
-      const Status joined = presence_.Join();
+    if (!heartbeat_.joined()) {
+      registrar_.SetDesired(config_.file_definitions);
+      const Status joined = heartbeat_.Join();
       if (!joined.ok()) return {joined.code(), "the node cannot be registered: " + joined.message()};
     }
     checks_.ReportAll();
     Status applied = registrar_.Apply();
-    if (!adopted_) RETURN_IF_ERROR(registrar_.Adopt(plan_.node.name, plan_.inherited));
+    if (!adopted_) RETURN_IF_ERROR(registrar_.AdoptExistingChecks(config_.node.name, config_.inherited_checks));
     adopted_ = true;
     return applied;
   }
 
   Status Reload() {
-    const std::vector<Proxy::ResponseCallback> waiting = std::exchange(reloads_, {});
-    const Result<std::vector<Defined>> files = ReadDefinitions(arguments_.definitions);
+    const std::vector<Proxy::ResponseCallback> callbacks = std::exchange(pending_reloads_, {});
+    const Result<std::vector<AgentDefinition>> files = ReadDefinitions(arguments_.definitions);
     if (files.ok()) {
-      plan_.files = *files;
-      registrar_.Want(plan_.files);
+      config_.file_definitions = *files;
+      registrar_.SetDesired(config_.file_definitions);
     }
     Status status =
         files.ok() ? Reconcile() : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
     if (status.ok()) LogInfo("the files are reloaded");
-    for (const Proxy::ResponseCallback& respond : waiting) respond({.status = status.ok() ? 200 : 500, .body = status.message()});
+    for (const Proxy::ResponseCallback& respond : callbacks) respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;
   }
 
   const AgentArguments& arguments_;
-  AgentPlan plan_;
-  bool adopted_ = false, stops_ = false, drained_ = false;
+  AgentConfig config_;
+  bool adopted_ = false, stop_requested_ = false, drained_ = false;
   std::string last_logged_error_;  // that was logged last
-  std::vector<Proxy::ResponseCallback> reloads_;
+  std::vector<Proxy::ResponseCallback> pending_reloads_;
   env::AsioExecutor& executor_;
   net::Reactor reactor_;
   boost::asio::signal_set signals_;
-  Servers servers_;
-  Presence presence_;
+  ServerPool servers_;
+  NodeHeartbeat heartbeat_;
   LocalChecks checks_;
   Registrar registrar_;
   Proxy proxy_;
@@ -157,21 +157,21 @@ class Agent {
 };
 
 Status ServeAsAgent(const AgentArguments& arguments) {
-  server::ServiceManager manager;
-  Result<AgentPlan> plan = PlanAgent(arguments);
-  RETURN_IF_ERROR(plan.status());
+  server::ServiceManager service_manager;
+  Result<AgentConfig> config = LoadAgentConfig(arguments);
+  RETURN_IF_ERROR(config.status());
   env::AsioExecutor executor;
-  Memory memory;
-  RETURN_IF_ERROR(memory.Open(arguments.data_dir, executor));
-  return Agent(arguments, *std::move(plan), executor, memory).Run(manager);
+  AgentState state;
+  RETURN_IF_ERROR(state.Open(arguments.data_dir, executor));
+  return Agent(arguments, *std::move(config), executor, state).Run(service_manager);
 }
 
 Status ListDefinitions(const std::vector<std::string>& paths) {
-  const Result<std::vector<Defined>> files = ReadDefinitions(paths);
+  const Result<std::vector<AgentDefinition>> files = ReadDefinitions(paths);
   RETURN_IF_ERROR(files.status());
-  for (const Defined& defined : *files) {
-    if (defined.kind == "service") PrintLine("service " + Printable(defined.id));
-    for (const coord::consul::Check& check : defined.checks) PrintLine(check.type + " check " + Printable(check.id));
+  for (const AgentDefinition& definition : *files) {
+    if (definition.kind == "service") PrintLine("service " + Printable(definition.id));
+    for (const coord::consul::Check& check : definition.checks) PrintLine(check.type + " check " + Printable(check.id));
   }
   return Status::Ok();
 }

@@ -13,7 +13,7 @@
 namespace quorate::cli::consul {
 
 struct AgentArguments {
-  ServersArguments servers;
+  ServerPoolArguments servers;
   std::string listen = "127.0.0.1:8500";
   std::string node, advertise;  // empty: found out
   std::vector<std::string> node_meta, definitions;

@@ -18,37 +18,37 @@
 
 namespace quorate::cli::consul {
 
-Question ReportOf(const Servers& servers, const std::string& check, const server::consul::Verdict& verdict,
+ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check, const server::consul::CheckResult& verdict,
                   const std::string& token = {});
-bool SaysNoSuchCheck(const std::string& words);  // of its refusal
+bool IsUnknownCheckError(const std::string& message);  // of its refusal
 
 class LocalChecks {
  public:
-  LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, Servers& servers,
-              Memory& memory);
+  LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerPool& servers,
+              AgentState& state);
 
   // When the servers have done so. Not ok: the disk has refused.
-  Status Register(const Defined& defined, bool replaces_checks);
+  Status Register(const AgentDefinition& definition, bool replaces_checks);
   Status Deregister(const std::string& kind, const std::string& id);
   void ReportAll();  // that is due; about every second
 
  private:
   struct ReportState {
-    server::consul::Verdict verdict;
-    std::uint64_t at_ns = 0;
-    Servers::Id in_flight = 0;
-    std::string refusal;  // the last that was logged
+    server::consul::CheckResult verdict;
+    std::uint64_t reported_ns = 0;
+    ServerPool::Id in_flight = 0;
+    std::string last_logged_error;  // the last that was logged
   };
 
-  void Forget(const std::string& key);
-  void ForgetOfService(const std::string& id);
+  void RemoveCheck(const std::string& key);
+  void RemoveServiceChecks(const std::string& id);
   void Reschedule();
   void Report(const std::string& key);
-  void OnReported(const std::string& key, const server::consul::Verdict& verdict, Status status);
+  void OnReported(const std::string& key, const server::consul::CheckResult& verdict, Status status);
 
-  Servers& servers_;
-  Memory& memory_;
-  server::consul::Schedule schedule_;
+  ServerPool& servers_;
+  AgentState& state_;
+  server::consul::ProbeScheduler schedule_;
   std::map<std::string, ReportState> reports_;
 };
 

@@ -15,7 +15,7 @@
 
 namespace quorate::cli::consul {
 
-class Memory {
+class AgentState {
  public:
   struct StoredCheck {
     coord::consul::Check check;
@@ -26,13 +26,13 @@ class Memory {
   Status Save();                                                       // durable; free if nothing has changed
 
   std::map<std::string, StoredCheck> checks;             // by Lower of their ids
-  std::map<std::string, std::string> from_files;  // the token of each "service/ID" and "check/ID"
+  std::map<std::string, std::string> file_tokens;  // the token of each "service/ID" and "check/ID"
 
  private:
   Status Load();
 
   std::unique_ptr<env::Disk> disk_;
-  std::string saved_;
+  std::string saved_json_;
 };
 
 }  // namespace quorate::cli::consul

@@ -11,7 +11,7 @@ namespace quorate::cli::consul {
 namespace {
 
 // To connect a socket of UDP chooses the route and sends nothing.
-Result<std::string> AddressTowards(const ConnectionArguments& connection) {
+Result<std::string> FindLocalAddress(const ConnectionArguments& connection) {
   using boost::asio::ip::udp;
   const Result<std::vector<client::Endpoint>> servers = Endpoints(connection);
   RETURN_IF_ERROR(servers.status());
@@ -30,21 +30,21 @@ Result<std::string> AddressTowards(const ConnectionArguments& connection) {
 
 }  // namespace
 
-Result<coord::consul::Node> OwnNode(const AgentArguments& arguments) {
+Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments) {
   coord::consul::Node node{arguments.node.empty() ? boost::asio::ip::host_name() : arguments.node};
   if (Printable(Trim(node.name)) != node.name) return Status::InvalidArgument("--node: that is no name");
   for (const std::string& pair : arguments.node_meta) {
-    const std::size_t between = pair.find_first_of("=:");
-    if (between == std::string::npos) return Status::InvalidArgument("--node-meta: \"" + pair + "\" is not KEY=VALUE");
-    node.meta.push_back({pair.substr(0, between), pair.substr(between + 1)});
+    const std::size_t separator = pair.find_first_of("=:");
+    if (separator == std::string::npos) return Status::InvalidArgument("--node-meta: \"" + pair + "\" is not KEY=VALUE");
+    node.meta.push_back({pair.substr(0, separator), pair.substr(separator + 1)});
   }
-  const std::string fault = frontend::consul::FaultOfMeta(node.meta);
-  if (!fault.empty()) return Status::InvalidArgument("--node-meta: " + fault);
-  if (frontend::consul::IsAnyAddress(arguments.advertise) || env::ParseHostPort(arguments.advertise).ok()) {
+  const std::string meta_error = frontend::consul::ValidateMeta(node.meta);
+  if (!meta_error.empty()) return Status::InvalidArgument("--node-meta: " + meta_error);
+  if (frontend::consul::IsWildcardAddress(arguments.advertise) || env::ParseHostPort(arguments.advertise).ok()) {
     return Status::InvalidArgument("--advertise: give the address at which others reach this host, without a port");
   }
   const Result<std::string> address =
-      arguments.advertise.empty() ? AddressTowards(arguments.servers.connection) : arguments.advertise;
+      arguments.advertise.empty() ? FindLocalAddress(arguments.servers.connection) : arguments.advertise;
   RETURN_IF_ERROR(address.status());
   node.address = *address;
   return node;

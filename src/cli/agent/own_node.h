@@ -7,6 +7,6 @@
 
 namespace quorate::cli::consul {
 
-Result<coord::consul::Node> OwnNode(const AgentArguments& arguments);
+Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments);
 
 }  // namespace quorate::cli::consul

@@ -14,22 +14,22 @@
 
 namespace quorate::cli::consul {
 
-class Presence {
+class NodeHeartbeat {
  public:
-  Presence(env::Executor& executor, Servers& servers, coord::consul::Node node, std::uint64_t ttl_ns);
+  NodeHeartbeat(env::Executor& executor, ServerPool& servers, coord::consul::Node node, std::uint64_t ttl_ns);
 
   bool joined() const { return joined_; }  // false again when the servers have lost the node
   // Awaits the servers. ALREADY_EXISTS: the name is a member's.
   Status Join();
 
  private:
-  Question Heartbeat() const;
-  void BeatLater();
-  void OnBeat(const Status& status);
+  ServerRequest MakeHeartbeat() const;
+  void ScheduleHeartbeat();
+  void OnHeartbeatReply(const Status& status);
 
-  Servers& servers_;
+  ServerPool& servers_;
   const coord::consul::Node node_;
-  const std::uint64_t ttl_ns_, beat_ns_;
+  const std::uint64_t ttl_ns_, interval_ns_;
   bool joined_ = false, last_heartbeat_ok_ = true;
   env::ScopedTimer timer_;
 };

@@ -17,26 +17,26 @@ namespace quorate::cli::consul {
 class Proxy final : public net::HttpService {
  public:
   using ResponseCallback = std::function<void(net::HttpResponse)>;
-  struct Host {
+  struct AgentContext {
     std::string node;
     std::string default_token;           // for requests that have none
     std::function<void(ResponseCallback)> reload;  // the files
-    std::function<void()> left;          // the node is deregistered
+    std::function<void()> on_leave;          // the node is deregistered
   };
 
-  Proxy(Servers& servers, LocalChecks& checks, Host host);
+  Proxy(ServerPool& servers, LocalChecks& checks, AgentContext context);
 
   // A read ends with its client; a write is seen through, so that no registration is missed.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   void Handle(const net::HttpRequest& request, ResponseCallback done) override;
 
  private:
-  Question Onward(net::HttpRequest request) const;
+  ServerRequest MakeUpstreamRequest(net::HttpRequest request) const;
   Status OnAccepted(const net::HttpRequest& request);
 
-  Servers& servers_;
+  ServerPool& servers_;
   LocalChecks& checks_;
-  const Host host_;
+  const AgentContext context_;
 };
 
 }  // namespace quorate::cli::consul

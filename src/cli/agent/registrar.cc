@@ -11,75 +11,75 @@
 namespace quorate::cli::consul {
 namespace {
 
-std::vector<std::string> NamesInMemory(const Defined& defined) {
-  std::vector<std::string> names{defined.kind + "/" + defined.id};
-  for (const coord::consul::Check& check : defined.checks) names.push_back("check/" + check.id);
+std::vector<std::string> StateKeysOf(const AgentDefinition& definition) {
+  std::vector<std::string> names{definition.kind + "/" + definition.id};
+  for (const coord::consul::Check& check : definition.checks) names.push_back("check/" + check.id);
   return names;
 }
 
 }  // namespace
 
-void Registrar::Want(const std::vector<Defined>& files) {
+void Registrar::SetDesired(const std::vector<AgentDefinition>& files) {
   to_register_.assign(files.begin(), files.end());
-  for (const auto& known : memory_.from_files) to_withdraw_.insert(known.first);
-  for (const Defined& defined : files) {
-    for (const std::string& name : NamesInMemory(defined)) {
-      to_withdraw_.erase(name);
-      memory_.from_files[name] = defined.token;
+  for (const auto& entry : state_.file_tokens) to_deregister_.insert(entry.first);
+  for (const AgentDefinition& definition : files) {
+    for (const std::string& name : StateKeysOf(definition)) {
+      to_deregister_.erase(name);
+      state_.file_tokens[name] = definition.token;
     }
   }
 }
 
 Status Registrar::Apply() {
-  if (to_register_.empty() && to_withdraw_.empty()) return Status::Ok();
-  RETURN_IF_ERROR(memory_.Save());  // first: what a crash leaves registered is still known to be a file's
+  if (to_register_.empty() && to_deregister_.empty()) return Status::Ok();
+  RETURN_IF_ERROR(state_.Save());  // first: what a crash leaves registered is still known to be a file's
   Status failure;
   const auto reachable = [&failure] { return failure.code() != StatusCode::kUnavailable; };
-  const auto done = [&failure](const Status& step) {
+  const auto succeeded = [&failure](const Status& step) {
     if (!step.ok()) failure = step;
     return step.ok();
   };
-  std::erase_if(to_withdraw_, [&](const std::string& name) { return reachable() && done(Withdraw(name)); });
-  std::erase_if(to_register_, [&](const Defined& defined) { return reachable() && done(Register(defined)); });
+  std::erase_if(to_deregister_, [&](const std::string& name) { return reachable() && succeeded(Deregister(name)); });
+  std::erase_if(to_register_, [&](const AgentDefinition& definition) { return reachable() && succeeded(Register(definition)); });
   return failure;
 }
 
-Status Registrar::Register(const Defined& defined) {
+Status Registrar::Register(const AgentDefinition& definition) {
   const Status status =
-      BodyOf(servers_.Await(servers_.Put("agent/" + defined.kind + "/register", defined.body, defined.token))).status();
-  if (status.ok()) return checks_.Register(defined, false);
-  return {status.code(), Printable(defined.file + ": " + defined.kind + " " + defined.id) + ": " + status.message()};
+      BodyOf(servers_.SendAndWait(servers_.MakePut("agent/" + definition.kind + "/register", definition.body, definition.token))).status();
+  if (status.ok()) return checks_.Register(definition, false);
+  return {status.code(), Printable(definition.file + ": " + definition.kind + " " + definition.id) + ": " + status.message()};
 }
 
-Status Registrar::Withdraw(const std::string& name) {
+Status Registrar::Deregister(const std::string& name) {
   const std::string kind = name.substr(0, name.find('/')), id = name.substr(name.find('/') + 1);
-  const Question question =
-      servers_.Put("agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(id), "", memory_.from_files[name]);
-  const Status done = BodyOf(servers_.Await(question)).status();
-  if (!done.ok()) {
-    return {done.code(), Printable(name) + " cannot be deregistered: " + done.message()};
+  const ServerRequest server_request =
+      servers_.MakePut("agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(id), "", state_.file_tokens[name]);
+  const Status status = BodyOf(servers_.SendAndWait(server_request)).status();
+  if (!status.ok()) {
+    return {status.code(), Printable(name) + " cannot be deregistered: " + status.message()};
   }
-  memory_.from_files.erase(name);
+  state_.file_tokens.erase(name);
   return checks_.Deregister(kind, id);
 }
 
-Status Registrar::Adopt(const std::string& node, const std::vector<Defined>& inherited) {
-  const Result<std::string> listed =
-      BodyOf(servers_.Await(servers_.Get("health/node/" + frontend::consul::EscapeUrl(node))));
-  RETURN_IF_ERROR(listed.status());
-  frontend::consul::Input input(*listed);
+Status Registrar::AdoptExistingChecks(const std::string& node, const std::vector<AgentDefinition>& inherited) {
+  const Result<std::string> body =
+      BodyOf(servers_.SendAndWait(servers_.MakeGet("health/node/" + frontend::consul::EscapeUrl(node))));
+  RETURN_IF_ERROR(body.status());
+  frontend::consul::Input input(*body);
   for (const frontend::consul::Value& json : input.root().Items()) {
     const coord::consul::Check check = frontend::consul::ParseCheck(json);
     const std::string& id = check.id;
-    if (memory_.checks.contains(coord::consul::Lower(id)) || memory_.from_files.contains("check/" + id)) continue;
+    if (state_.checks.contains(coord::consul::Lower(id)) || state_.file_tokens.contains("check/" + id)) continue;
     if (server::consul::HasTarget(check.definition)) continue;  // the servers' own
-    if (const auto defined = std::ranges::find(inherited, id, &Defined::id); defined != inherited.end()) {
-      RETURN_IF_ERROR(Register(*defined));
+    if (const auto definition = std::ranges::find(inherited, id, &AgentDefinition::id); definition != inherited.end()) {
+      RETURN_IF_ERROR(Register(*definition));
     } else if (check.type == "http" || check.type == "tcp" || check.type == "grpc" || check.type == "script" ||
                check.type == "docker") {
-      const std::string why = "The agent has no definition of this check: register it again";
-      const Status reported = BodyOf(servers_.Await(ReportOf(servers_, id, {coord::consul::kCritical, why}))).status();
-      LogWarn("check " + Printable(id) + ": " + why + (reported.ok() ? "" : ". It keeps its status: " + reported.message()));
+      const std::string reason = "The agent has no definition of this check: register it again";
+      const Status reported = BodyOf(servers_.SendAndWait(MakeCheckUpdate(servers_, id, {coord::consul::kCritical, reason}))).status();
+      LogWarn("check " + Printable(id) + ": " + reason + (reported.ok() ? "" : ". It keeps its status: " + reported.message()));
     }
   }
   return Status::Ok();

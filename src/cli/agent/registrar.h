@@ -15,24 +15,24 @@ namespace quorate::cli::consul {
 
 class Registrar {
  public:
-  Registrar(Servers& servers, LocalChecks& checks, Memory& memory)
-      : servers_(servers), checks_(checks), memory_(memory) {}
+  Registrar(ServerPool& servers, LocalChecks& checks, AgentState& state)
+      : servers_(servers), checks_(checks), state_(state) {}
 
-  void Want(const std::vector<Defined>& files);  // and no others of files
+  void SetDesired(const std::vector<AgentDefinition>& files);  // and no others of files
   // Does what is left of that. One that is refused holds up no other, and none is done twice: its TTL would begin anew.
   Status Apply();
   // The node's checks that nobody runs get their definitions from `inherited`, or become critical.
-  Status Adopt(const std::string& node, const std::vector<Defined>& inherited);
+  Status AdoptExistingChecks(const std::string& node, const std::vector<AgentDefinition>& inherited);
 
  private:
-  Status Register(const Defined& defined);
-  Status Withdraw(const std::string& name);
+  Status Register(const AgentDefinition& definition);
+  Status Deregister(const std::string& name);
 
-  Servers& servers_;
+  ServerPool& servers_;
   LocalChecks& checks_;
-  Memory& memory_;
-  std::list<Defined> to_register_;
-  std::set<std::string> to_withdraw_;
+  AgentState& state_;
+  std::list<AgentDefinition> to_register_;
+  std::set<std::string> to_deregister_;
 };
 
 }  // namespace quorate::cli::consul

@@ -36,43 +36,43 @@ class DtxLoad {
  public:
   DtxLoad(const ConnectionArguments& connection, const DtxLoadOptions& options) : options_(options) {
     for (const std::string_view space : SplitList(options.spaces)) spaces_.emplace_back(space);
-    const bool anybody = connection.insecure_skip_verify;
-    const quorate::ClientOptions secured{.tls = {anybody, connection.cacert, connection.cert, connection.key, anybody}};
+    const bool skip_verify = connection.insecure_skip_verify;
+    const quorate::ClientOptions client_options{.tls = {skip_verify, connection.cacert, connection.cert, connection.key, skip_verify}};
     for (const std::string_view first : SplitList(connection.endpoints)) {
-      members_.emplace_back(std::string(first) + "," + connection.endpoints, secured);
+      clients_.emplace_back(std::string(first) + "," + connection.endpoints, client_options);
     }
   }
 
   Result<DtxLoadReport> Run() {
-    RETURN_IF_ERROR(InAllSpaces({quorate::Put{prefix_, "0"}}).status());
-    RETURN_IF_ERROR(options_.accounts == 0 ? RunApart() : RunTransfers());
-    const Result<CommittedAcross> left = InAllSpaces({quorate::Get{Keys::Prefix(prefix_)}});
-    if (!left.ok()) return left.status();
-    RETURN_IF_ERROR(InAllSpaces({quorate::Delete{Keys::Prefix(prefix_)}}).status());
-    report_.whole = IsWhole(*left);
-    report_.commits = times_.count();
-    report_.p50_ns = times_.Percentile(0.5);
-    report_.p99_ns = times_.Percentile(0.99);
+    RETURN_IF_ERROR(RunInAllSpaces({quorate::Put{prefix_, "0"}}).status());
+    RETURN_IF_ERROR(options_.accounts == 0 ? RunWithoutConflicts() : RunTransfers());
+    const Result<CommittedAcross> final_state = RunInAllSpaces({quorate::Get{Keys::Prefix(prefix_)}});
+    if (!final_state.ok()) return final_state.status();
+    RETURN_IF_ERROR(RunInAllSpaces({quorate::Delete{Keys::Prefix(prefix_)}}).status());
+    report_.consistent = IsConsistent(*final_state);
+    report_.commits = latencies_.count();
+    report_.p50_ns = latencies_.Percentile(0.5);
+    report_.p99_ns = latencies_.Percentile(0.99);
     return report_;
   }
 
  private:
   using Seconds = std::chrono::duration<double>;
 
-  Result<CommittedAcross> InAllSpaces(const quorate::Step& step) {
+  Result<CommittedAcross> RunInAllSpaces(const quorate::Step& step) {
     Across request;
     for (const std::string& space : spaces_) request.parts.push_back({space, {{}, {step}, {}}});
-    const auto answer = members_.front().Do(request, {std::chrono::minutes(1)});
+    const auto answer = clients_.front().Do(request, {std::chrono::minutes(1)});
     if (answer.ok()) return *answer;
     return Status(static_cast<StatusCode>(answer.error().code), answer.error().text);
   }
 
-  bool IsWhole(const CommittedAcross& left) const {
+  bool IsConsistent(const CommittedAcross& final_state) const {
     std::int64_t sum = 0;
-    for (const CommittedInSpace& part : left.parts) {
+    for (const CommittedInSpace& part : final_state.parts) {
       if (options_.accounts != 0) {
         sum += SumOfAccounts(part.at<Found>(0));
-      } else if (!std::ranges::equal(part.at<Found>(0).items, left.parts[0].at<Found>(0).items, {}, &KeyValue::value,
+      } else if (!std::ranges::equal(part.at<Found>(0).items, final_state.parts[0].at<Found>(0).items, {}, &KeyValue::value,
                                      &KeyValue::value)) {
         return false;
       }
@@ -80,7 +80,7 @@ class DtxLoad {
     return sum == 0;
   }
 
-  Status RunApart() {
+  Status RunWithoutConflicts() {
     boost::asio::io_context context{1};
     const auto work = boost::asio::make_work_guard(context);
     net::Reactor reactor(context);
@@ -89,17 +89,17 @@ class DtxLoad {
       return true;
     };
     CallPump pump(reactor, options_.endpoints, {.conns = static_cast<int>(options_.clients)}, next,
-                  [this](const CallPump::Answer& answer) { Count(answer.status, answer.sent_ns, 1); });
+                  [this](const CallPump::Answer& answer) { RecordResult(answer.status, answer.sent_ns, 1); });
     pump.Open();
     return Measure([&context](Seconds time) { context.run_for(duration_cast<std::chrono::nanoseconds>(time)); });
   }
 
   std::string NextRequest() {
-    const std::string key = prefix_ + std::to_string(++number_ % kDtxKeys);
-    std::string value = std::to_string(number_);
+    const std::string key = prefix_ + std::to_string(++sequence_ % kDtxKeys);
+    std::string value = std::to_string(sequence_);
     value.resize(kDtxValueBytes, '.');
     request_.Clear();
-    if (!options_.read_only) request_.set_id(txn::MakeTransactionId(dtx::WallMs(), number_));
+    if (!options_.read_only) request_.set_id(txn::MakeTransactionId(dtx::WallMs(), sequence_));
     request_.set_classic(options_.commit == "classic");
     for (const std::string& space : spaces_) {
       v1::Part& part = *request_.add_parts();
@@ -116,12 +116,12 @@ class DtxLoad {
   }
 
   Status RunTransfers() {
-    std::vector<std::jthread> clients;
-    clients.reserve(options_.clients);
+    std::vector<std::jthread> threads;
+    threads.reserve(options_.clients);
     for (std::size_t i = 0; i < options_.clients; ++i) {
-      clients.emplace_back([this, i](const std::stop_token& stop) {
+      threads.emplace_back([this, i](const std::stop_token& stop) {
         std::mt19937_64 random(dtx::Random());
-        while (!stop.stop_requested()) Transfer(members_[i % members_.size()], random, stop);
+        while (!stop.stop_requested()) Transfer(clients_[i % clients_.size()], random, stop);
       });
     }
     return Measure([](Seconds time) { std::this_thread::sleep_for(time); });
@@ -134,37 +134,37 @@ class DtxLoad {
     const std::size_t first = random() % options_.accounts;
     const SpaceKeys from = account(first);
     const SpaceKeys to = account((first + 1 + random() % (options_.accounts - 1)) % options_.accounts);
-    const std::uint64_t began_ns = net::Reactor::NowNs();
-    std::uint64_t tries = 0;
+    const std::uint64_t start_ns = net::Reactor::NowNs();
+    std::uint64_t attempts = 0;
     const auto move_one = [&](Draft& draft) {
-      ++tries;
-      const std::vector<Found> has = draft.Get({from, to});
-      draft.Put(from.space, from.keys.first, std::to_string(SumOfAccounts(has[0]) - 1));
-      draft.Put(to.space, to.keys.first, std::to_string(SumOfAccounts(has[1]) + 1));
+      ++attempts;
+      const std::vector<Found> balances = draft.Get({from, to});
+      draft.Put(from.space, from.keys.first, std::to_string(SumOfAccounts(balances[0]) - 1));
+      draft.Put(to.space, to.keys.first, std::to_string(SumOfAccounts(balances[1]) + 1));
     };
-    const auto done = Transact(client, move_one, {.stop = stop, .classic = options_.commit == "classic"});
+    const auto result = Transact(client, move_one, {.stop = stop, .classic = options_.commit == "classic"});
     if (stop.stop_requested()) return;
-    Count(done.ok() ? Status() : Status(static_cast<StatusCode>(done.error().code), done.error().text), began_ns,
-          tries);
+    RecordResult(result.ok() ? Status() : Status(static_cast<StatusCode>(result.error().code), result.error().text), start_ns,
+          attempts);
   }
 
-  void Count(const Status& end, std::uint64_t began_ns, std::uint64_t tries) {
+  void RecordResult(const Status& status, std::uint64_t start_ns, std::uint64_t attempts) {
     const std::lock_guard lock(mutex_);
-    if (!end.ok()) ++report_.errors[ErrorKind(end)];
-    if (!end.ok() || !measuring_) return;
-    times_.Record(net::Reactor::NowNs() - began_ns);
-    report_.tries += tries;
+    if (!status.ok()) ++report_.errors[ErrorKind(status)];
+    if (!status.ok() || !measuring_) return;
+    latencies_.Record(net::Reactor::NowNs() - start_ns);
+    report_.attempts += attempts;
   }
 
-  Status Measure(const std::function<void(Seconds)>& let_pass) {
-    let_pass(Seconds(options_.warmup_seconds));
+  Status Measure(const std::function<void(Seconds)>& run_for) {
+    run_for(Seconds(options_.warmup_seconds));
     UsageWindow window;
     RETURN_IF_ERROR(window.Begin(options_.pids));
-    const std::uint64_t began_ns = net::Reactor::NowNs();
+    const std::uint64_t start_ns = net::Reactor::NowNs();
     measuring_ = true;
-    let_pass(Seconds(options_.seconds));
+    run_for(Seconds(options_.seconds));
     measuring_ = false;
-    report_.seconds = static_cast<double>(net::Reactor::NowNs() - began_ns) / 1e9;
+    report_.seconds = static_cast<double>(net::Reactor::NowNs() - start_ns) / 1e9;
     const Result<WindowUsage> usage = window.End();
     if (usage.ok()) static_cast<WindowUsage&>(report_) = *usage;
     return usage.status();
@@ -172,13 +172,13 @@ class DtxLoad {
 
   const DtxLoadOptions& options_;
   std::vector<std::string> spaces_;
-  std::deque<quorate::Client> members_;  // each begins at another
-  std::uint64_t number_ = dtx::Random();
-  const std::string prefix_ = "bench/" + std::to_string(number_ % 1'000'000) + "/";  // of this run alone
+  std::deque<quorate::Client> clients_;  // each begins at another
+  std::uint64_t sequence_ = dtx::Random();
+  const std::string prefix_ = "bench/" + std::to_string(sequence_ % 1'000'000) + "/";  // of this run alone
   v1::RunRequest request_;
   std::atomic<bool> measuring_ = false;
   std::mutex mutex_;  // of what Count changes
-  LatencyHistogram times_;
+  LatencyHistogram latencies_;
   DtxLoadReport report_;
 };
 

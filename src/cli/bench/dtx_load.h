@@ -31,10 +31,10 @@ struct DtxLoadOptions {
 struct DtxLoadReport : WindowUsage {
   double seconds = 0;
   std::uint64_t commits = 0;
-  std::uint64_t tries = 0;  // that they took
+  std::uint64_t attempts = 0;  // that they took
   std::uint64_t p50_ns = 0;
   std::uint64_t p99_ns = 0;
-  bool whole = false;
+  bool consistent = false;
   ErrorCounts errors;
 };
 

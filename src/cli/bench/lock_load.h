@@ -35,8 +35,8 @@ struct LockLoadReport : WindowUsage {
   std::uint64_t p50_ns = 0;
   std::uint64_t p99_ns = 0;
   // Of the whole run, not only the measured time.
-  std::uint64_t two_holders = 0;
-  std::uint64_t old_tokens = 0;
+  std::uint64_t exclusion_violations = 0;
+  std::uint64_t stale_tokens = 0;
   ErrorCounts errors;
 };
 

@@ -117,7 +117,7 @@ int Print(const LockLoadReport& report, bool json) {
     out.Add("op", "locks").Add("seconds", report.seconds).Add("ops", report.grants);
     out.Add("ops_per_s", grants / report.seconds).Add("server_cpu_us_per_op", cpu_us);
     out.Add("p50_ms", Milliseconds(report.p50_ns)).Add("p99_ms", Milliseconds(report.p99_ns));
-    out.Add("two_holders", report.two_holders).Add("old_tokens", report.old_tokens);
+    out.Add("two_holders", report.exclusion_violations).Add("old_tokens", report.stale_tokens);
     out.Add("error_count", CountErrors(report.errors)).Add("errors", ErrorsToJson(report.errors));
     AddUsage(report, report.seconds, &out);
     std::puts(out.Line().c_str());
@@ -125,14 +125,14 @@ int Print(const LockLoadReport& report, bool json) {
     std::printf("%.0f acquisitions/s; waited p50 %.3f ms  p99 %.3f ms; %.1f us of the servers' CPU for each\n",
                 grants / report.seconds, Milliseconds(report.p50_ns), Milliseconds(report.p99_ns), cpu_us);
     std::printf("  two holders at once: %llu times; a token that did not grow: %llu times\n",
-                static_cast<unsigned long long>(report.two_holders),
-                static_cast<unsigned long long>(report.old_tokens));
+                static_cast<unsigned long long>(report.exclusion_violations),
+                static_cast<unsigned long long>(report.stale_tokens));
     PrintUsage(report, report.seconds);
     for (const auto& [kind, count] : report.errors) {
       std::printf("  repeated %llu x after: %s\n", static_cast<unsigned long long>(count), kind.c_str());
     }
   }
-  return report.two_holders > 0 || report.old_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
+  return report.exclusion_violations > 0 || report.stale_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
 }
 
 int Print(const DtxLoadReport& report, bool json) {
@@ -140,23 +140,23 @@ int Print(const DtxLoadReport& report, bool json) {
   const double each = report.commits == 0 ? 0 : 1 / commits;
   if (json) {
     JsonObject out;
-    out.Add("op", "dtx").Add("seconds", report.seconds).Add("ops", report.commits).Add("tries", report.tries);
+    out.Add("op", "dtx").Add("seconds", report.seconds).Add("ops", report.commits).Add("tries", report.attempts);
     out.Add("ops_per_s", commits / report.seconds).Add("server_cpu_us_per_op", report.server_cpu_seconds * 1e6 * each);
     out.Add("p50_ms", Milliseconds(report.p50_ns)).Add("p99_ms", Milliseconds(report.p99_ns));
-    out.Add("whole", report.whole);
+    out.Add("whole", report.consistent);
     out.Add("error_count", CountErrors(report.errors)).Add("errors", ErrorsToJson(report.errors));
     AddUsage(report, report.seconds, &out);
     std::puts(out.Line().c_str());
   } else {
     std::printf("%.0f transactions/s of %.2f tries each; p50 %.3f ms  p99 %.3f ms\n  %s\n", commits / report.seconds,
-                static_cast<double>(report.tries) * each, Milliseconds(report.p50_ns), Milliseconds(report.p99_ns),
-                report.whole ? "the spaces agree" : "WRONG: a transaction has left a half");
+                static_cast<double>(report.attempts) * each, Milliseconds(report.p50_ns), Milliseconds(report.p99_ns),
+                report.consistent ? "the spaces agree" : "WRONG: a transaction has left a half");
     PrintUsage(report, report.seconds);
     for (const auto& [kind, count] : report.errors) {
       std::printf("  error    %llu x %s\n", static_cast<unsigned long long>(count), kind.c_str());
     }
   }
-  return !report.whole || report.commits == 0 ? kExitRefused : kExitGood;
+  return !report.consistent || report.commits == 0 ? kExitRefused : kExitGood;
 }
 
 template <class Options, class Load>

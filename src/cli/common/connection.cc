@@ -183,22 +183,22 @@ int Fail(const std::string& command, const Status& status) {
   if (as_etcdctl) return FailAsEtcdctl(EtcdctlWords(status));
   const bool nobody = IsNobodyThere(status);
   std::fprintf(stderr, "quorate %s: %s%s\n", command.c_str(),
-               nobody ? "no member could be reached; the last failure was: " : "", AsTyped(status.message()).c_str());
+               nobody ? "no member could be reached; the last failure was: " : "", WithProgramName(status.message()).c_str());
   if (status.message().find("etcdserver: not capable") != std::string::npos) {
     std::fputs(
-        AsTyped("The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n").c_str(),
+        WithProgramName("The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n").c_str(),
         stderr);
   }
   const bool silence = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
   const std::vector<ConnectionArguments> asked = std::exchange(Asked(), {});
-  if (silence && !asked.empty()) std::fputs(AsTyped(ReportOnMembers(asked)).c_str(), stderr);
+  if (silence && !asked.empty()) std::fputs(WithProgramName(DiagnoseConnectionFailure(asked)).c_str(), stderr);
   return nobody ? kExitCouldNotRun : kExitRefused;
 }
 
 int FailToRun(const std::string& command, const std::string& why) {
   std::fflush(stdout);
   if (as_etcdctl) return FailAsEtcdctl(why);
-  std::fprintf(stderr, "quorate %s: %s\n", command.c_str(), AsTyped(why).c_str());
+  std::fprintf(stderr, "quorate %s: %s\n", command.c_str(), WithProgramName(why).c_str());
   return kExitCouldNotRun;
 }
 

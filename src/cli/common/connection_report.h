@@ -10,6 +10,6 @@
 namespace quorate::cli {
 
 // Lines for standard error, one for each endpoint and one of advice. Takes a second at most.
-std::string ReportOnMembers(const std::vector<ConnectionArguments>& connections);
+std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& connections);
 
 }  // namespace quorate::cli

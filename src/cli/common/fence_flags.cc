@@ -18,33 +18,33 @@ void AddFenceOptions(CLI::App& command, FenceArguments* arguments) {
                                  ->allow_extra_args(false);
   CLI::Option* const force =
       command
-          .add_option("--force-write", arguments->force_why, "why you write below a guard without a token; recorded")
+          .add_option("--force-write", arguments->force_reason, "why you write below a guard without a token; recorded")
           ->excludes(fence);
-  command.add_option("--who", arguments->who, "for that record; without it USER@HOST")->needs(force);
+  command.add_option("--who", arguments->author, "for that record; without it USER@HOST")->needs(force);
 }
 
 Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* options) {
   std::string list;
   for (const std::string& fence : arguments.tokens) {
-    const std::size_t sign = fence.rfind('=');
-    const bool named = sign != std::string::npos;
+    const std::size_t equals = fence.rfind('=');
+    const bool named = equals != std::string::npos;
     const char* const end = fence.data() + fence.size();
     std::int64_t token = 0;
     // Also an empty one, as an unset variable gives: it must not become a write without a fence.
-    if (std::from_chars(fence.data() + (named ? sign + 1 : 0), end, token).ptr != end || token <= 0) {
+    if (std::from_chars(fence.data() + (named ? equals + 1 : 0), end, token).ptr != end || token <= 0) {
       return Status::InvalidArgument("--fence: \"" + fence + "\" is neither a token like 17 nor LOCK=17");
     }
-    client::AppendFence(fence.substr(0, named ? sign : 0), token, &list);
+    client::AppendFence(fence.substr(0, named ? equals : 0), token, &list);
   }
   if (!list.empty()) options->metadata.emplace_back(client::kFenceMetadata, list);
-  if (arguments.force_why.empty()) return Status::Ok();
-  const std::string who = arguments.who.empty() ? WhoIsHere() : arguments.who;
-  options->metadata.emplace_back(client::kForceMetadata, client::MetadataText(arguments.force_why));
-  options->metadata.emplace_back(client::kForceByMetadata, client::MetadataText(who));
+  if (arguments.force_reason.empty()) return Status::Ok();
+  const std::string author = arguments.author.empty() ? UserAtHost() : arguments.author;
+  options->metadata.emplace_back(client::kForceMetadata, client::EscapeMetadata(arguments.force_reason));
+  options->metadata.emplace_back(client::kForceByMetadata, client::EscapeMetadata(author));
   return Status::Ok();
 }
 
-std::string WhoIsHere() {
+std::string UserAtHost() {
   char host[HOST_NAME_MAX + 1] = {};
   ::gethostname(host, HOST_NAME_MAX);
   const char* const user = std::getenv("USER");

@@ -15,14 +15,14 @@ namespace quorate::cli {
 
 struct FenceArguments {
   std::vector<std::string> tokens;  // TOKEN or NAME=TOKEN
-  std::string force_why;
-  std::string who;
+  std::string force_reason;
+  std::string author;
 };
 
 void AddFenceOptions(CLI::App& command, FenceArguments* arguments);
 Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* options);
 
 // "ann@host": for owners' texts and records, unless a flag says otherwise.
-std::string WhoIsHere();
+std::string UserAtHost();
 
 }  // namespace quorate::cli

@@ -16,40 +16,40 @@ namespace quorate::cli {
 
 class IncomingFile {
  public:
-  explicit IncomingFile(const std::string& path) : place_(path), part_(place_.name + ".part") {}
+  explicit IncomingFile(const std::string& path) : location_(path), temp_name_(location_.name + ".part") {}
   ~IncomingFile() {
     if (file_ == nullptr) return;
     file_ = nullptr;
-    if (!committed_ && !disk_->Remove(part_).ok()) std::fprintf(stderr, "%s is left behind\n", part_.c_str());
+    if (!committed_ && !disk_->Remove(temp_name_).ok()) std::fprintf(stderr, "%s is left behind\n", temp_name_.c_str());
   }
   IncomingFile(const IncomingFile&) = delete;
   IncomingFile& operator=(const IncomingFile&) = delete;
 
   Status Open() {
-    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(place_.directory, executor_);
+    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(location_.directory, executor_);
     if (!disk.ok()) return disk.status();
     disk_ = *std::move(disk);
-    if (disk_->Exists(part_)) RETURN_IF_ERROR(disk_->Remove(part_));
-    Result<std::unique_ptr<env::File>> file = disk_->Create(part_);
+    if (disk_->Exists(temp_name_)) RETURN_IF_ERROR(disk_->Remove(temp_name_));
+    Result<std::unique_ptr<env::File>> file = disk_->Create(temp_name_);
     if (!file.ok()) return file.status();
     file_ = *std::move(file);
     return Status::Ok();
   }
-  Status Add(std::string_view bytes) {
+  Status Append(std::string_view bytes) {
     offset_ += bytes.size();
     return file_->Write(offset_ - bytes.size(), bytes);
   }
   Status Commit() {
     RETURN_IF_ERROR(file_->Sync());
-    RETURN_IF_ERROR(disk_->Rename(part_, place_.name));
+    RETURN_IF_ERROR(disk_->Rename(temp_name_, location_.name));
     committed_ = true;
     return disk_->SyncDirectory("");
   }
 
  private:
   // Where the file is to be: its directory as a disk, and its name below it.
-  struct Place {
-    explicit Place(const std::string& file) {
+  struct Location {
+    explicit Location(const std::string& file) {
       const std::size_t slash = file.rfind('/');
       directory = slash == std::string::npos ? "." : slash == 0 ? "/" : file.substr(0, slash);
       name = slash == std::string::npos ? file : file.substr(slash + 1);
@@ -58,8 +58,8 @@ class IncomingFile {
     std::string name;
   };
 
-  const Place place_;
-  const std::string part_;
+  const Location location_;
+  const std::string temp_name_;
   env::AsioExecutor executor_;
   std::unique_ptr<env::PosixDisk> disk_;
   std::unique_ptr<env::File> file_;

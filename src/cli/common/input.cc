@@ -7,16 +7,16 @@
 
 namespace quorate::cli {
 
-Result<std::string> ReadAll() {
-  std::string all{std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>()};
+Result<std::string> ReadAllStdin() {
+  std::string content{std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>()};
   if (std::cin.bad()) return Status::InvalidArgument("standard input cannot be read");
-  return all;
+  return content;
 }
 
-std::optional<Result<std::string>> ReadLine() {
+std::optional<Result<std::string>> ReadStdinLine() {
   std::string line;
   if (!std::getline(std::cin, line)) return std::nullopt;
-  Result<std::string> text = PlainText(line + "\n", "standard input");
+  Result<std::string> text = NormalizeText(line + "\n", "standard input");
   if (text.ok()) text->pop_back();
   return text;
 }

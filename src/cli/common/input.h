@@ -9,8 +9,8 @@
 namespace quorate::cli {
 
 // Every byte until its end.
-Result<std::string> ReadAll();
+Result<std::string> ReadAllStdin();
 // The next line as text (base/text.h) without its end; nothing behind the last one.
-std::optional<Result<std::string>> ReadLine();
+std::optional<Result<std::string>> ReadStdinLine();
 
 }  // namespace quorate::cli

@@ -20,7 +20,7 @@ Result<std::string> AskPassword(const std::string& prompt) {
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &hidden);
     std::cerr << prompt << std::flush;
   }
-  std::optional<Result<std::string>> line = ReadLine();
+  std::optional<Result<std::string>> line = ReadStdinLine();
   if (terminal) {
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &shown);
     std::cerr << '\n';
@@ -40,7 +40,7 @@ Result<std::string> AskNewPassword(const std::string& user) {
 }
 
 Result<std::string> ReadPassword() {
-  return ReadLine().value_or(std::string());
+  return ReadStdinLine().value_or(std::string());
 }
 
 }  // namespace quorate::cli

@@ -12,7 +12,7 @@
 namespace quorate::cli {
 
 // "QUORATE_DATA_DIR" of "data-dir".
-std::string VariableOf(std::string_view flag);
+std::string EnvVariableName(std::string_view flag);
 
 struct Settings {
   server::ServeFlags flags;
@@ -20,10 +20,10 @@ struct Settings {
 };
 
 // `settings` has the flags of the command line; what they leave open is filled in. `file` may be empty.
-Status FillSettings(const std::string& file, Settings* settings);
+Status LoadSettings(const std::string& file, Settings* settings);
 
 // A file for --config: every flag with its meaning and what holds without it, as a comment; what was given is set.
-std::string ExampleFile(const Settings& settings);
+std::string ExampleConfigFile(const Settings& settings);
 
 // The same settings as such a file, each with its origin, and above them what would run. Says what is wrong instead,
 // unreadable certificates among it. Opens no port and writes nothing.

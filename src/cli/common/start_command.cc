@@ -6,17 +6,17 @@
 
 namespace quorate::cli {
 
-std::string PastedWord(std::string_view text) {
-  return server::health::ShellWord(Printable(text), "''");
+std::string QuoteForShell(std::string_view text) {
+  return server::health::ShellQuote(Printable(text), "''");
 }
 
 std::string StartCommand(const server::Member& member, const std::string& data_dir, consensus::Protocol protocol) {
-  server::HostPort clients = member.peer;
-  --clients.port;
+  server::HostPort client_address = member.peer;
+  --client_address.port;
   std::string command =
-      AsTyped("quorate serve --name ") + PastedWord(member.name) + " --data-dir " + PastedWord(data_dir);
+      WithProgramName("quorate serve --name ") + QuoteForShell(member.name) + " --data-dir " + QuoteForShell(data_dir);
   if (protocol != consensus::Protocol::kRaft) command.append(" --protocol ").append(consensus::ProtocolName(protocol));
-  return command + " --listen-etcd " + PastedWord(clients.ToString());
+  return command + " --listen-etcd " + QuoteForShell(client_address.ToString());
 }
 
 }  // namespace quorate::cli

@@ -9,7 +9,7 @@
 namespace quorate::cli {
 
 // One word for a shell, whatever is in it; control characters do not reach the terminal.
-std::string PastedWord(std::string_view text);
+std::string QuoteForShell(std::string_view text);
 // Starts a member whose directory is made. Clients get the port below its peer port, as 2379 is below 2380.
 std::string StartCommand(const server::Member& member, const std::string& data_dir, consensus::Protocol protocol);
 

@@ -9,9 +9,9 @@
 namespace quorate::cli {
 
 // `commands`: the words behind which a text means the program, as in "quorate get".
-void SetProgram(std::string_view typed, std::vector<std::string> commands);
+void SetProgramName(std::string_view invoked_as, std::vector<std::string> commands);
 
 // `text` with the program in its hints as it was typed. What stands before a colon ("quorate get: ...") is no hint.
-std::string AsTyped(std::string text);
+std::string WithProgramName(std::string text);
 
 }  // namespace quorate::cli

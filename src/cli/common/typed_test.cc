@@ -5,24 +5,24 @@
 namespace quorate::cli {
 namespace {
 
-struct TypedTest : ::testing::Test {
-  ~TypedTest() override { SetProgram("quorate", {}); }
+struct ProgramNameTest : ::testing::Test {
+  ~ProgramNameTest() override { SetProgramName("quorate", {}); }
 };
 
-TEST_F(TypedTest, HintsNameTheProgramThatWasRun) {
-  SetProgram("build/release/quorate", {"serve", "member", "status"});
+TEST_F(ProgramNameTest, HintsNameTheProgramThatWasRun) {
+  SetProgramName("build/release/quorate", {"serve", "member", "status"});
   EXPECT_EQ(
-      AsTyped("quorate status: nobody answers. See `quorate status`, or quorate member list."),
+      WithProgramName("quorate status: nobody answers. See `quorate status`, or quorate member list."),
       "quorate status: nobody answers. See `build/release/quorate status`, or build/release/quorate member list.");
-  EXPECT_EQ(AsTyped("quorate --help\nquorate COMMAND --help"),
+  EXPECT_EQ(WithProgramName("quorate --help\nquorate COMMAND --help"),
             "build/release/quorate --help\nbuild/release/quorate COMMAND --help");
-  const std::string none = "data in ./quorate.data, of quorate itself; /usr/bin/quorate serve, quorate";
-  EXPECT_EQ(AsTyped(none), none);
+  const std::string without_hints = "data in ./quorate.data, of quorate itself; /usr/bin/quorate serve, quorate";
+  EXPECT_EQ(WithProgramName(without_hints), without_hints);
 }
 
-TEST_F(TypedTest, WhoFoundItInThePathNeedsNone) {
-  SetProgram("quorate", {"serve"});
-  EXPECT_EQ(AsTyped("quorate serve"), "quorate serve");
+TEST_F(ProgramNameTest, WhoFoundItInThePathNeedsNone) {
+  SetProgramName("quorate", {"serve"});
+  EXPECT_EQ(WithProgramName("quorate serve"), "quorate serve");
 }
 
 }  // namespace

@@ -25,31 +25,31 @@ namespace {
 struct DtxArguments : ConnectionArguments {
   std::string id;
   std::string outcome;
-  std::string why;
+  std::string reason;
   std::uint32_t attempt = 0;
   bool restored = false;
   bool all = false;
 };
 
-constexpr std::int64_t kListed = 10'000;
+constexpr std::int64_t kListedTransactionsMax = 10'000;
 
-struct Ledger {
+struct LedgerConnection {
   std::unique_ptr<client::EtcdClient> client;
   std::unique_ptr<client::LedgerClient> ledger;
 };
-Result<Ledger> Open(const DtxArguments& arguments) {
+Result<LedgerConnection> ConnectToLedger(const DtxArguments& arguments) {
   Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return client.status();
-  Ledger open{*std::move(client), nullptr};
-  open.ledger = std::make_unique<client::LedgerClient>(*open.client);
-  return open;
+  LedgerConnection connection{*std::move(client), nullptr};
+  connection.ledger = std::make_unique<client::LedgerClient>(*connection.client);
+  return connection;
 }
 
-std::string Time(std::uint64_t ms) {
+std::string FormatTimeOrDash(std::uint64_t ms) {
   return ms == 0 ? "-" : FormatTime(static_cast<std::int64_t>(ms) * 1'000'000);
 }
 
-void PrintEntry(const txn::Entry& entry, bool json) {
+void PrintLedgerEntry(const txn::Entry& entry, bool json) {
   const std::string databases = Joined(entry.databases, ",");
   if (json) {
     std::puts(JsonObject()
@@ -57,46 +57,46 @@ void PrintEntry(const txn::Entry& entry, bool json) {
                   .Add("attempt", std::uint64_t{entry.attempt})
                   .Add("outcome", txn::OutcomeName(entry.outcome))
                   .Add("databases", databases)
-                  .Add("begun", Time(entry.begun_ms))
-                  .Add("decided", Time(entry.decided_ms))
-                  .Add("why", entry.why)
-                  .Add("missing", Joined(entry.missing, ","))
+                  .Add("begun", FormatTimeOrDash(entry.begin_ms))
+                  .Add("decided", FormatTimeOrDash(entry.decided_ms))
+                  .Add("why", entry.reason)
+                  .Add("missing", Joined(entry.missing_in, ","))
                   .Line()
                   .c_str());
     return;
   }
   std::printf("%s %-6s begun %s decided %s databases %s%s%s\n", entry.id.c_str(),
-              std::string(txn::OutcomeName(entry.outcome)).c_str(), Time(entry.begun_ms).c_str(),
-              Time(entry.decided_ms).c_str(), databases.empty() ? "-" : databases.c_str(),
-              entry.why.empty() ? "" : " why ", Printable(entry.why).c_str());
+              std::string(txn::OutcomeName(entry.outcome)).c_str(), FormatTimeOrDash(entry.begin_ms).c_str(),
+              FormatTimeOrDash(entry.decided_ms).c_str(), databases.empty() ? "-" : databases.c_str(),
+              entry.reason.empty() ? "" : " why ", Printable(entry.reason).c_str());
 }
 
-int List(const DtxArguments& arguments) {
-  const Result<Ledger> open = Open(arguments);
-  if (!open.ok()) return FailToRun("dtx ls", open.status().message());
-  const int intents_exit = ListIntentLocks(*open->client, arguments.json);  // first: it needs no quorum
+int ListTransactions(const DtxArguments& arguments) {
+  const Result<LedgerConnection> connection = ConnectToLedger(arguments);
+  if (!connection.ok()) return FailToRun("dtx ls", connection.status().message());
+  const int intents_exit = ListIntentLocks(*connection->client, arguments.json);  // first: it needs no quorum
   if (intents_exit == kExitCouldNotRun) return intents_exit;
   const Result<std::vector<txn::Entry>> entries =
-      arguments.all ? open->ledger->Read(txn::AllEntries(""), kListed) : open->ledger->ReadOpen(kListed);
+      arguments.all ? connection->ledger->Read(txn::AllEntriesRange(""), kListedTransactionsMax) : connection->ledger->ReadOpen(kListedTransactionsMax);
   if (!entries.ok()) return Fail("dtx ls", entries.status());
-  for (const txn::Entry& entry : *entries) PrintEntry(entry, arguments.json);
-  if (entries->size() == kListed)
-    std::fprintf(stderr, "there are more: these are the oldest %lld\n", static_cast<long long>(kListed));
+  for (const txn::Entry& entry : *entries) PrintLedgerEntry(entry, arguments.json);
+  if (entries->size() == kListedTransactionsMax)
+    std::fprintf(stderr, "there are more: these are the oldest %lld\n", static_cast<long long>(kListedTransactionsMax));
   return intents_exit;
 }
 
 int ShowTransaction(const DtxArguments& arguments) {
-  if (!txn::MadeAtMs(arguments.id)) return FailToRun("dtx show", "\"" + arguments.id + "\" is no transaction's id");
-  const Result<Ledger> open = Open(arguments);
-  if (!open.ok()) return FailToRun("dtx show", open.status().message());
-  const Result<std::vector<txn::Entry>> attempts = open->ledger->Read(txn::EntriesOf(arguments.id));
+  if (!txn::IdTimeMs(arguments.id)) return FailToRun("dtx show", "\"" + arguments.id + "\" is no transaction's id");
+  const Result<LedgerConnection> connection = ConnectToLedger(arguments);
+  if (!connection.ok()) return FailToRun("dtx show", connection.status().message());
+  const Result<std::vector<txn::Entry>> attempts = connection->ledger->Read(txn::EntryRangeOf(arguments.id));
   if (!attempts.ok()) return Fail("dtx show", attempts.status());
   for (const txn::Entry& entry : *attempts) {
-    PrintEntry(entry, arguments.json);
-    if (entry.missing.empty() || arguments.json) continue;
+    PrintLedgerEntry(entry, arguments.json);
+    if (entry.missing_in.empty() || arguments.json) continue;
     std::printf(
         "%s held no branch of it: nothing was begun there, or somebody has ended it by hand, perhaps otherwise\n",
-        Joined(entry.missing, ",").c_str());
+        Joined(entry.missing_in, ",").c_str());
   }
   if (!attempts->empty()) return kExitGood;
   std::fprintf(stderr, "%s is expired: it was never begun, or is over for more than a day\n", arguments.id.c_str());
@@ -104,36 +104,36 @@ int ShowTransaction(const DtxArguments& arguments) {
   return kExitRefused;
 }
 
-int Resolve(const DtxArguments& arguments) {
-  const Result<Ledger> open = Open(arguments);
-  if (!open.ok()) return FailToRun("dtx resolve", open.status().message());
+int ResolveTransaction(const DtxArguments& arguments) {
+  const Result<LedgerConnection> connection = ConnectToLedger(arguments);
+  if (!connection.ok()) return FailToRun("dtx resolve", connection.status().message());
   if (arguments.restored) {
-    const Result<bool> done = open->ledger->AcceptRestored();
-    if (!done.ok()) return Fail("dtx resolve", done.status());
-    std::puts(*done ? "what was begun before is decided as any other" : "the store was not restored");
+    const Result<bool> accepted = connection->ledger->AcceptRestored();
+    if (!accepted.ok()) return Fail("dtx resolve", accepted.status());
+    std::puts(*accepted ? "what was begun before is decided as any other" : "the store was not restored");
     return kExitGood;
   }
-  if (!txn::MadeAtMs(arguments.id) || (arguments.outcome != "commit" && arguments.outcome != "abort") ||
-      arguments.why.empty()) {
+  if (!txn::IdTimeMs(arguments.id) || (arguments.outcome != "commit" && arguments.outcome != "abort") ||
+      arguments.reason.empty()) {
     return FailToRun("dtx resolve", "wants an id, commit or abort, and --why: it is recorded");
   }
-  const Result<std::vector<txn::Entry>> attempts = open->ledger->Read(txn::EntriesOf(arguments.id));
+  const Result<std::vector<txn::Entry>> attempts = connection->ledger->Read(txn::EntryRangeOf(arguments.id));
   if (!attempts.ok()) return Fail("dtx resolve", attempts.status());
-  const std::uint32_t last = attempts->empty() ? 1 : attempts->back().attempt;
+  const std::uint32_t last_attempt = attempts->empty() ? 1 : attempts->back().attempt;
   const char* const user = std::getenv("USER");
-  const auto decided =
-      open->ledger->Decide({.id = arguments.id,
-                            .attempt = arguments.attempt == 0 ? last : arguments.attempt,
-                            .wanted = arguments.outcome == "commit" ? txn::Outcome::kCommit : txn::Outcome::kAbort,
-                            .why = std::string(user == nullptr ? "somebody" : user) + ": " + arguments.why,
+  const auto decision =
+      connection->ledger->Decide({.id = arguments.id,
+                            .attempt = arguments.attempt == 0 ? last_attempt : arguments.attempt,
+                            .requested = arguments.outcome == "commit" ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+                            .reason = std::string(user == nullptr ? "somebody" : user) + ": " + arguments.reason,
                             .now_ms = dtx::WallMs(),
-                            .by_person = true});
-  if (!decided.ok()) return Fail("dtx resolve", decided.status());
-  std::printf("%s%s\n", std::string(txn::OutcomeName(decided->outcome)).c_str(),
-              decided->repeated  ? ", as it was decided before"
-              : decided->adopted ? ". The store did not know it: if a database holds a branch of it, that ends so, too"
+                            .by_operator = true});
+  if (!decision.ok()) return Fail("dtx resolve", decision.status());
+  std::printf("%s%s\n", std::string(txn::OutcomeName(decision->outcome)).c_str(),
+              decision->repeated  ? ", as it was decided before"
+              : decision->adopted ? ". The store did not know it: if a database holds a branch of it, that ends so, too"
                                  : "");
-  return txn::OutcomeName(decided->outcome) == arguments.outcome ? kExitGood : kExitRefused;
+  return txn::OutcomeName(decision->outcome) == arguments.outcome ? kExitGood : kExitRefused;
 }
 
 }  // namespace
@@ -142,21 +142,21 @@ void AddDtx(CLI::App& app, Action* action) {
   CLI::App* const dtx = app.add_subcommand("dtx", "Transactions across spaces and databases.");
   dtx->require_subcommand(1);
   auto arguments = std::make_shared<DtxArguments>();
-  const auto add = [&](const char* name, const char* about, std::function<int()> run) {
-    CLI::App* const command = dtx->add_subcommand(name, about);
+  const auto add = [&](const char* name, const char* help, std::function<int()> run) {
+    CLI::App* const command = dtx->add_subcommand(name, help);
     command->callback([action, run = std::move(run)] { *action = run; });
     return command;
   };
   CLI::App* const ls = add("ls", "Those that are open, and the keys that they hold since when.",
-                           [arguments] { return List(*arguments); });
+                           [arguments] { return ListTransactions(*arguments); });
   ls->add_flag("--all", arguments->all, "also those that are decided");
   CLI::App* const show = add("show", "What became of one with databases.", [arguments] { return ShowTransaction(*arguments); });
   show->add_option("ID", arguments->id, "the transaction")->required();
   CLI::App* const resolve = add("resolve", "Decide where nobody else can; recorded with who and why.",
-                                [arguments] { return Resolve(*arguments); });
+                                [arguments] { return ResolveTransaction(*arguments); });
   resolve->add_option("ID", arguments->id, "the transaction");
   resolve->add_option("OUTCOME", arguments->outcome, "commit or abort");
-  resolve->add_option("--why", arguments->why, "for those who come after");
+  resolve->add_option("--why", arguments->reason, "for those who come after");
   resolve->add_option("--attempt", arguments->attempt, "which one, where there were several; without it the last")
       ->check(CLI::Range(1u, txn::kAttemptsMax));
   resolve->add_flag("--restored", arguments->restored,

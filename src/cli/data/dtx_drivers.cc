@@ -18,7 +18,7 @@
 namespace quorate::cli {
 namespace {
 
-struct DriversArguments : RunArguments {
+struct DriversArguments : DtxRunArguments {
   std::string databases;
   // Of serve.
   std::string listen = "127.0.0.1:2381";
@@ -30,7 +30,7 @@ bool NamesAnotherSpace(const DriversArguments& arguments) {
   return !arguments.space.empty() && arguments.space != "default";
 }
 
-Status CheckForDrivers(const std::string& command, const DriversArguments& arguments) {
+Status ValidateDriversArguments(const std::string& command, const DriversArguments& arguments) {
   if (command != "recover" && NamesAnotherSpace(arguments)) {
     return Status::InvalidArgument(
         "with databases, transactions are decided in default: name spaces in the steps, not by --space");
@@ -40,10 +40,10 @@ Status CheckForDrivers(const std::string& command, const DriversArguments& argum
 }
 
 // What quorate-drivers is told of them.
-std::vector<std::string> WordsOf(const DriversArguments& arguments) {
-  std::vector<std::string> words;
-  const auto add = [&words](const char* flag, const std::string& value) {
-    if (!value.empty()) words.insert(words.end(), {flag, value});
+std::vector<std::string> BuildDriversArgv(const DriversArguments& arguments) {
+  std::vector<std::string> args;
+  const auto add = [&args](const char* flag, const std::string& value) {
+    if (!value.empty()) args.insert(args.end(), {flag, value});
   };
   add("--databases", arguments.databases);
   add("--endpoints", arguments.endpoints);
@@ -54,55 +54,55 @@ std::vector<std::string> WordsOf(const DriversArguments& arguments) {
   add("--user", arguments.user);
   add("--password-file", arguments.password_file);
   add("--id", arguments.id);
-  add("--limit", arguments.limit);
-  if (arguments.dry_run) words.emplace_back("--dry-run");
-  if (!arguments.steps.empty()) words.push_back(arguments.steps);
-  return words;
+  add("--limit", arguments.time_limit);
+  if (arguments.dry_run) args.emplace_back("--dry-run");
+  if (!arguments.steps_file.empty()) args.push_back(arguments.steps_file);
+  return args;
 }
 
 // In the place of this program.
-int Become(const std::string& what, const DriversArguments& arguments) {
-  if (const Status good = CheckForDrivers(what, arguments); !good.ok()) return FailToRun("dtx " + what, good.message());
-  std::vector<std::string> words = WordsOf(arguments);
-  words.insert(words.begin(), {server::DriversProgram(), what});
-  std::vector<char*> raw;
-  raw.reserve(words.size() + 1);
-  for (std::string& word : words) raw.push_back(word.data());
-  raw.push_back(nullptr);
-  execvp(raw[0], raw.data());
-  return FailToRun("dtx " + what, std::string("quorate-drivers: ") + std::strerror(errno) +
+int ExecDrivers(const std::string& subcommand, const DriversArguments& arguments) {
+  if (const Status status = ValidateDriversArguments(subcommand, arguments); !status.ok()) return FailToRun("dtx " + subcommand, status.message());
+  std::vector<std::string> args = BuildDriversArgv(arguments);
+  args.insert(args.begin(), {server::DriversExecutablePath(), subcommand});
+  std::vector<char*> argv;
+  argv.reserve(args.size() + 1);
+  for (std::string& arg : args) argv.push_back(arg.data());
+  argv.push_back(nullptr);
+  execvp(argv[0], argv.data());
+  return FailToRun("dtx " + subcommand, std::string("quorate-drivers: ") + std::strerror(errno) +
                                       ": it is a program of its own, which knows the databases");
 }
 
-int RunFile(const DriversArguments& arguments) {
-  if (arguments.databases.empty()) return RunInSpaces(arguments);
-  if (arguments.commit == "one-round") return FailToRun("dtx run", "with --databases a commit has two rounds");
-  return Become("run", arguments);
+int RunStepsFile(const DriversArguments& arguments) {
+  if (arguments.databases.empty()) return RunCrossSpaceTransaction(arguments);
+  if (arguments.commit_protocol == "one-round") return FailToRun("dtx run", "with --databases a commit has two rounds");
+  return ExecDrivers("run", arguments);
 }
 
-int Serve(const DriversArguments& arguments) {
-  const auto refuse = [](const Status& why) { return FailToRun("dtx serve", why.message()); };
-  if (const Status good = CheckForDrivers("serve", arguments); !good.ok()) return refuse(good);
+int ServeLedger(const DriversArguments& arguments) {
+  const auto fail = [](const Status& error) { return FailToRun("dtx serve", error.message()); };
+  if (const Status status = ValidateDriversArguments("serve", arguments); !status.ok()) return fail(status);
   server::LedgerServerOptions options;
   const Result<env::HostPort> listen = env::ParseHostPort(arguments.listen);
-  if (!listen.ok()) return refuse(listen.status());
+  if (!listen.ok()) return fail(listen.status());
   options.listen = *listen;
   options.tls.certificate_file = arguments.cert_file;
   options.tls.key_file = arguments.key_file;
   const Result<std::vector<client::Endpoint>> store = Endpoints(arguments);
-  if (!store.ok()) return refuse(store.status());
+  if (!store.ok()) return fail(store.status());
   for (const client::Endpoint& member : *store) options.store.push_back({member.host, member.port, member.tls});
-  options.recover = WordsOf(arguments);
-  const Status ended = server::RunLedgerServer(options);
-  return ended.ok() ? kExitGood : refuse(ended);
+  options.recover_arguments = BuildDriversArgv(arguments);
+  const Status result = server::RunLedgerServer(options);
+  return result.ok() ? kExitGood : fail(result);
 }
 
 }  // namespace
 
 void AddDriversCommands(CLI::App& dtx, Action* action) {
   auto arguments = std::make_shared<DriversArguments>();
-  const auto add = [&](const char* name, const char* about, std::function<int()> run) {
-    CLI::App* const command = dtx.add_subcommand(name, about);
+  const auto add = [&](const char* name, const char* help, std::function<int()> run) {
+    CLI::App* const command = dtx.add_subcommand(name, help);
     command->callback([action, run = std::move(run)] { *action = run; });
     command->add_option("--databases,--config", arguments->databases, "the file that names the databases")->required();
     AddEndpointOptions(*command, arguments.get());
@@ -110,18 +110,18 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
     return command;
   };
   CLI::App* const run =
-      add("run", "Carry out the steps of a file: all of them, or none.", [arguments] { return RunFile(*arguments); });
+      add("run", "Carry out the steps of a file: all of them, or none.", [arguments] { return RunStepsFile(*arguments); });
   run->get_option("--databases")->required(false);
-  run->add_option("--commit", arguments->commit, "of spaces alone: one-round, or classic two-phase commit to compare")
+  run->add_option("--commit", arguments->commit_protocol, "of spaces alone: one-round, or classic two-phase commit to compare")
       ->check(CLI::IsMember({"one-round", "classic"}));
-  run->add_option("FILE", arguments->steps, "the steps, as docs/transactions.md has them")->required();
+  run->add_option("FILE", arguments->steps_file, "the steps, as docs/transactions.md has them")->required();
   run->add_option("--id", arguments->id, "of your own: with the same one it never happens twice");
-  run->add_option("--limit", arguments->limit, "seconds that it may take (30)");
+  run->add_option("--limit", arguments->time_limit, "seconds that it may take (30)");
   run->add_flag("--dry-run", arguments->dry_run, "only say what would be done");
   add("recover", "End what programs have left prepared in the databases, until it is stopped.",
-      [arguments] { return Become("recover", *arguments); });
+      [arguments] { return ExecDrivers("recover", *arguments); });
   CLI::App* const serve = add("serve", "Beside an etcd: do what a member of Quorate does for transactions.",
-                              [arguments] { return Serve(*arguments); });
+                              [arguments] { return ServeLedger(*arguments); });
   serve->add_option("--listen", arguments->listen, "HOST:PORT for programs: gRPC, and JSON below /v3/dtx/")
       ->capture_default_str();
   serve->add_option("--cert-file", arguments->cert_file, "PEM certificate of that port: it speaks TLS then");

@@ -15,9 +15,9 @@
 namespace quorate::cli {
 namespace {
 
-constexpr int kExitNotKnown = 3;
+constexpr int kExitOutcomeUnknown = 3;
 
-Result<client::StoreAccess> AccessOf(RunArguments& arguments) {
+Result<client::StoreAccess> MakeStoreAccess(DtxRunArguments& arguments) {
   if (!arguments.password_file.empty()) {
     const Result<std::string> password = dtx::ReadSecret(arguments.password_file);
     if (!password.ok()) return password.status();
@@ -31,10 +31,10 @@ Result<client::StoreAccess> AccessOf(RunArguments& arguments) {
 }
 
 // A call that names a space reaches no other: so it names none, and --user signs in for the part of --space.
-void ReachOut(const std::string& own, client::StoreAccess* store, dtx::Steps* steps) {
+void MoveCredentialsToSteps(const std::string& selected_space, client::StoreAccess* store, dtx::Steps* steps) {
   for (client::Endpoint& member : store->endpoints) member.space.clear();
-  for (dtx::Steps::OfSpace& space : steps->spaces) {
-    if (space.part.space() != own || !space.user.empty()) continue;
+  for (dtx::Steps::SpaceSteps& space : steps->spaces) {
+    if (space.part.space() != selected_space || !space.user.empty()) continue;
     space.user = store->options.user;
     space.password = store->options.password;
   }
@@ -42,7 +42,7 @@ void ReachOut(const std::string& own, client::StoreAccess* store, dtx::Steps* st
 }
 
 int PrintTransactionOutcome(const std::string& id, int exit, bool json) {
-  const bool known = exit != kExitNotKnown;
+  const bool known = exit != kExitOutcomeUnknown;
   const bool committed = exit == kExitGood;
   if (json) {
     PrintLine(JsonObject().Add("id", id).Add("outcome", committed ? "commit" : known ? "abort" : "unknown").Line());
@@ -66,14 +66,14 @@ void PrintReadResults(const v1::PartResponse& part, bool json) {
   }
 }
 
-int CarryOut(client::SpaceSteps& spaces, const RunArguments& arguments) {
+int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& arguments) {
   const std::string id = arguments.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : arguments.id;
   if (!arguments.json) PrintLine("transaction " + Printable(id));
   std::fflush(stdout);
-  const Result<v1::RunResponse> response = spaces.Run(id, arguments.commit == "classic");
+  const Result<v1::RunResponse> response = spaces.Run(id, arguments.commit_protocol == "classic");
   if (!response.ok()) {
     const int exit = Fail("dtx run", response.status());
-    if (spaces.may_have_run()) return PrintTransactionOutcome(id, kExitNotKnown, arguments.json);
+    if (spaces.may_have_run()) return PrintTransactionOutcome(id, kExitOutcomeUnknown, arguments.json);
     // Under an id that others may have used, something may have changed all the same.
     return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json) : kExitCouldNotRun;
   }
@@ -103,22 +103,22 @@ void PrintIntentLocks(const v1::HeldPart& part, bool json) {
 
 }  // namespace
 
-int RunInSpaces(RunArguments arguments) {
-  const Result<std::uint64_t> limit_ns = ParseDuration(arguments.limit.empty() ? "30" : arguments.limit, kNsPerSecond);
+int RunCrossSpaceTransaction(DtxRunArguments arguments) {
+  const Result<std::uint64_t> limit_ns = ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kNsPerSecond);
   if (!limit_ns.ok() || *limit_ns < kNsPerSecond || *limit_ns > 3'600 * kNsPerSecond) {
     return FailToRun("dtx run", "--limit is 1 to 3600 seconds");
   }
-  Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps, {}, arguments.space);
+  Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps_file, {}, arguments.space);
   if (!steps.ok()) return FailToRun("dtx run", steps.status().message());
   if (arguments.dry_run) {
-    for (const dtx::Steps::OfSpace& space : steps->spaces) PrintLine(dtx::Summary(space));
+    for (const dtx::Steps::SpaceSteps& space : steps->spaces) PrintLine(dtx::SummarizeSteps(space));
     return kExitGood;
   }
-  Result<client::StoreAccess> store = AccessOf(arguments);
+  Result<client::StoreAccess> store = MakeStoreAccess(arguments);
   if (!store.ok()) return FailToRun("dtx run", store.status().message());
-  if (!arguments.space.empty()) ReachOut(arguments.space, &*store, &*steps);
-  client::SpaceSteps spaces(*store, steps->spaces, *limit_ns / 1'000'000);
-  return CarryOut(spaces, arguments);
+  if (!arguments.space.empty()) MoveCredentialsToSteps(arguments.space, &*store, &*steps);
+  client::SpaceTxnClient spaces(*store, steps->spaces, *limit_ns / 1'000'000);
+  return RunSpaceSteps(spaces, arguments);
 }
 
 int ListIntentLocks(client::EtcdClient& store, bool json) {

@@ -8,15 +8,15 @@
 
 namespace quorate::cli {
 
-struct RunArguments : ConnectionArguments {
-  std::string steps;
+struct DtxRunArguments : ConnectionArguments {
+  std::string steps_file;
   std::string id;
-  std::string limit;
-  std::string commit;
+  std::string time_limit;
+  std::string commit_protocol;
   std::string password_file;
   bool dry_run = false;
 };
-int RunInSpaces(RunArguments arguments);
+int RunCrossSpaceTransaction(DtxRunArguments arguments);
 
 int ListIntentLocks(client::EtcdClient& store, bool json);
 

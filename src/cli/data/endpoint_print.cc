@@ -10,7 +10,7 @@
 namespace quorate::cli {
 namespace {
 
-std::string YesText(bool value) {
+std::string BoolText(bool value) {
   return value ? "true" : "false";
 }
 
@@ -20,9 +20,9 @@ std::string FieldLine(const std::string& name, const std::string& value) {
   return "\"" + name + "\" : " + value + "\n";
 }
 
-std::string Joined(const std::vector<std::string>& parts, const std::string& between) {
+std::string Joined(const std::vector<std::string>& parts, const std::string& separator) {
   std::string text;
-  for (std::size_t i = 0; i < parts.size(); ++i) text.append(i == 0 ? "" : between).append(parts[i]);
+  for (std::size_t i = 0; i < parts.size(); ++i) text.append(i == 0 ? "" : separator).append(parts[i]);
   return text;
 }
 
@@ -43,8 +43,8 @@ std::vector<std::string> StatusRow(const std::string& endpoint, const etcdserver
           Hex(status.header().member_id()),
           status.version(),
           SizeText(static_cast<std::uint64_t>(status.dbsize())),
-          YesText(status.leader() == status.header().member_id()),
-          YesText(status.islearner()),
+          BoolText(status.leader() == status.header().member_id()),
+          BoolText(status.islearner()),
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
@@ -54,7 +54,7 @@ std::vector<std::string> StatusRow(const std::string& endpoint, const etcdserver
 std::string StatusFields(const std::string& endpoint, const etcdserverpb::StatusResponse& status) {
   return EtcdFields(status.header()) + FieldLine("Version", GoQuoted(status.version())) +
          FieldLine("DBSize", std::to_string(status.dbsize())) + FieldLine("Leader", std::to_string(status.leader())) +
-         FieldLine("IsLearner", YesText(status.islearner())) +
+         FieldLine("IsLearner", BoolText(status.islearner())) +
          FieldLine("RaftIndex", std::to_string(status.raftindex())) +
          FieldLine("RaftTerm", std::to_string(status.raftterm())) +
          FieldLine("RaftAppliedIndex", std::to_string(status.raftappliedindex())) +

@@ -18,6 +18,6 @@ std::string FieldLine(const std::string& name, const std::string& value);
 
 // "20 kB", in thousands.
 std::string SizeText(std::uint64_t bytes);
-std::string Joined(const std::vector<std::string>& parts, const std::string& between);
+std::string Joined(const std::vector<std::string>& parts, const std::string& separator);
 
 }  // namespace quorate::cli

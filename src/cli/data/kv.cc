@@ -86,7 +86,7 @@ void AddPut(CLI::App& kv, Action* action) {
     *action = [arguments] {
       PutArguments& put = arguments->put;
       if (!arguments->value_given && !put.ignore_value) {
-        Result<std::string> input = ReadAll();
+        Result<std::string> input = ReadAllStdin();
         if (!input.ok()) return FailToRun("kv put", input.status().message());
         put.value = *std::move(input);
       }
@@ -134,7 +134,7 @@ Result<std::string> AskForTxn() {
   for (const char* part : {"compares:", "success requests (get, put, del):", "failure requests (get, put, del):"}) {
     std::puts(part);
     std::fflush(stdout);
-    for (std::optional<Result<std::string>> line; (line = ReadLine());) {
+    for (std::optional<Result<std::string>> line; (line = ReadStdinLine());) {
       if (!line->ok()) return line->status();
       if ((*line)->empty()) break;
       text += **line + "\n";
@@ -168,8 +168,8 @@ void AddTxn(CLI::App& kv, Action* action) {
       "  END");
   command->callback([arguments, action] {
     *action = [arguments] {
-      Result<std::string> input = arguments->interactive ? AskForTxn() : ReadAll();
-      if (input.ok()) input = PlainText(*std::move(input), "the transaction");
+      Result<std::string> input = arguments->interactive ? AskForTxn() : ReadAllStdin();
+      if (input.ok()) input = NormalizeText(*std::move(input), "the transaction");
       if (!input.ok()) return FailToRun("kv txn", input.status().message());
       return Ask("kv txn", *arguments, ParseTxn(*input), {.json = arguments->json, .hex = arguments->hex},
                  [](client::EtcdClient& client, const auto& request) { return client.Txn(request); });

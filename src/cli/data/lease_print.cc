@@ -8,7 +8,7 @@ namespace quorate::cli {
 namespace {
 
 // What etcdctl's JSON of leases begins with: the header's members, not in an object of their own.
-std::string HeaderMembers(const etcdserverpb::ResponseHeader& header) {
+std::string HeaderJsonFields(const etcdserverpb::ResponseHeader& header) {
   const std::string json = EtcdJson(header);
   return json.substr(1, json.size() - 2);
 }
@@ -16,19 +16,19 @@ std::string HeaderMembers(const etcdserverpb::ResponseHeader& header) {
 }  // namespace
 
 std::string LeaseEtcdJson(const etcdserverpb::LeaseGrantResponse& granted) {
-  return "{" + HeaderMembers(granted.header()) + ",\"ID\":" + std::to_string(granted.id()) +
+  return "{" + HeaderJsonFields(granted.header()) + ",\"ID\":" + std::to_string(granted.id()) +
          ",\"TTL\":" + std::to_string(granted.ttl()) + ",\"Error\":" + JsonString(granted.error()) + "}";
 }
 
 std::string LeaseEtcdJson(const etcdserverpb::LeaseKeepAliveResponse& renewed) {
-  return "{" + HeaderMembers(renewed.header()) + ",\"ID\":" + std::to_string(renewed.id()) +
+  return "{" + HeaderJsonFields(renewed.header()) + ",\"ID\":" + std::to_string(renewed.id()) +
          ",\"TTL\":" + std::to_string(renewed.ttl()) + "}";
 }
 
 std::string LeaseEtcdJson(const etcdserverpb::LeaseTimeToLiveResponse& lease) {
   std::string keys;
   for (const std::string& key : lease.keys()) keys += (keys.empty() ? "" : ",") + JsonString(Base64(key));
-  return "{" + HeaderMembers(lease.header()) + ",\"id\":" + std::to_string(lease.id()) +
+  return "{" + HeaderJsonFields(lease.header()) + ",\"id\":" + std::to_string(lease.id()) +
          ",\"ttl\":" + std::to_string(lease.ttl()) + ",\"granted-ttl\":" + std::to_string(lease.grantedttl()) +
          ",\"keys\":" + (lease.keys_size() == 0 ? "null" : "[" + keys + "]") + "}";
 }
@@ -38,7 +38,7 @@ std::string LeaseEtcdJson(const etcdserverpb::LeaseLeasesResponse& leases) {
   for (const auto& lease : leases.leases()) {
     ids.append(ids.empty() ? "" : ",").append("{\"id\":").append(std::to_string(lease.id())).append("}");
   }
-  return "{" + HeaderMembers(leases.header()) + ",\"leases\":[" + ids + "]}";
+  return "{" + HeaderJsonFields(leases.header()) + ",\"leases\":[" + ids + "]}";
 }
 
 std::string TimeToLiveText(const etcdserverpb::LeaseTimeToLiveResponse& lease, bool with_keys) {

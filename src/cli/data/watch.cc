@@ -158,7 +158,7 @@ Result<Watch> ParseLine(const std::vector<std::string>& words, const ConnectionA
 // Watches are begun by lines of standard input and go on, each with a connection of its own, until it ends.
 int RunInteractive(const Watch& arguments) {
   std::mutex printing;
-  for (std::optional<Result<std::string>> line; (line = ReadLine());) {
+  for (std::optional<Result<std::string>> line; (line = ReadStdinLine());) {
     if (!line->ok()) ::_exit(FailToRun("watch", line->status().message()));
     const Result<std::vector<std::string>> words = SplitWords(**line);
     if (words.ok() && words->empty()) continue;

@@ -19,7 +19,7 @@ namespace quorate::cli::zookeeper {
 namespace {
 
 constexpr std::int32_t kSequenceFlag = 2;
-constexpr std::pair<Code, const char*> kCodeTexts[] = {
+constexpr std::pair<Code, const char*> kErrorMessages[] = {
     {Code::kNoNode, "no such znode"},
     {Code::kNoAuth, "not allowed, by an ACL (--user) or by a lock's guard (--fence)"},
     {Code::kBadVersion, "it has another version"},
@@ -31,25 +31,25 @@ constexpr std::pair<Code, const char*> kCodeTexts[] = {
     {Code::kAuthRequired, "the server serves only who has authenticated"},
     {Code::kUnimplemented, "the server does not know the operation"}};
 
-Status Verdict(std::string_view path, Code code) {
+Status CodeToStatus(std::string_view path, Code code) {
   if (code == Code::kOk) return Status::Ok();
-  std::string why = "ZooKeeper's error " + std::to_string(static_cast<int>(code));
-  for (const auto& [known, text] : kCodeTexts) {
-    if (known == code) why = text;
+  std::string reason = "ZooKeeper's error " + std::to_string(static_cast<int>(code));
+  for (const auto& [known_code, message] : kErrorMessages) {
+    if (known_code == code) reason = message;
   }
   return {code == Code::kNoNode ? StatusCode::kNotFound : StatusCode::kFailedPrecondition,
-          Printable(path) + ": " + why};
+          Printable(path) + ": " + reason};
 }
 
 Result<std::string> BodyOf(const std::string& path, Result<Client::Reply> reply) {
   RETURN_IF_ERROR(reply.status());
-  RETURN_IF_ERROR(Verdict(path, reply->code));
+  RETURN_IF_ERROR(CodeToStatus(path, reply->code));
   return std::move(reply->body);
 }
 
 Result<std::string> ReadZnode(Client& client, Op op, const std::string& path) {
   client.BeginRequest(op).Buffer(path).Bool(false);
-  return BodyOf(path, client.Next());
+  return BodyOf(path, client.NextReply());
 }
 
 JsonObject StatJson(const std::string& path, const coord::ZnodeStat& stat) {
@@ -63,29 +63,29 @@ JsonObject StatJson(const std::string& path, const coord::ZnodeStat& stat) {
 
 // A subtree that may not be listed fails the command, after all the rest.
 Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
-  Status refused;
-  for (std::vector<std::string> left{arguments.path}; !left.empty();) {
-    const std::string path = std::move(left.back());
-    left.pop_back();
-    const bool top = path == arguments.path;
-    if (!top) {
-      const std::string_view display_name = arguments.recursive ? std::string_view(path) : coord::LastPartOf(path);
+  Status last_error;
+  for (std::vector<std::string> pending{arguments.path}; !pending.empty();) {
+    const std::string path = std::move(pending.back());
+    pending.pop_back();
+    const bool is_root = path == arguments.path;
+    if (!is_root) {
+      const std::string_view display_name = arguments.recursive ? std::string_view(path) : coord::BaseNameOf(path);
       PrintLine(arguments.json ? JsonObject().AddBytes("path", path).Line() : Printable(display_name));
       if (!arguments.recursive) continue;
     }
     const Result<std::string> body = ReadZnode(client, Op::kGetChildren, path);
     if (!body.ok()) {
-      if (top || body.status().code() == StatusCode::kUnavailable) return body.status();
-      if (body.status().code() != StatusCode::kNotFound) refused = body.status();
+      if (is_root || body.status().code() == StatusCode::kUnavailable) return body.status();
+      if (body.status().code() != StatusCode::kNotFound) last_error = body.status();
       continue;
     }
     JuteReader in(*body);
-    std::vector<std::string_view> names = in.Texts();
-    if (!in.ok()) return client.Garbled();
+    std::vector<std::string_view> names = in.Strings();
+    if (!in.ok()) return client.MalformedReplyError();
     std::sort(names.rbegin(), names.rend());
-    for (const std::string_view name : names) left.push_back(coord::ChildOf(path, name));
+    for (const std::string_view name : names) pending.push_back(coord::ChildOf(path, name));
   }
-  return refused;
+  return last_error;
 }
 
 Status GetZnode(const ZnodeArguments& arguments, Client& client) {
@@ -94,7 +94,7 @@ Status GetZnode(const ZnodeArguments& arguments, Client& client) {
   JuteReader in(*body);
   const std::string data(in.Buffer().value_or(""));
   const coord::ZnodeStat stat = in.Stat();
-  if (!in.ok()) return client.Garbled();
+  if (!in.ok()) return client.MalformedReplyError();
   if (arguments.json) {
     PrintLine(StatJson(arguments.path, stat).AddBytes("data", data).Line());
   } else if (::isatty(STDOUT_FILENO) == 0) {
@@ -111,7 +111,7 @@ Status StatZnode(const ZnodeArguments& arguments, Client& client) {
   RETURN_IF_ERROR(body.status());
   JuteReader in(*body);
   const coord::ZnodeStat stat = in.Stat();
-  if (!in.ok()) return client.Garbled();
+  if (!in.ok()) return client.MalformedReplyError();
   if (arguments.json) {
     PrintLine(StatJson(arguments.path, stat).Line());
     return Status::Ok();
@@ -134,36 +134,36 @@ Status StatZnode(const ZnodeArguments& arguments, Client& client) {
 void QueueWriteRequest(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
   JuteWriter out = client.BeginRequest(Op::kMulti);
   for (const std::int64_t token : arguments.tokens) {
-    out.PartOfMulti(Op::kCheck)
+    out.MultiHeader(Op::kCheck)
         .Buffer(coord::ChildOf("/", coord::kFenceZnodePrefix) + std::to_string(token))
         .Int(coord::kAnyVersion);
   }
-  out.PartOfMulti(op).Buffer(arguments.path);
+  out.MultiHeader(op).Buffer(arguments.path);
   if (op != Op::kDelete) out.Buffer(data);
   if (op == Op::kCreate) {
     out.Acl({}).Int(arguments.sequential ? kSequenceFlag : 0);
   } else {
     out.Int(arguments.version);
   }
-  out.EndOfMulti();
+  out.MultiEnd();
 }
 
 Status WriteZnode(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
   QueueWriteRequest(arguments, op, data, client);
-  const Result<Client::Reply> reply = client.Next();
+  const Result<Client::Reply> reply = client.NextReply();
   if (!reply.ok()) return Status::Unavailable(reply.status().message() + "; the write may or may not have happened");
-  RETURN_IF_ERROR(Verdict(arguments.path, reply->code));
+  RETURN_IF_ERROR(CodeToStatus(arguments.path, reply->code));
   JuteReader in(reply->body);
-  const auto next = [&in] { return in.NextOfMulti() == Op::kError ? static_cast<Code>(in.Int()) : Code::kOk; };
+  const auto next_code = [&in] { return in.NextMultiOp() == Op::kError ? static_cast<Code>(in.Int()) : Code::kOk; };
   for (const std::int64_t token : arguments.tokens) {
-    if (next() != Code::kOk) return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
+    if (next_code() != Code::kOk) return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
   }
-  const Code code = next();
-  const bool of_parent = op == Op::kCreate && code == Code::kNoNode;
-  RETURN_IF_ERROR(Verdict(of_parent ? coord::ParentOf(arguments.path) : arguments.path, code));
-  const std::string path(op == Op::kCreate ? in.Text() : arguments.path);
+  const Code code = next_code();
+  const bool parent_missing = op == Op::kCreate && code == Code::kNoNode;
+  RETURN_IF_ERROR(CodeToStatus(parent_missing ? coord::ParentOf(arguments.path) : arguments.path, code));
+  const std::string path(op == Op::kCreate ? in.String() : arguments.path);
   const JsonObject json = op == Op::kSetData ? StatJson(path, in.Stat()) : JsonObject().AddBytes("path", path);
-  if (!in.ok()) return client.Garbled();
+  if (!in.ok()) return client.MalformedReplyError();
   PrintLine(arguments.json ? json.Line() : op == Op::kCreate ? Printable(path) : "OK");
   return Status::Ok();
 }
@@ -175,7 +175,7 @@ Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
   CatchInterrupts();
   std::fprintf(stderr, "watching %s\n", Printable(arguments.path).c_str());
   for (std::uint64_t printed = 0; Interrupted() == 0; std::fflush(stdout)) {
-    const Result<std::vector<Client::Event>> events = client.Events();
+    const Result<std::vector<Client::Event>> events = client.PollEvents();
     RETURN_IF_ERROR(events.status());
     for (const Client::Event& event : *events) {
       if (event.type < 1 || event.type > std::ssize(kChanges)) continue;
@@ -188,12 +188,12 @@ Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
   return Status::Ok();
 }
 
-Status DoVerb(const ZnodeArguments& arguments, const std::string& data, Client& client) {
+Status RunVerb(const ZnodeArguments& arguments, const std::string& data, Client& client) {
   if (arguments.verb == "create") return WriteZnode(arguments, Op::kCreate, data, client);
   if (arguments.verb == "set") return WriteZnode(arguments, Op::kSetData, data, client);
   if (arguments.verb == "rm") return WriteZnode(arguments, Op::kDelete, data, client);
   client.BeginRequest(Op::kSync).Buffer(arguments.path);
-  RETURN_IF_ERROR(BodyOf(arguments.path, client.Next()).status());
+  RETURN_IF_ERROR(BodyOf(arguments.path, client.NextReply()).status());
   if (arguments.verb == "ls") return ListZnodes(arguments, client);
   if (arguments.verb == "get") return GetZnode(arguments, client);
   return arguments.verb == "stat" ? StatZnode(arguments, client) : WatchZnodes(arguments, client);
@@ -209,11 +209,11 @@ int RunZnode(const ZnodeArguments& arguments) {
   const Result<Ensemble> ensemble = EnsembleOf(arguments);
   if (!ensemble.ok()) return FailToRun(command, ensemble.status().message());
   const Result<std::string> data =
-      arguments.verb == "set" && !arguments.value ? ReadAll() : arguments.value.value_or("");
+      arguments.verb == "set" && !arguments.value ? ReadAllStdin() : arguments.value.value_or("");
   if (!data.ok()) return FailToRun(command, data.status().message());
   const Result<std::unique_ptr<Client>> client = Client::Open(*ensemble);
   if (!client.ok()) return FailToRun(command, client.status().message() + "; is that a port of --listen-zookeeper?");
-  const Status status = DoVerb(arguments, *data, **client);
+  const Status status = RunVerb(arguments, *data, **client);
   return status.ok() ? kExitGood : Fail(command, status);
 }
 

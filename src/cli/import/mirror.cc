@@ -22,7 +22,7 @@ class Mirror {
  public:
   Mirror(const MirrorArguments& arguments, client::EtcdClient& from, client::EtcdClient& to)
       : from_(from), to_(to), prefix_(arguments.prefix), to_prefix_(arguments.to_prefix) {
-    if (to_prefix_.empty() && !arguments.to_the_root) to_prefix_ = prefix_;
+    if (to_prefix_.empty() && !arguments.strip_prefix) to_prefix_ = prefix_;
     const std::string everything("\0", 1);
     range_ = prefix_.empty() ? KeyInterval{everything, everything} : KeyInterval{prefix_, PrefixEnd(prefix_)};
     patience_.interrupted = [] { return false; };
@@ -121,7 +121,7 @@ class Mirror {
 }  // namespace
 
 int RunMirror(const MirrorArguments& arguments) {
-  if (arguments.to_the_root && !arguments.to_prefix.empty()) {
+  if (arguments.strip_prefix && !arguments.to_prefix.empty()) {
     return FailToRun("make-mirror", "--dest-prefix and --no-dest-prefix exclude each other");
   }
   const Result<std::unique_ptr<client::EtcdClient>> from = MakeClient(arguments.from);
@@ -142,7 +142,7 @@ void AddMirror(CLI::App& app, Action* action) {
       ->required();
   command->add_option("--prefix", arguments->prefix, "only the keys that begin with it");
   command->add_option("--dest-prefix", arguments->to_prefix, "what they begin with there instead");
-  command->add_flag("--no-dest-prefix", arguments->to_the_root, "without the prefix there");
+  command->add_flag("--no-dest-prefix", arguments->strip_prefix, "without the prefix there");
   command->add_option("--rev", arguments->revision, "only the changes from this revision on; 0 = all keys first")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
   AddConnectionOptions(*command, &arguments->from);

@@ -16,7 +16,7 @@ struct MirrorArguments {
   ConnectionArguments to;
   std::string prefix;
   std::string to_prefix;
-  bool to_the_root = false;
+  bool strip_prefix = false;
   std::int64_t revision = 0;
 };
 

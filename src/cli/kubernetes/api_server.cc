@@ -16,7 +16,7 @@ namespace {
 using ObjectFields = std::map<std::string, std::string>;
 
 // Of a JSON object: texts without their quotes, other values as they stand. Empty if it is none.
-ObjectFields FieldsIn(std::string_view text) {
+ObjectFields ParseJsonObject(std::string_view text) {
   namespace json = frontend::json;
   json::Document document{text, {}};
   std::string error;
@@ -32,14 +32,14 @@ ObjectFields FieldsIn(std::string_view text) {
 }
 
 // Kubernetes leaves a 0 out.
-int ReplicasIn(std::string_view object) {
-  const std::string digits = FieldsIn(object)["replicas"];
+int ParseReplicasField(std::string_view object) {
+  const std::string digits = ParseJsonObject(object)["replicas"];
   int replicas = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), replicas);
   return replicas;
 }
 
-Result<std::string> WordInFile(const std::string& file) {
+Result<std::string> ReadFirstWord(const std::string& file) {
   std::string word;
   if (std::ifstream(file) >> word) return word;
   return Status::FailedPrecondition("cannot read " + file + ": the pod needs its service account's token mounted");
@@ -47,7 +47,7 @@ Result<std::string> WordInFile(const std::string& file) {
 
 }  // namespace
 
-Result<ApiServer> ApiServer::Open(const std::string& account, const PodNames& names) {
+Result<ApiServer> ApiServer::Open(const std::string& account_dir, const PodNames& names) {
   const char* const host = std::getenv("KUBERNETES_SERVICE_HOST");
   const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
   if (host == nullptr || port == nullptr) {
@@ -57,10 +57,10 @@ Result<ApiServer> ApiServer::Open(const std::string& account, const PodNames& na
   }
   const Result<env::HostPort> address = env::ParseHostPort(std::string("[") + host + "]:" + port);
   if (!address.ok()) return Status::InvalidArgument("KUBERNETES_SERVICE_HOST: " + address.status().message());
-  const Result<std::string> space = WordInFile(account + "/namespace");
-  if (!space.ok()) return space.status();
+  const Result<std::string> k8s_namespace = ReadFirstWord(account_dir + "/namespace");
+  if (!k8s_namespace.ok()) return k8s_namespace.status();
   env::TlsOptions options;
-  options.ca_file = account + "/ca.crt";
+  options.ca_file = account_dir + "/ca.crt";
   Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(std::move(options));
   if (!tls.ok()) return tls.status();
   ApiServer api;
@@ -68,14 +68,14 @@ Result<ApiServer> ApiServer::Open(const std::string& account, const PodNames& na
   api.endpoint_.port = address->port;
   api.endpoint_.tls = *std::move(tls);
   api.names_ = names;
-  api.token_file_ = account + "/token";
-  api.scale_path_ = "/apis/apps/v1/namespaces/" + *space + "/statefulsets/" + names.set() + "/scale";
-  api.record_path_ = "/api/v1/namespaces/" + *space + "/configmaps/" + names.set() + "-cluster";
+  api.token_file_ = account_dir + "/token";
+  api.scale_path_ = "/apis/apps/v1/namespaces/" + *k8s_namespace + "/statefulsets/" + names.stateful_set() + "/scale";
+  api.record_path_ = "/api/v1/namespaces/" + *k8s_namespace + "/configmaps/" + names.stateful_set() + "-cluster";
   return api;
 }
 
 Result<std::string> ApiServer::SendRequest(const std::string& method, const std::string& path, const std::string& body) const {
-  const Result<std::string> token = WordInFile(token_file_);
+  const Result<std::string> token = ReadFirstWord(token_file_);
   if (!token.ok()) return token.status();
   const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();
   // In 1.0 the answer comes without chunks.
@@ -85,39 +85,39 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
     request += "Content-Type: application/merge-patch+json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n";
   }
   const Result<std::string> response = HttpAsk(endpoint_, request + "\r\n" + body);
-  const std::string who = "the API server at " + host;
-  if (!response.ok()) return Status::Unavailable(who + ": " + response.status().message());
-  const std::size_t gap = response->find("\r\n\r\n");
-  if (gap == std::string::npos) return Status::Unavailable(who + ": half an answer");
+  const std::string error_prefix = "the API server at " + host;
+  if (!response.ok()) return Status::Unavailable(error_prefix + ": " + response.status().message());
+  const std::size_t header_end = response->find("\r\n\r\n");
+  if (header_end == std::string::npos) return Status::Unavailable(error_prefix + ": half an answer");
   const std::string code = response->substr(response->find(' ') + 1, 3);
-  std::string content = response->substr(gap + 4);
-  ObjectFields fields = FieldsIn(content);
+  std::string content = response->substr(header_end + 4);
+  ObjectFields fields = ParseJsonObject(content);
   if (code != "200") {
     return Status(code == "409" ? StatusCode::kAborted : StatusCode::kUnavailable,
-                  who + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
+                  error_prefix + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
   }
   // It must not pass for a record that is empty.
-  if (!fields.contains("metadata")) return Status::Unavailable(who + ": half an answer");
+  if (!fields.contains("metadata")) return Status::Unavailable(error_prefix + ": half an answer");
   return content;
 }
 
-Result<Scale> ApiServer::ReadScale() const {
+Result<StatefulSetScale> ApiServer::ReadScale() const {
   const Result<std::string> response = SendRequest("GET", scale_path_);
   if (!response.ok()) return response.status();
-  ObjectFields fields = FieldsIn(*response);
-  return Scale{ReplicasIn(fields["spec"]), ReplicasIn(fields["status"])};
+  ObjectFields fields = ParseJsonObject(*response);
+  return StatefulSetScale{ParseReplicasField(fields["spec"]), ParseReplicasField(fields["status"])};
 }
 
-Result<Record> ApiServer::ReadRecord() const {
+Result<ClusterRecord> ApiServer::ReadRecord() const {
   const Result<std::string> response = SendRequest("GET", record_path_);
   if (!response.ok()) return response.status();
-  ObjectFields fields = FieldsIn(*response);
-  Result<Record> record = DecodeRecord(FieldsIn(fields["data"]), names_);
-  if (record.ok()) record->version = FieldsIn(fields["metadata"])["resourceVersion"];
+  ObjectFields fields = ParseJsonObject(*response);
+  Result<ClusterRecord> record = DecodeRecord(ParseJsonObject(fields["data"]), names_);
+  if (record.ok()) record->resource_version = ParseJsonObject(fields["metadata"])["resourceVersion"];
   return record;
 }
 
-Status ApiServer::Change(const Record& before, const Record& after) const {
+Status ApiServer::UpdateRecord(const ClusterRecord& before, const ClusterRecord& after) const {
   if (before == after) return Status::Ok();
   ObjectFields values;
   for (const auto& [key, value] : EncodeRecord(before, names_)) values[key] = "null";
@@ -125,7 +125,7 @@ Status ApiServer::Change(const Record& before, const Record& after) const {
   std::string data;
   for (const auto& [key, value] : values)
     data.append(data.empty() ? "" : ",").append(JsonString(key)).append(":").append(value);
-  const std::string metadata = JsonObject().Add("resourceVersion", before.version).Line();
+  const std::string metadata = JsonObject().Add("resourceVersion", before.resource_version).Line();
   return SendRequest("PATCH", record_path_, R"({"metadata":)" + metadata + R"(,"data":{)" + data + "}}").status();
 }
 

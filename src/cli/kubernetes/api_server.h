@@ -13,21 +13,21 @@
 
 namespace quorate::cli::kubernetes {
 
-struct Scale {
-  int replicas = 0;  // that are wanted
-  int pods = 0;      // that there are
+struct StatefulSetScale {
+  int desired_replicas = 0;  // that are wanted
+  int current_pods = 0;      // that there are
 };
 
 class ApiServer {
  public:
   // The one of KUBERNETES_SERVICE_HOST and _PORT; `account` is the folder with token, ca.crt and namespace. Asks
   // nothing yet.
-  static Result<ApiServer> Open(const std::string& account, const PodNames& names);
+  static Result<ApiServer> Open(const std::string& account_dir, const PodNames& names);
 
-  Result<Scale> ReadScale() const;
-  Result<Record> ReadRecord() const;
+  Result<StatefulSetScale> ReadScale() const;
+  Result<ClusterRecord> ReadRecord() const;
   // Writes what differs, if anything. ABORTED: somebody has written since `before` was read.
-  Status Change(const Record& before, const Record& after) const;
+  Status UpdateRecord(const ClusterRecord& before, const ClusterRecord& after) const;
 
  private:
   Result<std::string> SendRequest(const std::string& method, const std::string& path, const std::string& body = {}) const;

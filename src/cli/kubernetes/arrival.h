@@ -16,7 +16,7 @@ namespace quorate::cli::kubernetes {
 
 // Returns when the volume has a member to run, or `termination` is asked for. FAILED_PRECONDITION: it has one of a
 // cluster that the record does not know.
-Status Arrive(Pod& pod, Termination& termination);
+Status BootstrapVolume(Pod& pod, TerminationSignal& termination);
 
 // Opens the volume, and makes pod 0 the first member of a new cluster in place of the recorded one. `from` is a
 // snapshot, or a folder of which the newest is taken. FAILED_PRECONDITION: the StatefulSet has pods.

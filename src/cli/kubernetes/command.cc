@@ -17,7 +17,7 @@ namespace {
 
 struct PodArguments {
   std::string config_file;
-  std::string account = "/var/run/secrets/kubernetes.io/serviceaccount";
+  std::string account_dir = "/var/run/secrets/kubernetes.io/serviceaccount";
   std::string listen_probes;
   std::string backup;
   std::optional<Revision> bump;
@@ -25,7 +25,7 @@ struct PodArguments {
 
 Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
   Settings settings;
-  RETURN_IF_ERROR(FillSettings(arguments.config_file, &settings));
+  RETURN_IF_ERROR(LoadSettings(arguments.config_file, &settings));
   for (const char* flag : {"initial-cluster", "initial-cluster-state", "join"}) {
     if (!settings.origins.contains(flag)) continue;
     return Status::InvalidArgument(settings.origins.at(flag) + ": the pods find each other by themselves; leave " +
@@ -43,9 +43,9 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
 Status OpenPod(const PodArguments& arguments, Pod* pod) {
   Result<server::ServeConfig> config = PodConfig(arguments);
   if (!config.ok()) return config.status();
-  Result<PodNames> names = PodNames::Of(config->name, config->advertise_peer);
+  Result<PodNames> names = PodNames::Parse(config->name, config->advertise_peer);
   if (!names.ok()) return names.status();
-  Result<ApiServer> api = ApiServer::Open(arguments.account, *names);
+  Result<ApiServer> api = ApiServer::Open(arguments.account_dir, *names);
   if (!api.ok()) return api.status();
   pod->config = *std::move(config);
   pod->names = *std::move(names);
@@ -55,23 +55,23 @@ Status OpenPod(const PodArguments& arguments, Pod* pod) {
 
 // One member after another, as long as the pod lives.
 Status ServeInPod(const PodArguments& arguments) {
-  Termination termination;
+  TerminationSignal termination;
   Pod pod;
   RETURN_IF_ERROR(OpenPod(arguments, &pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   for (;;) {
-    RETURN_IF_ERROR(Arrive(pod, termination));
+    RETURN_IF_ERROR(BootstrapVolume(pod, termination));
     if (termination.requested()) return Status::Ok();
-    const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
-    if (!owner.ok()) return owner.status();
+    const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
+    if (!identity.ok()) return identity.status();
     RunningMember member(pod);
-    PodController controller(pod, *owner, member, termination);
-    std::thread beside([&controller] { controller.Run(); });
-    Status ended = member.Run();
-    beside.join();
-    if (!member.dismissed() && !controller.outdated()) return ended;
+    PodController controller(pod, *identity, member, termination);
+    std::thread controller_thread([&controller] { controller.Run(); });
+    Status result = member.Run();
+    controller_thread.join();
+    if (!member.removed() && !controller.superseded()) return result;
     LogInfo(pod.config.name + " has left the cluster");
-    if (member.dismissed()) RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
+    if (member.removed()) RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
   }
 }
 
@@ -92,7 +92,7 @@ void AddKubernetes(CLI::App& app, Action* action) {
     command->add_option("--config", arguments->config_file, "a TOML file with the flags of `quorate serve`")
         ->envname("QUORATE_CONFIG");
     command
-        ->add_option("--service-account", arguments->account,
+        ->add_option("--service-account", arguments->account_dir,
                      "the folder with token, ca.crt and namespace, if not the kubelet's")
         ->envname("QUORATE_SERVICE_ACCOUNT");
     command->footer(
@@ -100,9 +100,9 @@ void AddKubernetes(CLI::App& app, Action* action) {
         "QUORATE_NAME is the pod's name, QUORATE_ADVERTISE_PEER its address in the\n"
         "headless service, QUORATE_DATA_DIR its volume.");
     command->callback([=] {
-      *action = [=, words = "kubernetes " + name] {
-        const Status ended = run(*arguments);
-        return ended.ok() ? kExitGood : FailToRun(words, ended.message());
+      *action = [=, command_name = "kubernetes " + name] {
+        const Status result = run(*arguments);
+        return result.ok() ? kExitGood : FailToRun(command_name, result.message());
       };
     });
     return command;

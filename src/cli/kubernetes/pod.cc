@@ -16,23 +16,23 @@ sigset_t OnlySigterm() {
 
 }  // namespace
 
-Termination::Termination() {
+TerminationSignal::TerminationSignal() {
   const sigset_t set = OnlySigterm();
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
 }
 
-void Termination::Pause(std::chrono::milliseconds time) {
+void TerminationSignal::WaitFor(std::chrono::milliseconds timeout) {
   const sigset_t set = OnlySigterm();
-  const timespec limit{time.count() / 1000, time.count() % 1000 * 1'000'000};
+  const timespec limit{timeout.count() / 1000, timeout.count() % 1000 * 1'000'000};
   if (sigtimedwait(&set, nullptr, &limit) == SIGTERM) requested_ = true;
 }
 
-void Hindrance::Note(const Status& status) {
+void StallLogger::Report(const Status& status) {
   if (status.code() == StatusCode::kAborted) return;  // another pod wrote first
   const auto now = std::chrono::steady_clock::now();
-  if (status.message() == last_message_ && now < again_) return;
+  if (status.message() == last_message_ && now < next_log_time_) return;
   last_message_ = status.message();
-  again_ = now + std::chrono::minutes(1);
+  next_log_time_ = now + std::chrono::minutes(1);
   if (!status.ok()) LogWarn(last_message_);
 }
 

@@ -21,11 +21,11 @@ struct Pod {
 };
 
 // SIGTERM, kept from the member: it may have to vote on its own removal first. Made before there are threads.
-class Termination {
+class TerminationSignal {
  public:
-  Termination();
+  TerminationSignal();
   // Sleeps so long, or until it comes.
-  void Pause(std::chrono::milliseconds time);
+  void WaitFor(std::chrono::milliseconds timeout);
   bool requested() const { return requested_; }
 
  private:
@@ -33,13 +33,13 @@ class Termination {
 };
 
 // Logs why a loop does not get on: when the reason is another, and each minute.
-class Hindrance {
+class StallLogger {
  public:
-  void Note(const Status& status);
+  void Report(const Status& status);
 
  private:
   std::string last_message_;
-  std::chrono::steady_clock::time_point again_;
+  std::chrono::steady_clock::time_point next_log_time_;
 };
 
 }  // namespace quorate::cli::kubernetes

@@ -18,19 +18,19 @@
 
 namespace quorate::cli::kubernetes {
 
-struct Record {
-  std::string version;                         // of the ConfigMap when it was read
+struct ClusterRecord {
+  std::string resource_version;                         // of the ConfigMap when it was read
   ClusterId cluster;                           // 0: not founded
-  std::set<ClusterId> replaces;                // those that a restore has ended
+  std::set<ClusterId> replaced_clusters;                // those that a restore has ended
   std::map<int, ReplicaId> pods;               // by each pod: which member it is, or asks to be
   std::map<ReplicaId, env::HostPort> members;  // by the leader
   std::set<ReplicaId> removed;                 // by the leader: those of `pods` that are no members any more
-  friend bool operator==(const Record&, const Record&) = default;
+  friend bool operator==(const ClusterRecord&, const ClusterRecord&) = default;
 };
 
 using RecordData = std::map<std::string, std::string>;
-RecordData EncodeRecord(const Record& record, const PodNames& names);
+RecordData EncodeRecord(const ClusterRecord& record, const PodNames& names);
 // Keys of others are passed over. INVALID_ARGUMENT names one of ours that cannot be read.
-Result<Record> DecodeRecord(const RecordData& data, const PodNames& names);
+Result<ClusterRecord> DecodeRecord(const RecordData& data, const PodNames& names);
 
 }  // namespace quorate::cli::kubernetes

@@ -17,27 +17,27 @@ namespace quorate::cli::kubernetes {
 
 struct MembershipState {  // the cluster as one member sees it
   bool has_leader = false;
-  bool leads = false;     // and has executed all that was decided before
-  bool changing = false;  // from one set of voters to another
+  bool is_leader = false;     // and has executed all that was decided before
+  bool in_joint_config = false;  // from one set of voters to another
   std::map<ReplicaId, env::HostPort> members;
   std::set<ReplicaId> removed;
   std::set<ReplicaId> voters;
-  std::set<ReplicaId> reached;  // itself among them
+  std::set<ReplicaId> reachable;  // itself among them
 
   // The vote of nobody who was removed still counts.
-  bool Settled() const;
+  bool IsStable() const;
   friend bool operator==(const MembershipState&, const MembershipState&) = default;
 };
 
 struct MemberChange {
   int ordinal = 0;
-  ReplicaId goes, comes;  // one of them may be 0
+  ReplicaId to_remove, to_add;  // one of them may be 0
   friend bool operator==(const MemberChange&, const MemberChange&) = default;
 };
 
 // Any one of them is safe now; the most urgent first. `pods` is the record's, read after `standing` was seen: so a
 // change that comes too late names a member that is gone or an address that is taken, and is refused.
-std::vector<MemberChange> PossibleChanges(const MembershipState& state, const PodNames& names, int replicas,
+std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const PodNames& names, int replicas,
                                           const std::map<int, ReplicaId>& pods);
 
 }  // namespace quorate::cli::kubernetes

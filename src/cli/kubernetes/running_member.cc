@@ -13,27 +13,27 @@
 namespace quorate::cli::kubernetes {
 namespace {
 
-MembershipState ReadMembershipState(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+MembershipState ReadMembershipState(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
   const coord::ClusterView view = host.backend().cluster();
   const consensus::Membership& membership = host.group().membership();
   MembershipState state;
   state.has_leader = static_cast<bool>(view.leader);
-  state.leads = view.leader == view.self && host.catch_up_state().now() &&
+  state.is_leader = view.leader == view.self && host.catch_up_state().caught_up() &&
                    host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
-  state.changing = !membership.outgoing.empty();
+  state.in_joint_config = !membership.outgoing.empty();
   for (const server::Member& member : server::AddressesOf(host.backend().members()))
     state.members[member.id] = member.peer;
   for (const ReplicaId id : host.machine().removed_members()) state.removed.insert(id);
   state.voters = {membership.voters.begin(), membership.voters.end()};
-  state.reached = linked;
-  state.reached.insert(view.self);
+  state.reachable = connected_peers;
+  state.reachable.insert(view.self);
   return state;
 }
 
 coord::CommandBody CommandFor(const MemberChange& change, const std::string& url) {
-  if (!change.comes) return coord::RemoveMember{change.goes};
-  if (!change.goes) return coord::AddMember{change.comes, {url}, false};
-  return coord::ReplaceMember{change.goes, change.comes, {url}};
+  if (!change.to_add) return coord::RemoveMember{change.to_remove};
+  if (!change.to_remove) return coord::AddMember{change.to_add, {url}, false};
+  return coord::ReplaceMember{change.to_remove, change.to_add, {url}};
 }
 
 bool HasSpaceReplicas(const coord::SpaceTable& table, ReplicaId member) {
@@ -47,35 +47,35 @@ Status RunningMember::Run() {
   server::ServeConfig config = pod_.config;
   config.data_dir = pod_.volume.Path(Volume::kMember);
   server::NodeParts parts;
-  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& linked) { OnPeriodicTasks(host, linked); };
-  parts.on_dismissed = [this] { dismissed_ = true; };
-  Status ended = server::RunNode(config, std::move(parts));
+  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& connected_peers) { OnPeriodicTasks(host, connected_peers); };
+  parts.on_dismissed = [this] { removed_ = true; };
+  Status result = server::RunNode(config, std::move(parts));
   const std::lock_guard lock(mutex_);
-  ended_ = true;
-  news_.notify_all();
-  return ended;
+  exited_ = true;
+  state_changed_.notify_all();
+  return result;
 }
 
-void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
   std::unique_lock lock(mutex_);
-  if (std::exchange(stop_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
-  if (!state_) state_ = ReadMembershipState(host, linked);
-  const std::optional<MemberChange> change = std::exchange(change_, std::nullopt);
+  if (std::exchange(stop_requested_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
+  if (!state_) state_ = ReadMembershipState(host, connected_peers);
+  const std::optional<MemberChange> change = std::exchange(pending_change_, std::nullopt);
   lock.unlock();
-  news_.notify_all();
+  state_changed_.notify_all();
   if (change) Submit(host, *change);
 }
 
 // Not through the backend: as etcd, it takes nobody in while anybody is away, so two lost volumes of five would wait
 // for each other. But who leaves with copies of spaces does go that way, on which it is emptied first.
 void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
-  coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.Peer(change.ordinal)))};
+  coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.PeerAddress(change.ordinal)))};
   const auto set_outcome = [this](const Status& status) {
     const std::lock_guard lock(mutex_);
     outcome_ = status;
-    news_.notify_all();
+    state_changed_.notify_all();
   };
-  if (!change.comes && HasSpaceReplicas(host.machine().spaces(), change.goes)) {
+  if (!change.to_add && HasSpaceReplicas(host.machine().spaces(), change.to_remove)) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
     return host.backend().Propose(context, std::move(command), [set_outcome](const Result<coord::CommandOutcome>& outcome) {
@@ -93,21 +93,21 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
 std::optional<MembershipState> RunningMember::WaitForState() {
   std::unique_lock lock(mutex_);
   state_.reset();
-  news_.wait(lock, [this] { return state_ || ended_; });
+  state_changed_.wait(lock, [this] { return state_ || exited_; });
   return state_;
 }
 
 Status RunningMember::Propose(const MemberChange& change) {
   std::unique_lock lock(mutex_);
-  change_ = change;
+  pending_change_ = change;
   outcome_.reset();
-  news_.wait(lock, [this] { return outcome_ || ended_; });
+  state_changed_.wait(lock, [this] { return outcome_ || exited_; });
   return outcome_.value_or(Status::Unavailable("this member has stopped"));
 }
 
 void RunningMember::Stop() {
   const std::lock_guard lock(mutex_);
-  stop_ = true;
+  stop_requested_ = true;
 }
 
 }  // namespace quorate::cli::kubernetes

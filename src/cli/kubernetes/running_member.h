@@ -23,7 +23,7 @@ class RunningMember {
   // As server::RunNode.
   Status Run();
   // After Run: it was removed, or set back.
-  bool dismissed() const { return dismissed_; }
+  bool removed() const { return removed_; }
 
   // Waits for the member's next chores. Nothing: it has ended.
   std::optional<MembershipState> WaitForState();
@@ -33,18 +33,18 @@ class RunningMember {
   void Stop();
 
  private:
-  void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& linked);
+  void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers);
   void Submit(host::GroupHost& host, const MemberChange& change);
 
   const Pod& pod_;
-  bool dismissed_ = false;
+  bool removed_ = false;
   std::mutex mutex_;  // of all below
-  std::condition_variable news_;
+  std::condition_variable state_changed_;
   std::optional<MembershipState> state_;
-  std::optional<MemberChange> change_;
+  std::optional<MemberChange> pending_change_;
   std::optional<Status> outcome_;
-  bool stop_ = false;
-  bool ended_ = false;
+  bool stop_requested_ = false;
+  bool exited_ = false;
 };
 
 }  // namespace quorate::cli::kubernetes

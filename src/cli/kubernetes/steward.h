@@ -15,29 +15,29 @@ namespace quorate::cli::kubernetes {
 
 class PodController {
  public:
-  PodController(const Pod& pod, Owner owner, RunningMember& member, Termination& termination)
-      : pod_(pod), owner_(owner), member_(member), termination_(termination) {}
+  PodController(const Pod& pod, MemberIdentity identity, RunningMember& member, TerminationSignal& termination)
+      : pod_(pod), identity_(identity), member_(member), termination_(termination) {}
 
   // Until the member has ended, or was told to.
   void Run();
   // After Run: the record says that this member, or its cluster, is over.
-  bool outdated() const { return outdated_; }
+  bool superseded() const { return superseded_; }
 
  private:
   bool MayStop();
-  Status Tend(const MembershipState& state);
-  Status Resize(const MembershipState& state, const Record& record, int replicas);
-  Status CheckMajority(const MembershipState& state, const Record& record, int replicas) const;
+  Status Reconcile(const MembershipState& state);
+  Status Resize(const MembershipState& state, const ClusterRecord& record, int replicas);
+  Status CheckMajority(const MembershipState& state, const ClusterRecord& record, int replicas) const;
 
   const Pod& pod_;
-  const Owner owner_;
+  const MemberIdentity identity_;
   RunningMember& member_;
-  Termination& termination_;
-  std::chrono::steady_clock::time_point due_;  // the next round
-  int unanswered_ = 0;                         // questions for `replicas` since SIGTERM
+  TerminationSignal& termination_;
+  std::chrono::steady_clock::time_point next_reconcile_;  // the next round
+  int failed_scale_reads_ = 0;                         // questions for `replicas` since SIGTERM
   bool recorded_ = false;                      // the record was seen to know this member
   bool leaving_ = false;
-  bool outdated_ = false;
+  bool superseded_ = false;
 };
 
 }  // namespace quorate::cli::kubernetes

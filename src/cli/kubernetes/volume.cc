@@ -24,8 +24,8 @@ Status Volume::Open(const std::string& root) {
   return disk_->Lock("lock");
 }
 
-Result<Owner> Volume::OwnerOf(const std::string& folder) const {
-  if (!disk_->Exists(folder + "/cluster")) return Owner();
+Result<MemberIdentity> Volume::ReadIdentity(const std::string& folder) const {
+  if (!disk_->Exists(folder + "/cluster")) return MemberIdentity();
   const Result<std::unique_ptr<env::File>> file = disk_->Open(folder + "/cluster");
   if (!file.ok()) return file.status();
   const Result<std::uint64_t> size = (*file)->Size();
@@ -34,7 +34,7 @@ Result<Owner> Volume::OwnerOf(const std::string& folder) const {
   if (!content.ok()) return content.status();
   const Result<server::ClusterFile> decoded = server::DecodeClusterFile(*content);
   if (!decoded.ok()) return decoded.status();
-  return Owner{decoded->cluster, decoded->self};
+  return MemberIdentity{decoded->cluster, decoded->self};
 }
 
 Status Volume::Delete(const std::string& folder) const {
@@ -43,7 +43,7 @@ Status Volume::Delete(const std::string& folder) const {
   return error ? env::FileFailure(Path(folder), "remove", error.value()) : Status::Ok();
 }
 
-Status Volume::MakeNext(server::ServeConfig config) {
+Status Volume::CreateNext(server::ServeConfig config) {
   RETURN_IF_ERROR(Delete(kNext));
   config.data_dir = Path(kNext);
   const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config.data_dir, executor_);

@@ -20,7 +20,7 @@
 
 namespace quorate::cli::kubernetes {
 
-struct Owner {  // of a data directory; both 0: there is none
+struct MemberIdentity {  // of a data directory; both 0: there is none
   ClusterId cluster;
   ReplicaId member;
 };
@@ -35,10 +35,10 @@ class Volume {
   Status Open(const std::string& root);
 
   std::string Path(const std::string& folder) const { return root_ + "/" + folder; }
-  Result<Owner> OwnerOf(const std::string& folder) const;
+  Result<MemberIdentity> ReadIdentity(const std::string& folder) const;
   Status Delete(const std::string& folder) const;
   // next/, with the identities and members of `config`.
-  Status MakeNext(server::ServeConfig config);
+  Status CreateNext(server::ServeConfig config);
   Status ActivateNext();
   // member/, if there is one, in place of what `folder` held.
   Status SetAside(const std::string& folder);

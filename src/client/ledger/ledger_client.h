@@ -22,14 +22,14 @@ class LedgerClient {
 
   Result<txn::LedgerIdentity> Identify();
   Result<txn::Entry> Begin(const txn::BeginArguments& arguments);
-  struct Decided {
+  struct Decision {
     txn::Outcome outcome = txn::Outcome::kOpen;
     bool repeated = false;
     bool compares_failed = false;
     bool adopted = false;  // a person's word on what the store did not know
   };
   // `program`: its compares and operations; null: none.
-  Result<Decided> Decide(const txn::DecideArguments& arguments, const quorate::v1::DecideRequest* program = nullptr);
+  Result<Decision> Decide(const txn::DecideArguments& arguments, const quorate::v1::DecideRequest* program = nullptr);
   Result<std::vector<txn::Entry>> Read(const txn::KeyRange& range, std::int64_t limit = 0);
   Result<std::vector<txn::Entry>> ReadAttempts(const std::vector<std::string>& ids);
   Result<std::vector<txn::Entry>> ReadOpen(std::int64_t limit);
@@ -39,7 +39,7 @@ class LedgerClient {
   Result<bool> Write(const txn::StoreTransaction& transaction);
   // A person has looked at the restored store. False: it was not restored.
   Result<bool> AcceptRestored();
-  void ForgetIdentity() { identity_.reset(); }  // it may have changed: the next call asks
+  void InvalidateIdentity() { identity_.reset(); }  // it may have changed: the next call asks
 
  private:
   Status Run(txn::LedgerCall* call, const quorate::v1::DecideRequest* program);

@@ -22,9 +22,9 @@ struct StoreAccess {
   ClientOptions options;
 };
 
-class SpaceSteps {
+class SpaceTxnClient {
  public:
-  SpaceSteps(StoreAccess store, std::vector<dtx::Steps::OfSpace> spaces, std::uint64_t limit_ms);
+  SpaceTxnClient(StoreAccess store, std::vector<dtx::Steps::SpaceSteps> spaces, std::uint64_t limit_ms);
 
   Result<v1::RunResponse> Run(const std::string& id, bool classic);
   bool may_have_run() const { return may_have_run_; }  // when that has failed
@@ -35,13 +35,13 @@ class SpaceSteps {
 
  private:
   Status AddParts(google::protobuf::RepeatedPtrField<v1::Part>* parts);
-  Result<std::string> SignIn(const dtx::Steps::OfSpace& space);
+  Result<std::string> Authenticate(const dtx::Steps::SpaceSteps& space);
   Result<v1::RunResponse> Send(std::string_view path, const google::protobuf::MessageLite& request);
-  Status Persist(const std::string& space, ClientOptions options, const std::function<Status(EtcdClient&)>& call);
+  Status RetryAcrossMembers(const std::string& space, ClientOptions options, const std::function<Status(EtcdClient&)>& call);
 
   StoreAccess store_;  // who is asked next comes first
-  const std::vector<dtx::Steps::OfSpace> spaces_;
-  const std::uint64_t end_ns_;
+  const std::vector<dtx::Steps::SpaceSteps> spaces_;
+  const std::uint64_t deadline_ns_;
   bool may_have_run_ = false;
 };
 

@@ -19,28 +19,28 @@ std::string Hex(std::int64_t number) {
   return {text, end};
 }
 
-class Waiting final : public Client::Core::Operation {
+class AcquireOperation final : public Client::Core::Operation {
  public:
-  Waiting(Client::Core& core, Acquire what, Callback<Held> then, CallOptions options)
-      : Operation(core, std::move(options)), what_(std::move(what)), then_(std::move(then)) {}
+  AcquireOperation(Client::Core& core, Acquire request, Callback<Held> then, CallOptions options)
+      : Operation(core, std::move(options)), request_(std::move(request)), then_(std::move(then)) {}
 
  private:
   void OnBegin() override {
-    BeginLease(core(), {what_.ttl}, Next<Lease>([this](Lease& lease) {
+    BeginLease(core(), {request_.ttl}, OnSuccess<Lease>([this](Lease& lease) {
                  lease_.emplace(std::move(lease));
-                 Enter();
+                 CreateKey();
                }),
                {});
   }
 
-  void Enter() {
-    key_ = what_.name + "/" + Hex(lease_->id());
+  void CreateKey() {
+    key_ = request_.name + "/" + Hex(lease_->id());
     // Nobody else writes this key, so that a repetition finds what the first try has done.
     SendWithMethod(core(), {path::kTxn, true},
-          Txn().If(Missing(key_)).Then(Put{key_, what_.value, lease_->id()}).Else(Get{key_}),
-          Next<Committed>([this](const Committed& entered) {
-            revision_ = entered.revision;
-            if (!entered.succeeded && !ReadExistingRevision(entered)) {
+          Txn().If(Missing(key_)).Then(Put{key_, request_.value, lease_->id()}).Else(Get{key_}),
+          OnSuccess<Committed>([this](const Committed& committed) {
+            revision_ = committed.revision;
+            if (!committed.succeeded && !ReadExistingRevision(committed)) {
               return End({ErrorCode::kInternal, "the answer lacks the key that it found"});
             }
             FindPredecessor();
@@ -48,67 +48,67 @@ class Waiting final : public Client::Core::Operation {
   }
 
   // Of the first try, which came through although its answer did not.
-  bool ReadExistingRevision(const Committed& entered) {
-    const auto* own = entered.results.empty() ? nullptr : std::get_if<Found>(&entered.results.front().answer);
-    if (own == nullptr || own->items.empty()) return false;
-    revision_ = own->items.front().create_revision;
+  bool ReadExistingRevision(const Committed& committed) {
+    const auto* own_key = committed.results.empty() ? nullptr : std::get_if<Found>(&committed.results.front().answer);
+    if (own_key == nullptr || own_key->items.empty()) return false;
+    revision_ = own_key->items.front().create_revision;
     return true;
   }
 
   void FindPredecessor() {
-    Get ahead{Keys::Prefix(what_.name + "/")};
-    ahead.max_create_revision = revision_ - 1;
-    ahead.sort = SortBy::kCreateRevision;
-    ahead.descending = ahead.keys_only = true;
-    ahead.limit = 1;
-    SendRequest(core(), ahead, Next<Found>([this](const Found& found) {
-          if (const KeyValue* before = found.first()) return WaitFor(before->key, found.revision + 1);
-          MakeSure();
+    Get query{Keys::Prefix(request_.name + "/")};
+    query.max_create_revision = revision_ - 1;
+    query.sort = SortBy::kCreateRevision;
+    query.descending = query.keys_only = true;
+    query.limit = 1;
+    SendRequest(core(), query, OnSuccess<Found>([this](const Found& found) {
+          if (const KeyValue* predecessor = found.first()) return WaitForDeletion(predecessor->key, found.revision + 1);
+          ConfirmOwnership();
         }));
   }
 
-  void WaitFor(const std::string& key, std::int64_t from_revision) {
-    Watch gone{key, from_revision};
-    gone.without_puts = true;
-    before_ = BeginWatch(core(), gone, [self = shared_from_this(), this](const Reply<Changes>& changes) {
+  void WaitForDeletion(const std::string& key, std::int64_t from_revision) {
+    Watch watch{key, from_revision};
+    watch.without_puts = true;
+    predecessor_watch_ = BeginWatch(core(), watch, [self = shared_from_this(), this](const Reply<Changes>& changes) {
       if (ended()) return;
       const bool recheck = changes.ok() || changes.error().code == ErrorCode::kOutOfRange;  // compacted meanwhile
       if (!recheck) return End(changes.error());
-      before_->Finish();
+      predecessor_watch_->Finish();
       FindPredecessor();
     });
   }
 
   // The wait may have been longer than the lease.
-  void MakeSure() {
-    SendRequest(core(), Get{key_}, Next<Found>([this](const Found& own) {
-          const bool still = own.first() != nullptr && !lease_->lost().stop_requested();
-          if (!still) return End({ErrorCode::kAborted, "the lease ran out while it waited for " + what_.name});
+  void ConfirmOwnership() {
+    SendRequest(core(), Get{key_}, OnSuccess<Found>([this](const Found& own_key) {
+          const bool still_held = own_key.first() != nullptr && !lease_->lost().stop_requested();
+          if (!still_held) return End({ErrorCode::kAborted, "the lease ran out while it waited for " + request_.name});
           Finish();
         }));
   }
 
-  void OnEnd(const Error* why) override {
+  void OnEnd(const Error* error) override {
     const Callback<Held> then = std::move(then_);
-    if (before_ != nullptr) before_->Finish();
-    if (why == nullptr) return then(Held(std::move(*lease_), key_, revision_));
+    if (predecessor_watch_ != nullptr) predecessor_watch_->Finish();
+    if (error == nullptr) return then(Held(std::move(*lease_), key_, revision_));
     lease_.reset();  // with its key, which others may wait for
-    then(*why);
+    then(*error);
   }
 
-  const Acquire what_;
+  const Acquire request_;
   Callback<Held> then_;
   std::optional<Lease> lease_;
   std::string key_;
   std::int64_t revision_ = 0;
-  std::shared_ptr<Client::Core::Operation> before_;
+  std::shared_ptr<Client::Core::Operation> predecessor_watch_;
 };
 
 }  // namespace
 
-void BeginAcquire(Client::Core& core, Acquire what, Callback<Held> then, CallOptions options) {
+void BeginAcquire(Client::Core& core, Acquire request, Callback<Held> then, CallOptions options) {
   if (options.timeout.count() == 0) options.timeout = kNoTimeout;
-  core.Begin(std::make_shared<Waiting>(core, std::move(what), std::move(then), std::move(options)));
+  core.Begin(std::make_shared<AcquireOperation>(core, std::move(request), std::move(then), std::move(options)));
 }
 
 }  // namespace client

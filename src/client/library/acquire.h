@@ -6,6 +6,6 @@
 
 namespace quorate::client {
 
-void BeginAcquire(Client::Core& core, Acquire what, Callback<Held> then, CallOptions options);
+void BeginAcquire(Client::Core& core, Acquire request, Callback<Held> then, CallOptions options);
 
 }  // namespace quorate::client

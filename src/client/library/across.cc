@@ -23,10 +23,10 @@ bool MayWrite(const Txn& txn) {
 std::string EncodePart(const SpacePart& part, const std::string& token) {
   std::string fences;
   for (const FencingToken& fence : part.fences) AppendFence(fence.lock, fence.number, &fences);
-  Message out;
+  MessageWriter out;
   out.Bytes(4, part.space).Bytes(5, token).Bytes(6, fences);
   for (const auto& [keys, since] : part.unchanged) {
-    out.Chosen(7, Message().Bytes(1, keys.first).Bytes(2, keys.end).Number(3, since).Take());
+    out.ExplicitBytes(7, MessageWriter().Bytes(1, keys.first).Bytes(2, keys.end).Number(3, since).Take());
   }
   return Encode(part.txn) + out.Number(8, static_cast<std::int64_t>(part.space_id)).Take();
 }
@@ -42,18 +42,18 @@ bool DecodePart(std::string_view bytes, CommittedInSpace* part) {
   return Decode(bytes, part) && ForEachField(bytes, on_field);
 }
 
-bool DecodeCrossSpaceResponse(std::string_view bytes, CommittedAcross* all) {
-  return ForEachField(bytes, [all](const Field& field) {
-    if (field.number == 1) all->id = field.bytes;
-    if (field.number == 2) all->succeeded = field.value != 0;
-    if (field.number == 3) all->repeated = field.value != 0;
-    return field.number != 4 || DecodePart(field.bytes, &all->parts.emplace_back());
+bool DecodeCrossSpaceResponse(std::string_view bytes, CommittedAcross* result) {
+  return ForEachField(bytes, [result](const Field& field) {
+    if (field.number == 1) result->id = field.bytes;
+    if (field.number == 2) result->succeeded = field.value != 0;
+    if (field.number == 3) result->repeated = field.value != 0;
+    return field.number != 4 || DecodePart(field.bytes, &result->parts.emplace_back());
   });
 }
 
-bool WantsNewToken(const Error& why) {
-  return why.text.find("etcdserver: invalid auth token") != std::string::npos ||
-         why.text.find("etcdserver: revision of auth store is old") != std::string::npos;
+bool IsExpiredTokenError(const Error& error) {
+  return error.text.find("etcdserver: invalid auth token") != std::string::npos ||
+         error.text.find("etcdserver: revision of auth store is old") != std::string::npos;
 }
 
 // One request, which is sent once more with new tokens if one of them has ended.
@@ -61,49 +61,49 @@ class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall>
  public:
   CrossSpaceCall(Client::Core& core, Across request, Callback<CommittedAcross> then, CallOptions options)
       : core_(core), request_(std::move(request)), then_(std::move(then)), options_(std::move(options)) {
-    method_.writes_once = std::ranges::any_of(request_.parts, MayWrite, &SpacePart::txn);
-    if (method_.writes_once && request_.id.empty()) request_.id = Across::NewId();
+    method_.deduplicated = std::ranges::any_of(request_.parts, MayWrite, &SpacePart::txn);
+    if (method_.deduplicated && request_.id.empty()) request_.id = Across::NewId();
     if (options_.timeout.count() == 0) options_.timeout = core.options().timeout;
   }
 
   void Send() {
-    Message out;
+    MessageWriter out;
     out.Bytes(1, request_.id);
     for (const SpacePart& part : request_.parts)
-      out.Chosen(2, EncodePart(part, core_.space_users.Of(part.space).token));
+      out.ExplicitBytes(2, EncodePart(part, core_.space_users.Get(part.space).token));
     out.Number(3, request_.revisions).Number(4, request_.classic);
-    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&CrossSpaceCall::OnResponse, shared_from_this()),
-              std::bind_front(&CrossSpaceCall::OnRefused, shared_from_this()));
+    BeginCall(core_, method_, out.Take(), WithRemainingTimeout(), std::bind_front(&CrossSpaceCall::OnResponse, shared_from_this()),
+              std::bind_front(&CrossSpaceCall::OnFailure, shared_from_this()));
   }
 
  private:
   bool OnResponse(std::string_view response) {
-    CommittedAcross all;
-    if (!DecodeCrossSpaceResponse(response, &all) || all.parts.size() != request_.parts.size()) return false;
-    then_(std::move(all));
+    CommittedAcross result;
+    if (!DecodeCrossSpaceResponse(response, &result) || result.parts.size() != request_.parts.size()) return false;
+    then_(std::move(result));
     return true;
   }
 
-  void OnRefused(Error why) {
-    why.may_have_happened = may_have_happened_ = may_have_happened_ || why.may_have_happened;
-    if (WantsNewToken(why) && !std::exchange(signed_in_again_, true)) return SignInFrom(0);
-    then_(std::move(why));
+  void OnFailure(Error error) {
+    error.may_have_happened = may_have_happened_ = may_have_happened_ || error.may_have_happened;
+    if (IsExpiredTokenError(error) && !std::exchange(reauthenticated_, true)) return ReauthenticateFrom(0);
+    then_(std::move(error));
   }
 
-  void SignInFrom(std::size_t part) {
+  void ReauthenticateFrom(std::size_t part) {
     if (part == request_.parts.size()) return Send();
     const std::string& space = request_.parts[part].space;
-    const SpaceUsers::User user = core_.space_users.Of(space);
-    if (user.name.empty()) return SignInFrom(part + 1);
-    const auto go_on = [self = shared_from_this(), part](const Reply<Done>& done) {
-      done.ok() ? self->SignInFrom(part + 1) : self->OnRefused(done.error());
+    const SpaceUsers::User user = core_.space_users.Get(space);
+    if (user.name.empty()) return ReauthenticateFrom(part + 1);
+    const auto on_authenticated = [self = shared_from_this(), part](const Reply<Done>& done) {
+      done.ok() ? self->ReauthenticateFrom(part + 1) : self->OnFailure(done.error());
     };
-    SignInTo{space, user.name, user.password}.Begin(core_, go_on, WithTimeLeft());
+    SignInTo{space, user.name, user.password}.Begin(core_, on_authenticated, WithRemainingTimeout());
   }
 
-  CallOptions WithTimeLeft() const {
+  CallOptions WithRemainingTimeout() const {
     CallOptions options = options_;
-    const std::chrono::nanoseconds spent = std::chrono::steady_clock::now() - began_;
+    const std::chrono::nanoseconds spent = std::chrono::steady_clock::now() - start_;
     if (options.timeout != kNoTimeout) options.timeout = std::max(options.timeout - spent, std::chrono::nanoseconds(1));
     return options;
   }
@@ -112,10 +112,10 @@ class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall>
   Across request_;
   const Callback<CommittedAcross> then_;
   CallOptions options_;
-  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+  const std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
   Method method_{path::kTransactionsRun, true};
   bool may_have_happened_ = false;
-  bool signed_in_again_ = false;
+  bool reauthenticated_ = false;
 };
 
 }  // namespace
@@ -133,21 +133,21 @@ void Across::Begin(Client::Core& core, Callback<Result> then, CallOptions call) 
 }
 
 void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  const auto store_token = [&core, who = *this, then](std::string_view response) {
+  const auto store_token = [&core, credentials = *this, then](std::string_view response) {
     std::string token;
     if (!client::DecodeToken(response, &token)) return false;
-    core.space_users.Set(who.space, {who.user, who.password, token});
+    core.space_users.Set(credentials.space, {credentials.user, credentials.password, token});
     then(Done());
     return true;
   };
-  const auto refused = [store_token, then = std::move(then)](Error why) {
-    if (why.text != "etcdserver: authentication is not enabled") return then(std::move(why));
+  const auto on_error = [store_token, then = std::move(then)](Error error) {
+    if (error.text != "etcdserver: authentication is not enabled") return then(std::move(error));
     store_token({});
   };
-  net::CallMetadata there;
-  if (space != core.options().space) there.emplace_back("quorate-space", client::MetadataText(space));
-  client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeSignIn(user, password), std::move(call),
-                    store_token, refused, std::move(there));
+  net::CallMetadata metadata;
+  if (space != core.options().space) metadata.emplace_back("quorate-space", client::EscapeMetadata(space));
+  client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeAuthenticateRequest(user, password), std::move(call),
+                    store_token, on_error, std::move(metadata));
 }
 
 }  // namespace quorate

@@ -8,7 +8,7 @@ namespace quorate::client {
 namespace {
 
 // Whether an answer of the server leaves open what became of a write.
-bool LeavesOpen(StatusCode code) {
+bool IsOutcomeUnknown(StatusCode code) {
   switch (code) {
     case StatusCode::kUnavailable:
     case StatusCode::kDeadlineExceeded:
@@ -29,10 +29,10 @@ net::CallMetadata WithFences(const std::vector<FencingToken>& fences, net::CallM
   return metadata;
 }
 
-class Call final : public Client::Core::Operation, public net::ClientCallHandler, public Members::Waiter {
+class Call final : public Client::Core::Operation, public net::ClientCallHandler, public ClusterConnection::Waiter {
  public:
   Call(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
-       OnError on_error, net::CallMetadata metadata)
+       ErrorCallback on_error, net::CallMetadata metadata)
       : Operation(core, std::move(options)),
         method_(method),
         message_(std::move(message)),
@@ -41,90 +41,90 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
         on_error_(std::move(on_error)) {}
 
  private:
-  void OnBegin() override { Try(); }
-  void OnMember() override { Try(); }
-  void OnRefused(const Status& why) override { Fail(why, false); }
+  void OnBegin() override { StartAttempt(); }
+  void OnConnected() override { StartAttempt(); }
+  void OnAuthFailed(const Status& status) override { Fail(status, false); }
 
-  void Try() {
+  void StartAttempt() {
     response_.clear();
-    link_ = core().members().link();
-    call_ = core().members().Start(method_.path, message_, this, left_ns(), false, metadata_);
-    if (call_ == nullptr) core().members().Wait(this);
+    connection_id_ = core().cluster().connection_id();
+    call_ = core().cluster().Start(method_.path, message_, this, remaining_ns(), false, metadata_);
+    if (call_ == nullptr) core().cluster().AddWaiter(this);
   }
 
   void OnMessage(std::string_view message) override { response_ = message; }
 
   void OnDone(const net::CallEnd& end) override {
     call_ = nullptr;
-    if (ended()) return Gone();
+    if (ended()) return Unregister();
     const Status& status = end.status;
-    Members& members = core().members();
+    ClusterConnection& cluster = core().cluster();
     if (status.ok()) {
-      members.Helped();
+      cluster.ResetBackoff();
       return Finish();
     }
-    left_open_ = left_open_ || (end.may_have_run && LeavesOpen(status.code()));
-    if (!signed_in_again_ && members.ReauthenticateIfExpired(status)) {
-      signed_in_again_ = true;
-      return members.Wait(this);
+    outcome_unknown_ = outcome_unknown_ || (end.may_have_run && IsOutcomeUnknown(status.code()));
+    if (!reauthenticated_ && cluster.ReauthenticateIfExpired(status)) {
+      reauthenticated_ = true;
+      return cluster.AddWaiter(this);
     }
-    if (!end.may_have_run || (method_.repeatable && status.code() == StatusCode::kUnavailable)) {
-      last_ = status;
-      members.Leave(link_);
-      return members.Wait(this);
+    if (!end.may_have_run || (method_.idempotent && status.code() == StatusCode::kUnavailable)) {
+      last_error_ = status;
+      cluster.FailOver(connection_id_);
+      return cluster.AddWaiter(this);
     }
-    Fail(status, !method_.repeatable && LeavesOpen(status.code()));
+    Fail(status, !method_.idempotent && IsOutcomeUnknown(status.code()));
   }
 
-  void Fail(const Status& why, bool may_have_happened) {
-    End({static_cast<ErrorCode>(why.code()), why.message(), may_have_happened});
+  void Fail(const Status& status, bool may_have_happened) {
+    End({static_cast<ErrorCode>(status.code()), status.message(), may_have_happened});
   }
 
-  void OnEnd(const Error* why) override {
-    const bool waited = waits();
-    core().members().Forget(this);
+  void OnEnd(const Error* error) override {
+    const bool was_waiting = is_waiting();
+    core().cluster().RemoveWaiter(this);
     const ResponseCallback on_response = std::move(on_response_);  // what they hold goes with them
-    const OnError on_error = std::move(on_error_);
-    if (why == nullptr) {
+    const ErrorCallback on_error = std::move(on_error_);
+    if (error == nullptr) {
       if (!on_response(response_)) on_error({ErrorCode::kInternal, "the answer cannot be read", writes()});
       return;
     }
-    Error error = *why;
+    Error reported = *error;
     if (call_ != nullptr) {
       call_->Cancel();
-      error.may_have_happened = writes();
-    } else if (waited && error.code == ErrorCode::kDeadlineExceeded) {
+      reported.may_have_happened = writes();
+    } else if (was_waiting && reported.code == ErrorCode::kDeadlineExceeded) {
       // It never got through: that, and why, says more.
-      const Status& reason = last_.ok() ? core().members().failure() : last_;
-      if (!reason.ok()) error = {ErrorCode::kUnavailable, reason.message()};
+      const Status& reason = last_error_.ok() ? core().cluster().last_error() : last_error_;
+      if (!reason.ok()) reported = {ErrorCode::kUnavailable, reason.message()};
     }
-    if (method_.writes_once && left_open_) error.may_have_happened = true;
-    on_error(std::move(error));
+    if (method_.deduplicated && outcome_unknown_) reported.may_have_happened = true;
+    on_error(std::move(reported));
   }
-  bool writes() const { return !method_.repeatable || method_.writes_once; }
-  bool lingers() const override { return call_ != nullptr; }
-  bool parting() const override { return method_.parting; }
+  bool writes() const { return !method_.idempotent || method_.deduplicated; }
+  bool has_open_calls() const override { return call_ != nullptr; }
+  bool blocks_shutdown() const override { return method_.blocks_shutdown; }
 
   const Method method_;
   const std::string message_;
   const net::CallMetadata metadata_;
   ResponseCallback on_response_;
-  OnError on_error_;
+  ErrorCallback on_error_;
   std::string response_;
-  std::uint64_t link_ = 0;
+  std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;
-  bool signed_in_again_ = false;
-  bool left_open_ = false;  // by any try
-  Status last_;             // why it was sent again
+  bool reauthenticated_ = false;
+  bool outcome_unknown_ = false;  // by any try
+  Status last_error_;             // why it was sent again
 };
 
 }  // namespace
 
 void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
-               OnError on_error, net::CallMetadata metadata) {
+               ErrorCallback on_error, net::CallMetadata metadata) {
   core.Begin(std::make_shared<Call>(core, method, std::move(message), std::move(options), std::move(on_response),
                                     std::move(on_error), std::move(metadata)),
-             method.unhurried);
+             method.defer_wake);
 }
 
 }  // namespace quorate::client

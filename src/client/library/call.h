@@ -18,10 +18,10 @@ namespace quorate::client {
 
 struct Method {
   std::string_view path;
-  bool repeatable;           // sent again though it may have taken effect: it reads, or a second time changes nothing
-  bool parting = false;      // the client waits for it when it ends
-  bool unhurried = false;    // as Core::Begin has it
-  bool writes_once = false;  // repeatable by its id: an error says whether any of its tries may have happened
+  bool idempotent;           // sent again though it may have taken effect: it reads, or a second time changes nothing
+  bool blocks_shutdown = false;      // the client waits for it when it ends
+  bool defer_wake = false;    // as Core::Begin has it
+  bool deduplicated = false;  // repeatable by its id: an error says whether any of its tries may have happened
 };
 inline constexpr Method MethodOf(const Get&) {
   return {path::kRange, true};
@@ -53,9 +53,9 @@ inline constexpr Method MethodOf(const LookUpLease&) {
 
 // False: the answer cannot be read.
 using ResponseCallback = std::function<bool(std::string_view response)>;
-using OnError = std::function<void(Error)>;
+using ErrorCallback = std::function<void(Error)>;
 void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
-               OnError on_error, net::CallMetadata metadata = {});
+               ErrorCallback on_error, net::CallMetadata metadata = {});
 
 template <class Request>
 void SendWithMethod(Client::Core& core, const Method& method, const Request& request, Callback<typename Request::Result> then,
@@ -69,7 +69,7 @@ void SendWithMethod(Client::Core& core, const Method& method, const Request& req
         (*callback)(std::move(result));
         return true;
       },
-      [callback](Error why) { (*callback)(std::move(why)); });
+      [callback](Error error) { (*callback)(std::move(error)); });
 }
 
 template <class Request>

@@ -17,9 +17,9 @@ Error AsError(const Status& status) {
   return {static_cast<ErrorCode>(status.code()), status.message()};
 }
 
-Result<std::vector<client::Endpoint>> Open(const std::string& endpoints, const ClientTls& tls) {
-  const bool files = !tls.ca_file.empty() || !tls.certificate_file.empty();
-  if (!tls.on && !files && endpoints.find("https://") == std::string::npos) return client::ParseEndpoints(endpoints);
+Result<std::vector<client::Endpoint>> ResolveEndpoints(const std::string& endpoints, const ClientTls& tls) {
+  const bool has_tls_files = !tls.ca_file.empty() || !tls.certificate_file.empty();
+  if (!tls.on && !has_tls_files && endpoints.find("https://") == std::string::npos) return client::ParseEndpoints(endpoints);
   env::TlsOptions options;
   options.ca_file = tls.ca_file;
   options.certificate_file = tls.certificate_file;
@@ -36,20 +36,20 @@ Result<std::vector<client::Endpoint>> Open(const std::string& endpoints, const C
 // ---- Operation
 
 Client::Core::Operation::Operation(Core& core, CallOptions options)
-    : core_(core), options_(std::move(options)), deadline_(core.context()) {}
+    : core_(core), options_(std::move(options)), deadline_timer_(core.context()) {}
 
 void Client::Core::Operation::Begin() {
   const auto timeout = options_.timeout.count() == 0 ? core_.options().timeout : options_.timeout;
   if (timeout != kNoTimeout) {
-    limit_ = std::chrono::steady_clock::now() + timeout;
-    deadline_.expires_at(*limit_);
-    deadline_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
+    deadline_ = std::chrono::steady_clock::now() + timeout;
+    deadline_timer_.expires_at(*deadline_);
+    deadline_timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
       if (!error) self->End({ErrorCode::kDeadlineExceeded, "context deadline exceeded"});
     });
   }
   if (options_.stop.stop_possible()) {
     on_stop_.emplace(options_.stop, [this, weak = weak_from_this()] {
-      core_.Perform([weak] {
+      core_.Post([weak] {
         if (const auto self = weak.lock()) self->End({ErrorCode::kCancelled, "context canceled"});
       });
     });
@@ -57,64 +57,64 @@ void Client::Core::Operation::Begin() {
   OnBegin();
 }
 
-void Client::Core::Operation::Over(const Error* why) {
+void Client::Core::Operation::Complete(const Error* error) {
   if (std::exchange(ended_, true)) return;
   const auto self = shared_from_this();
-  deadline_.cancel();
+  deadline_timer_.cancel();
   on_stop_.reset();
-  OnEnd(why);
-  if (!lingers()) Gone();
-  if (parting() && core_.on_loop()) {
-    --core_.parting_;
-    core_.StopWhenSilent();
+  OnEnd(error);
+  if (!has_open_calls()) Unregister();
+  if (blocks_shutdown() && core_.on_loop()) {
+    --core_.shutdown_blockers_;
+    core_.StopIfDrained();
   }
 }
 
-void Client::Core::Operation::End(const Error& why) {
-  Over(&why);
+void Client::Core::Operation::End(const Error& error) {
+  Complete(&error);
 }
 
 void Client::Core::Operation::Finish() {
-  Over(nullptr);
+  Complete(nullptr);
 }
 
-void Client::Core::Operation::Gone() {
+void Client::Core::Operation::Unregister() {
   if (core_.on_loop()) core_.operations_.erase(shared_from_this());
 }
 
-std::uint64_t Client::Core::Operation::left_ns() const {
-  if (!limit_) return 0;
-  const auto left = (*limit_ - std::chrono::steady_clock::now()).count();
-  return left > 0 ? static_cast<std::uint64_t>(left) : 1;
+std::uint64_t Client::Core::Operation::remaining_ns() const {
+  if (!deadline_) return 0;
+  const auto remaining = (*deadline_ - std::chrono::steady_clock::now()).count();
+  return remaining > 0 ? static_cast<std::uint64_t>(remaining) : 1;
 }
 
 // ---- Core
 
 Client::Core::Core(const std::string& endpoints, ClientOptions options)
-    : options_(std::move(options)), process_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
-  Result<std::vector<client::Endpoint>> members = client::InSpace(options_.space, Open(endpoints, options_.tls));
-  if (!members.ok()) wrong_ = AsError(members.status());
-  members_ = std::make_unique<client::Members>(
-      reactor_, members.ok() ? std::move(members).value() : std::vector<client::Endpoint>(), options_);
+    : options_(std::move(options)), pid_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
+  Result<std::vector<client::Endpoint>> cluster = client::InSpace(options_.space, ResolveEndpoints(endpoints, options_.tls));
+  if (!cluster.ok()) config_error_ = AsError(cluster.status());
+  cluster_ = std::make_unique<client::ClusterConnection>(
+      reactor_, cluster.ok() ? std::move(cluster).value() : std::vector<client::Endpoint>(), options_);
 }
 
 void Client::Core::Run() {
-  if (wrong_) return;
-  sigset_t all;  // signals are for the program's own threads
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
+  if (config_error_) return;
+  sigset_t all_signals;  // signals are for the program's own threads
+  sigset_t previous_mask;
+  sigfillset(&all_signals);
+  pthread_sigmask(SIG_SETMASK, &all_signals, &previous_mask);
   thread_ = std::thread([self = shared_from_this()] { self->context_.run(); });
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  pthread_sigmask(SIG_SETMASK, &previous_mask, nullptr);
 }
 
 void Client::Core::Finish() {
-  if (wrong_ || process_ != ::getpid()) return;
+  if (config_error_ || pid_ != ::getpid()) return;
   if (on_loop()) {
     EndAll();
     return thread_.detach();
   }
-  Perform([this] { EndAll(); });
+  Post([this] { EndAll(); });
   thread_.join();
 }
 
@@ -127,55 +127,55 @@ void Client::Core::EndAll() {
   client::ReleaseAllPrestarted(*this);
   for (const bool last : {false, true}) {
     for (const auto& operation : std::vector(operations_.begin(), operations_.end())) {
-      if (!operation->parting() && (last || !operation->ends_last())) operation->End(Refusal());
+      if (!operation->blocks_shutdown() && (last || !operation->ends_last())) operation->End(UnusableError());
     }
   }
-  ending_ = true;
-  StopWhenSilent();
+  shutting_down_ = true;
+  StopIfDrained();
 }
 
-void Client::Core::StopWhenSilent() {
-  if (ending_ && parting_ == 0) context_.stop();
+void Client::Core::StopIfDrained() {
+  if (shutting_down_ && shutdown_blockers_ == 0) context_.stop();
 }
 
-void Client::Core::Begin(const std::shared_ptr<Operation>& operation, bool unhurried) {
-  if (operation->parting() && on_loop()) return Admit(operation);
-  if (!Perform([this, operation] { Admit(operation); }, unhurried)) operation->End(Refusal());
+void Client::Core::Begin(const std::shared_ptr<Operation>& operation, bool defer_wake) {
+  if (operation->blocks_shutdown() && on_loop()) return StartOperation(operation);
+  if (!Post([this, operation] { StartOperation(operation); }, defer_wake)) operation->End(UnusableError());
 }
 
-void Client::Core::Admit(const std::shared_ptr<Operation>& operation) {
+void Client::Core::StartOperation(const std::shared_ptr<Operation>& operation) {
   operations_.insert(operation);
-  if (operation->parting()) ++parting_;
+  if (operation->blocks_shutdown()) ++shutdown_blockers_;
   operation->Begin();
 }
 
-bool Client::Core::Perform(std::function<void()> act, bool unhurried) {
-  if (wrong_ || process_ != ::getpid()) return false;
+bool Client::Core::Post(std::function<void()> action, bool defer_wake) {
+  if (config_error_ || pid_ != ::getpid()) return false;
   {
     const std::lock_guard lock(mutex_);
     if (finished_) return false;
-    inbox_.push_back(std::move(act));
+    inbox_.push_back(std::move(action));
   }
-  if (!unhurried) Wake();
+  if (!defer_wake) Wake();
   return true;
 }
 
 void Client::Core::Wake() {
   {
     const std::lock_guard lock(mutex_);
-    if (inbox_.empty() || std::exchange(woken_, true)) return;
+    if (inbox_.empty() || std::exchange(wake_pending_, true)) return;
   }
   boost::asio::post(context_, [this] { DrainInbox(); });
 }
 
-void Client::Core::PerformNow(const std::function<void()>& act) {
-  if (on_loop()) return act();
+void Client::Core::RunAndWait(const std::function<void()>& action) {
+  if (on_loop()) return action();
   std::promise<void> done;
-  const bool runs = Perform([&act, &done] {
-    act();
+  const bool posted = Post([&action, &done] {
+    action();
     done.set_value();
   });
-  if (runs) done.get_future().wait();
+  if (posted) done.get_future().wait();
 }
 
 void Client::Core::DrainInbox() {
@@ -183,14 +183,14 @@ void Client::Core::DrainInbox() {
   {
     const std::lock_guard lock(mutex_);
     inbox.swap(inbox_);
-    woken_ = false;
+    wake_pending_ = false;
   }
-  for (const auto& act : inbox) act();
+  for (const auto& action : inbox) action();
 }
 
-Error Client::Core::Refusal() const {
-  if (wrong_) return *wrong_;
-  if (process_ != ::getpid()) {
+Error Client::Core::UnusableError() const {
+  if (config_error_) return *config_error_;
+  if (pid_ != ::getpid()) {
     return {ErrorCode::kFailedPrecondition, "this client was made before a fork: the child makes one of its own"};
   }
   return {ErrorCode::kCancelled, "the client has ended"};

@@ -38,41 +38,41 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
     Operation(Core& core, CallOptions options);
     virtual ~Operation() = default;
     void Begin();                // by Core
-    void End(const Error& why);  // unless it has ended
+    void End(const Error& error);  // unless it has ended
     void Finish();               // the same without an error: it has what it wanted, or nobody wants it any more
 
    protected:
     virtual void OnBegin() = 0;
-    virtual void OnEnd(const Error* why) = 0;  // null: Finish; tells who began it
+    virtual void OnEnd(const Error* error) = 0;  // null: Finish; tells who began it
     // True when calls that it has made still go on, so that it must stay after its end. Then it says Gone.
-    virtual bool lingers() const { return false; }
-    void Gone();
+    virtual bool has_open_calls() const { return false; }
+    void Unregister();
     // The last word of something else that ends: the client waits for it.
-    virtual bool parting() const { return false; }
+    virtual bool blocks_shutdown() const { return false; }
     // Others need it for their last word: when the client ends, it ends after them.
     virtual bool ends_last() const { return false; }
     bool ended() const { return ended_; }
-    std::uint64_t left_ns() const;  // of its time; 0: it has no limit
+    std::uint64_t remaining_ns() const;  // of its time; 0: it has no limit
     Core& core() const { return core_; }
     const std::vector<FencingToken>& fences() const { return options_.fences; }
     // What the answer to a step does, unless this has ended since; a step that fails ends it.
-    template <class Response, class Act>
-    Callback<Response> Next(Act act) {
-      return [self = shared_from_this(), this, act](Reply<Response> reply) {
+    template <class Response, class Action>
+    Callback<Response> OnSuccess(Action action) {
+      return [self = shared_from_this(), this, action](Reply<Response> reply) {
         if (ended()) return;
         if (!reply.ok()) return End(reply.error());
-        act(*reply);
+        action(*reply);
       };
     }
 
    private:
     friend class Core;
-    void Over(const Error* why);
+    void Complete(const Error* error);
 
     Core& core_;
     const CallOptions options_;
-    std::optional<std::chrono::steady_clock::time_point> limit_;
-    boost::asio::steady_timer deadline_;
+    std::optional<std::chrono::steady_clock::time_point> deadline_;
+    boost::asio::steady_timer deadline_timer_;
     std::optional<std::stop_callback<std::function<void()>>> on_stop_;
     bool ended_ = false;
   };
@@ -82,43 +82,43 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   void Finish();  // ends everything, and the thread
 
   // `unhurried`: with the next one that begins, or when Wake is called. It costs neither end a turn of its own.
-  void Begin(const std::shared_ptr<Operation>& operation, bool unhurried = false);
+  void Begin(const std::shared_ptr<Operation>& operation, bool defer_wake = false);
   void Wake();
   // On the loop, soon; false: nothing runs there any more.
-  bool Perform(std::function<void()> act, bool unhurried = false);
+  bool Post(std::function<void()> action, bool defer_wake = false);
   // The same, and waits for it, unless this is the loop's thread: then at once.
-  void PerformNow(const std::function<void()>& act);
+  void RunAndWait(const std::function<void()>& action);
   bool on_loop() { return context_.get_executor().running_in_this_thread(); }
 
   boost::asio::io_context& context() { return context_; }
-  client::Members& members() { return *members_; }
+  client::ClusterConnection& cluster() { return *cluster_; }
   const ClientOptions& options() const { return options_; }
 
-  client::KnownLedger ledger;
-  client::LockSessions lock_sessions;
+  client::LedgerCache ledger;
+  client::LockSessionPool lock_sessions;
   client::SpaceUsers space_users;
 
  private:
   void EndAll();
-  void StopWhenSilent();
-  void Admit(const std::shared_ptr<Operation>& operation);
+  void StopIfDrained();
+  void StartOperation(const std::shared_ptr<Operation>& operation);
   void DrainInbox();
-  Error Refusal() const;  // why nothing can begin
+  Error UnusableError() const;  // why nothing can begin
 
   const ClientOptions options_;
-  std::optional<Error> wrong_;  // with the client's arguments
-  const int process_;           // a child has the memory of this, but not the thread
+  std::optional<Error> config_error_;  // with the client's arguments
+  const int pid_;           // a child has the memory of this, but not the thread
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   net::Reactor reactor_;
   std::unordered_set<std::shared_ptr<Operation>> operations_;
-  std::size_t parting_ = 0;  // how many of them are
-  bool ending_ = false;
-  std::unique_ptr<client::Members> members_;
+  std::size_t shutdown_blockers_ = 0;  // how many of them are
+  bool shutting_down_ = false;
+  std::unique_ptr<client::ClusterConnection> cluster_;
 
   std::mutex mutex_;
   std::vector<std::function<void()>> inbox_;
-  bool woken_ = false;  // the loop will look into it
+  bool wake_pending_ = false;  // the loop will look into it
   bool finished_ = false;
 
   std::thread thread_;

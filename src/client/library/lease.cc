@@ -13,65 +13,65 @@ using std::chrono::steady_clock;
 // Renews one lease until it is ended or the lease is lost.
 class LeaseRenewer final : public Client::Core::Operation {
  public:
-  LeaseRenewer(Client::Core& core, std::int64_t id, std::chrono::seconds ttl, steady_clock::time_point since,
+  LeaseRenewer(Client::Core& core, std::int64_t id, std::chrono::seconds ttl, steady_clock::time_point renewed_at,
          std::stop_source lost)
       : Operation(core, {.timeout = kNoTimeout}),
         id_(id),
         ttl_(ttl),
-        since_(since),
+        renewed_at_(renewed_at),
         lost_(std::move(lost)),
-        next_(core.context()) {}
+        renew_timer_(core.context()) {}
 
  private:
-  void OnBegin() override { RenewLater(); }
+  void OnBegin() override { ScheduleRenewal(); }
   bool ends_last() const override { return true; }  // a lease that is lost is not given back
 
-  void RenewLater() {
-    next_.expires_at(since_ + std::chrono::nanoseconds(ttl_) / 3);
-    next_.async_wait([self = shared_from_this(), this](const boost::system::error_code& error) {
+  void ScheduleRenewal() {
+    renew_timer_.expires_at(renewed_at_ + std::chrono::nanoseconds(ttl_) / 3);
+    renew_timer_.async_wait([self = shared_from_this(), this](const boost::system::error_code& error) {
       if (!error && !ended()) Renew();
     });
   }
 
   void Renew() {
     const auto sent_at = steady_clock::now();
-    const auto left = since_ + ttl_ - sent_at;
-    if (left <= std::chrono::nanoseconds::zero()) return Lose();
+    const auto remaining = renewed_at_ + ttl_ - sent_at;
+    if (remaining <= std::chrono::nanoseconds::zero()) return OnLeaseLost();
     client::SendRequest(core(), RenewLease{id_},
                 [self = shared_from_this(), this, sent_at](Reply<LeaseLife> reply) {
                   if (ended()) return;
-                  if (!reply.ok() || reply->left.count() <= 0) return Lose();
-                  since_ = sent_at;
+                  if (!reply.ok() || reply->left.count() <= 0) return OnLeaseLost();
+                  renewed_at_ = sent_at;
                   ttl_ = reply->left;
-                  RenewLater();
+                  ScheduleRenewal();
                 },
-                {.timeout = left});
+                {.timeout = remaining});
   }
 
-  void Lose() { End({ErrorCode::kNotFound, "the lease has run out"}); }
+  void OnLeaseLost() { End({ErrorCode::kNotFound, "the lease has run out"}); }
 
-  void OnEnd(const Error* why) override {
-    next_.cancel();
-    if (why != nullptr) lost_.request_stop();  // with the client, too: nobody renews it now
+  void OnEnd(const Error* error) override {
+    renew_timer_.cancel();
+    if (error != nullptr) lost_.request_stop();  // with the client, too: nobody renews it now
   }
 
   const std::int64_t id_;
   std::chrono::seconds ttl_;
-  steady_clock::time_point since_;
+  steady_clock::time_point renewed_at_;
   std::stop_source lost_;
-  boost::asio::steady_timer next_;
+  boost::asio::steady_timer renew_timer_;
 };
 
 }  // namespace
 
-void Lease::Impl::StartRenewing(std::chrono::seconds ttl, steady_clock::time_point since) {
-  renewer_ = std::make_shared<LeaseRenewer>(*core_, id_, ttl, since, lost_);
+void Lease::Impl::StartRenewing(std::chrono::seconds ttl, steady_clock::time_point renewed_at) {
+  renewer_ = std::make_shared<LeaseRenewer>(*core_, id_, ttl, renewed_at, lost_);
   core_->Begin(renewer_);
 }
 
 Reply<Done> Lease::Impl::Release() {
   if (released_.exchange(true) || lost_.stop_requested()) return Done{};
-  core_->PerformNow([this] { renewer_->Finish(); });
+  core_->RunAndWait([this] { renewer_->Finish(); });
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   client::SendWithMethod(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
                 [promise](Reply<Done> done) { promise->set_value(std::move(done)); });

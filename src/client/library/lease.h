@@ -22,7 +22,7 @@ class Lease::Impl {
   std::int64_t id() const { return id_; }
   std::stop_token lost() const { return lost_.get_token(); }
   Reply<Done> Release();  // of one that is lost or released nothing is left to do
-  void StartRenewing(std::chrono::seconds ttl, std::chrono::steady_clock::time_point since);
+  void StartRenewing(std::chrono::seconds ttl, std::chrono::steady_clock::time_point renewed_at);
 
  private:
   const std::int64_t id_;

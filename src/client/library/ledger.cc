@@ -16,23 +16,23 @@
 namespace quorate::client {
 namespace {
 
-constexpr int kStaleMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
+constexpr int kStaleRetriesMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
 
-constexpr int kMany = 4;
-constexpr int kGatheredMax = 16;  // more decisions together save next to nothing
+constexpr int kBatchingThreshold = 4;
+constexpr int kBatchSizeMax = 16;  // more decisions together save next to nothing
 
 struct StoreReply {
   Committed response;
   std::uint64_t cluster = 0;
 };
 
-Condition ToCondition(const txn::Guard& guard) {
-  switch (guard.is) {
-    case txn::Guard::Is::kAbsent:
+Condition ToCondition(const txn::Condition& guard) {
+  switch (guard.type) {
+    case txn::Condition::Type::kAbsent:
       return Missing(guard.key);
-    case txn::Guard::Is::kExists:
+    case txn::Condition::Type::kExists:
       return Exists(guard.key);
-    case txn::Guard::Is::kUnchanged:
+    case txn::Condition::Type::kUnchanged:
       return ModRevision(guard.key) == guard.revision;
     default:
       return CreateRevision(guard.key) > guard.revision;
@@ -45,10 +45,10 @@ void AddItems(const Found& found, std::vector<txn::StoredValue>* to) {
 }
 
 // This library's values, for txn/sql/request.h.
-struct Make {
+struct RequestBuilder {
   const Txn* keys;  // the program's, or null
 
-  void Add(const txn::Guard& guard, Txn* to) const { to->conditions.push_back(ToCondition(guard)); }
+  void Add(const txn::Condition& guard, Txn* to) const { to->conditions.push_back(ToCondition(guard)); }
   // Steps are made where they stay: of one that is moved g++ 12 believes that it was never made.
   void Add(const txn::Write& write, Txn* to) const {
     if (write.value) {
@@ -70,100 +70,100 @@ struct Make {
     return &std::get<Txn>(to->else_steps.back().request);
   }
 };
-struct Read {
+struct ResponseReader {
   bool Succeeded(const Committed& answer) const { return answer.succeeded; }
   const Committed& Nested(const Committed& answer) const { return answer.at<Committed>(0); }
   void AddFound(const Committed& answer, txn::StoreResponse* to) const {
-    for (const StepResult& read : answer.results) AddItems(std::get<Found>(read.answer), &to->found);
+    for (const StepResult& read : answer.results) AddItems(std::get<Found>(read.answer), &to->values);
   }
 };
 
 std::string EncodeStoreTransaction(const txn::StoreTransaction& request, const Txn* keys) {
   Txn txn;
-  txn.conditions.reserve(request.guards.size());
+  txn.conditions.reserve(request.conditions.size());
   txn.then_steps.reserve(request.writes.size() + (keys == nullptr ? 0 : keys->then_steps.size()));
-  txn::FillRequest(request, Make{keys}, &txn);
+  txn::FillRequest(request, RequestBuilder{keys}, &txn);
   return Encode(txn);
 }
 
 txn::StoreResponse ToAnswer(const txn::StoreTransaction& request, const StoreReply& store_reply) {
-  txn::StoreResponse answer = txn::ParseResponse(request, Read(), store_reply.response);
+  txn::StoreResponse answer = txn::ParseResponse(request, ResponseReader(), store_reply.response);
   answer.cluster = store_reply.cluster;
   answer.revision = store_reply.response.revision;
   return answer;
 }
 
 std::future<Reply<StoreReply>> Send(Client::Core& core, const txn::StoreTransaction& request, const Txn* keys,
-                               bool unhurried = false) {
+                               bool defer_wake = false) {
   const auto promise = std::make_shared<std::promise<Reply<StoreReply>>>();
   BeginCall(
-      core, {path::kTxn, true, false, unhurried}, EncodeStoreTransaction(request, keys), {},
+      core, {path::kTxn, true, false, defer_wake}, EncodeStoreTransaction(request, keys), {},
       [promise](std::string_view bytes) {
         StoreReply store_reply;
         if (!Decode(bytes, &store_reply.response) || !DecodeCluster(bytes, &store_reply.cluster)) return false;
         promise->set_value(std::move(store_reply));
         return true;
       },
-      [promise](Error why) { promise->set_value(std::move(why)); });
+      [promise](Error error) { promise->set_value(std::move(error)); });
   return promise->get_future();
 }
 
 // Asks until the call is done; its first question is on the way.
-Reply<Committed> Finish(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<StoreReply>> first) {
+Reply<Committed> RunToCompletion(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<StoreReply>> first_reply) {
   for (;;) {
-    Reply<StoreReply> store_reply = first.get();
+    Reply<StoreReply> store_reply = first_reply.get();
     if (!store_reply.ok()) return store_reply.error();
     txn::StoreResponse answer;
     try {
-      answer = ToAnswer(call->next(), *store_reply);
+      answer = ToAnswer(call->next_request(), *store_reply);
     } catch (const std::exception&) {  // it lacks what was asked for
       return Error{ErrorCode::kInternal, "the answer cannot be read"};
     }
-    if (!call->On(answer)) return std::move(store_reply->response);
-    first = Send(core, call->next(), keys);
+    if (!call->OnResponse(answer)) return std::move(store_reply->response);
+    first_reply = Send(core, call->next_request(), keys);
   }
 }
 Reply<Committed> Run(Client::Core& core, txn::LedgerCall* call) {
-  return Finish(core, call, nullptr, Send(core, call->next(), nullptr));
+  return RunToCompletion(core, call, nullptr, Send(core, call->next_request(), nullptr));
 }
 
 Error AsError(const Status& status) {
   return {static_cast<ErrorCode>(status.code()), status.message()};
 }
-Error Restless() {
+Error LedgerUnstableError() {
   return {ErrorCode::kUnavailable, "the ledger of transactions changes all the time"};
 }
 
-Reply<txn::Entry> BeginAnew(Client::Core& core, const txn::BeginArguments& arguments) {
-  for (int i = 0; i < kStaleMax; ++i) {
-    core.ledger.Set(std::nullopt);
+Reply<txn::Entry> BeginWithFreshIdentity(Client::Core& core, const txn::BeginArguments& arguments) {
+  for (int i = 0; i < kStaleRetriesMax; ++i) {
+    core.ledger.SetIdentity(std::nullopt);
     const Reply<txn::LedgerIdentity> identity = Identify(core);
     if (!identity.ok()) return identity.error();
-    txn::Begin begin(*identity, arguments);
+    txn::BeginCall begin(*identity, arguments);
     if (const Reply<Committed> done = Run(core, &begin); !done.ok()) return done.error();
     if (begin.stale()) continue;
     if (!begin.result().ok()) return AsError(begin.result().status());
     return *begin.result();
   }
-  return Restless();
+  return LedgerUnstableError();
 }
 
 // Nobody waits for it: what does not get through is aborted at its limit.
-void ReleasePrestarted(Client::Core& core, const std::vector<BegunAhead>& unused, bool parting) {
-  for (const BegunAhead& one : unused) {
+void ReleasePrestarted(Client::Core& core, const std::vector<PrestartedTxn>& unused, bool parting) {
+  for (const PrestartedTxn& entry : unused) {
     BeginCall(
-        core, {path::kTxn, true, parting}, EncodeStoreTransaction(txn::NeverUsed(one.id), nullptr), {kAheadMax, {}},
+        core, {path::kTxn, true, parting}, EncodeStoreTransaction(txn::DeleteUnusedEntry(entry.id), nullptr), {kPrestartedAgeMax, {}},
         [](std::string_view) { return true; }, [](const Error&) {});
   }
 }
 
 void SchedulePrestartedCleanup(Client::Core& core) {
-  const auto timer = std::make_shared<boost::asio::steady_timer>(core.context(), kAheadMax);
+  const auto timer = std::make_shared<boost::asio::steady_timer>(core.context(), kPrestartedAgeMax);
   timer->async_wait([&core, timer](const boost::system::error_code& error) {
     if (error) return;
-    bool left = false;
-    ReleasePrestarted(core, core.ledger.TakeUnused(WallMs(), false, &left), false);
-    if (left) SchedulePrestartedCleanup(core);
+    bool any_remaining = false;
+    ReleasePrestarted(core, core.ledger.TakeUnused(WallMs(), false, &any_remaining), false);
+    if (any_remaining) SchedulePrestartedCleanup(core);
   });
 }
 
@@ -175,83 +175,83 @@ std::uint64_t WallMs() {
       std::chrono::duration_cast<milliseconds>(std::chrono::system_clock::now().time_since_epoch()).count());
 }
 
-bool Gathering::Join(const std::function<void()>& wait) {
+bool DecisionBatcher::Join(const std::function<void()>& wait) {
   std::unique_lock lock(mutex_);
-  if (++waiting_ < kGatheredMax && preparing >= kMany) {
+  if (++waiting_ < kBatchSizeMax && preparing >= kBatchingThreshold) {
     if (waiting_ > 1) return false;
-    const std::uint64_t before = sent_;
+    const std::uint64_t batches_before = batches_sent_;
     lock.unlock();
     wait();
     lock.lock();
-    if (sent_ != before) return false;
+    if (batches_sent_ != batches_before) return false;
   }
   waiting_ = 0;
-  ++sent_;
+  ++batches_sent_;
   return true;
 }
 
-std::optional<BegunAhead> KnownLedger::TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
+std::optional<PrestartedTxn> LedgerCache::TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
                                             std::uint64_t now_ms) {
   const std::lock_guard lock(mutex_);
-  busy_ = now_ms < std::exchange(last_begun_ms_, now_ms) + kAheadMax.count();
-  const auto found = std::find_if(ahead_.begin(), ahead_.end(), [&](const BegunAhead& one) {
-    return one.databases == databases && one.limit == limit && now_ms < one.begun_ms + kAheadMax.count();
+  busy_ = now_ms < std::exchange(last_start_ms_, now_ms) + kPrestartedAgeMax.count();
+  const auto found = std::find_if(prestarted_.begin(), prestarted_.end(), [&](const PrestartedTxn& entry) {
+    return entry.databases == databases && entry.limit == limit && now_ms < entry.start_ms + kPrestartedAgeMax.count();
   });
-  if (found == ahead_.end()) return std::nullopt;
-  BegunAhead begun = std::move(*found);
-  ahead_.erase(found);
-  return begun;
+  if (found == prestarted_.end()) return std::nullopt;
+  PrestartedTxn prestarted = std::move(*found);
+  prestarted_.erase(found);
+  return prestarted;
 }
 
-bool KnownLedger::AddPrestarted(BegunAhead begun) {
+bool LedgerCache::AddPrestarted(PrestartedTxn prestarted) {
   const std::lock_guard lock(mutex_);
-  ahead_.push_back(std::move(begun));
+  prestarted_.push_back(std::move(prestarted));
   return !std::exchange(cleanup_scheduled_, true);
 }
 
-std::vector<BegunAhead> KnownLedger::TakeUnused(std::uint64_t now_ms, bool all, bool* left) {
+std::vector<PrestartedTxn> LedgerCache::TakeUnused(std::uint64_t now_ms, bool all, bool* any_remaining) {
   const std::lock_guard lock(mutex_);
-  std::vector<BegunAhead> unused;
-  while (!ahead_.empty() && (all || now_ms >= ahead_.front().begun_ms + kAheadMax.count())) {
-    unused.push_back(std::move(ahead_.front()));
-    ahead_.pop_front();
+  std::vector<PrestartedTxn> unused;
+  while (!prestarted_.empty() && (all || now_ms >= prestarted_.front().start_ms + kPrestartedAgeMax.count())) {
+    unused.push_back(std::move(prestarted_.front()));
+    prestarted_.pop_front();
   }
-  *left = cleanup_scheduled_ = !ahead_.empty();
+  *any_remaining = cleanup_scheduled_ = !prestarted_.empty();
   return unused;
 }
 
-void CachePrestarted(Client::Core& core, BegunAhead begun) {
-  if (core.ledger.AddPrestarted(std::move(begun))) core.Perform([&core] { SchedulePrestartedCleanup(core); });
+void CachePrestarted(Client::Core& core, PrestartedTxn prestarted) {
+  if (core.ledger.AddPrestarted(std::move(prestarted))) core.Post([&core] { SchedulePrestartedCleanup(core); });
 }
 
 void ReleaseAllPrestarted(Client::Core& core) {
-  bool left = false;
-  ReleasePrestarted(core, core.ledger.TakeUnused(0, true, &left), true);
+  bool any_remaining = false;
+  ReleasePrestarted(core, core.ledger.TakeUnused(0, true, &any_remaining), true);
 }
 
 Reply<txn::LedgerIdentity> Identify(Client::Core& core) {
-  if (auto known = core.ledger.get()) return *std::move(known);
+  if (auto cached = core.ledger.identity()) return *std::move(cached);
   std::random_device random;
-  txn::Identify identify(std::uint64_t{random()} << 32 | random());
+  txn::IdentifyCall identify(std::uint64_t{random()} << 32 | random());
   if (const Reply<Committed> done = Run(core, &identify); !done.ok()) return done.error();
-  core.ledger.Set(identify.identity());
+  core.ledger.SetIdentity(identify.identity());
   return identify.identity();
 }
 
 std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::LedgerIdentity& identity,
                                               txn::BeginArguments arguments) {
   struct PendingBegin {
-    txn::Begin call;
-    std::future<Reply<StoreReply>> first;
+    txn::BeginCall call;
+    std::future<Reply<StoreReply>> first_reply;
   };
-  const auto pending = std::make_shared<PendingBegin>(PendingBegin{txn::Begin(identity, arguments), {}});
-  pending->first = Send(core, pending->call.next(), nullptr, core.ledger.transactions > kMany);
+  const auto pending = std::make_shared<PendingBegin>(PendingBegin{txn::BeginCall(identity, arguments), {}});
+  pending->first_reply = Send(core, pending->call.next_request(), nullptr, core.ledger.open_transactions > kBatchingThreshold);
   return [&core, pending, arguments = std::move(arguments)]() -> Reply<txn::Entry> {
     core.Wake();
-    txn::Begin& call = pending->call;
-    if (const Reply<Committed> done = Finish(core, &call, nullptr, std::move(pending->first)); !done.ok())
+    txn::BeginCall& call = pending->call;
+    if (const Reply<Committed> done = RunToCompletion(core, &call, nullptr, std::move(pending->first_reply)); !done.ok())
       return done.error();
-    if (call.stale()) return BeginAnew(core, arguments);
+    if (call.stale()) return BeginWithFreshIdentity(core, arguments);
     if (!call.result().ok()) return AsError(call.result().status());
     return *call.result();
   };
@@ -259,20 +259,20 @@ std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::Led
 
 Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
                                   std::chrono::nanoseconds linger) {
-  for (int i = 0; i < kStaleMax; ++i) {
+  for (int i = 0; i < kStaleRetriesMax; ++i) {
     const Reply<txn::LedgerIdentity> identity = Identify(core);
     if (!identity.ok()) return identity.error();
-    txn::Decide decide(*identity, arguments);
-    std::future<Reply<StoreReply>> store_reply = Send(core, decide.next(), keys, true);
+    txn::DecideCall decide(*identity, arguments);
+    std::future<Reply<StoreReply>> store_reply = Send(core, decide.next_request(), keys, true);
     if (core.ledger.decisions.Join([&] { store_reply.wait_for(linger); })) core.Wake();
-    Reply<Committed> done = Finish(core, &decide, keys, std::move(store_reply));
+    Reply<Committed> done = RunToCompletion(core, &decide, keys, std::move(store_reply));
     if (!done.ok()) return done.error();
     if (decide.stale()) {
-      core.ledger.Set(std::nullopt);
+      core.ledger.SetIdentity(std::nullopt);
       continue;
     }
     if (!decide.result().ok()) return AsError(decide.result().status());
-    LedgerDecision decision{*decide.result(), decide.compares_failed(), {}, decide.next_begun()};
+    LedgerDecision decision{*decide.result(), decide.compares_failed(), {}, decide.began_next()};
     if (keys != nullptr && done->succeeded &&
         done->results.size() >= keys->then_steps.size()) {  // the program's steps come last
       decision.results.assign(std::make_move_iterator(done->results.end() - std::ssize(keys->then_steps)),
@@ -280,11 +280,11 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
     }
     return decision;
   }
-  return Restless();
+  return LedgerUnstableError();
 }
 
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id) {
-  const txn::KeyRange range = txn::EntriesOf(id);
+  const txn::KeyRange range = txn::EntryRangeOf(id);
   std::promise<Reply<Found>> promise;
   SendRequest(core, Get{Keys::Range(range.first, range.end)},
       [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });

@@ -23,17 +23,17 @@ namespace quorate::client {
 std::uint64_t WallMs();  // since 1970
 
 // A transaction that has begun with the decision of another one, for a program that has one behind another.
-struct BegunAhead {
+struct PrestartedTxn {
   std::string id;
   std::vector<std::string> databases;
   std::chrono::milliseconds limit{0};
-  std::uint64_t begun_ms = 0;
+  std::uint64_t start_ms = 0;
 };
-inline constexpr std::chrono::milliseconds kAheadMax = std::chrono::seconds(1);  // then it is taken back
+inline constexpr std::chrono::milliseconds kPrestartedAgeMax = std::chrono::seconds(1);  // then it is taken back
 
 // Decisions that wait in the client's inbox for others. Only how soon one is sent hangs on it. Invariant: while any
 // waits, the first of them keeps the time.
-class Gathering {
+class DecisionBatcher {
  public:
   std::atomic<int> preparing = 0;  // transactions whose databases prepare now, so that their decisions are near
 
@@ -43,41 +43,41 @@ class Gathering {
  private:
   std::mutex mutex_;
   int waiting_ = 0;
-  std::uint64_t sent_ = 0;  // how often
+  std::uint64_t batches_sent_ = 0;  // how often
 };
 
 // What a Client knows of the ledger: who it is, once it was asked, how many transactions are under way, and which have
 // begun ahead.
-class KnownLedger {
+class LedgerCache {
  public:
-  std::atomic<int> transactions = 0;
-  Gathering decisions;
+  std::atomic<int> open_transactions = 0;
+  DecisionBatcher decisions;
 
   // One of these databases begins now. Nothing: none has begun ahead.
-  std::optional<BegunAhead> TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
+  std::optional<PrestartedTxn> TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
                                  std::uint64_t now_ms);
   // Whether transactions follow one another so closely that another one will.
   bool busy() const { return busy_; }
   // True: nobody is going to look after those that are not used (GiveBack) yet.
-  bool AddPrestarted(BegunAhead begun);
+  bool AddPrestarted(PrestartedTxn prestarted);
   // Those that nobody has used in time, or all; `left`: whether there are others.
-  std::vector<BegunAhead> TakeUnused(std::uint64_t now_ms, bool all, bool* left);
+  std::vector<PrestartedTxn> TakeUnused(std::uint64_t now_ms, bool all, bool* any_remaining);
 
-  std::optional<txn::LedgerIdentity> get() {
+  std::optional<txn::LedgerIdentity> identity() {
     const std::lock_guard lock(mutex_);
     return identity_;
   }
-  void Set(std::optional<txn::LedgerIdentity> identity) {
+  void SetIdentity(std::optional<txn::LedgerIdentity> identity) {
     const std::lock_guard lock(mutex_);
     identity_ = std::move(identity);
-    if (!identity_) ahead_.clear();  // it may be another store
+    if (!identity_) prestarted_.clear();  // it may be another store
   }
 
  private:
   std::mutex mutex_;
   std::optional<txn::LedgerIdentity> identity_;
-  std::deque<BegunAhead> ahead_;
-  std::uint64_t last_begun_ms_ = 0;
+  std::deque<PrestartedTxn> prestarted_;
+  std::uint64_t last_start_ms_ = 0;
   std::atomic<bool> busy_ = false;
   bool cleanup_scheduled_ = false;
 };
@@ -99,7 +99,7 @@ std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::Led
 Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
                                   std::chrono::nanoseconds linger);
 // For the next one. Where none follows soon it is taken back.
-void CachePrestarted(Client::Core& core, BegunAhead begun);
+void CachePrestarted(Client::Core& core, PrestartedTxn prestarted);
 // The client ends: on the loop.
 void ReleaseAllPrestarted(Client::Core& core);
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id);

@@ -25,7 +25,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kLong = 60s;  // no test waits so long
+constexpr auto kLongTimeout = 60s;  // no test waits so long
 
 template <class Message>
 Message Parse(std::string_view bytes) {
@@ -35,13 +35,13 @@ Message Parse(std::string_view bytes) {
 }
 
 // A member that answers each method as a test says; what has no answer hangs. Touched on the server's thread only.
-struct Member : net::GrpcService {
+struct FakeMember : net::GrpcService {
   using Responder = std::function<void(std::string_view message, net::ServerCall& call)>;
 
   class Handler : public net::CallHandler {
    public:
-    Handler(Member& member, std::string_view path, net::ServerCall& call) : member_(member), path_(path), call_(call) {
-      ++member_.open;
+    Handler(FakeMember& member, std::string_view path, net::ServerCall& call) : member_(member), path_(path), call_(call) {
+      ++member_.open_calls;
     }
     void OnMessage(std::string_view message) override {
       ++member_.request_counts[path_];
@@ -51,10 +51,10 @@ struct Member : net::GrpcService {
       }
     }
     void OnHalfClose() override {}
-    void OnDone() override { --member_.open; }
+    void OnDone() override { --member_.open_calls; }
 
    private:
-    Member& member_;
+    FakeMember& member_;
     const std::string path_;
     net::ServerCall& call_;
   };
@@ -66,7 +66,7 @@ struct Member : net::GrpcService {
   void On(std::string_view path, Responder responder) { responders[std::string(path)] = std::move(responder); }
   // The same answer to all.
   template <class Response>
-  void Always(std::string_view path, const Response& response) {
+  void AlwaysRespond(std::string_view path, const Response& response) {
     On(path, [bytes = response.SerializeAsString()](std::string_view, net::ServerCall& call) {
       call.Send(bytes);
       call.Finish(Status::Ok());
@@ -76,7 +76,7 @@ struct Member : net::GrpcService {
   std::map<std::string, Responder> responders;
   std::map<std::string, int, std::less<>> request_counts;
   std::vector<std::string> tokens;
-  int open = 0;
+  int open_calls = 0;
 };
 
 etcdserverpb::PutResponse PutAt(std::int64_t revision) {
@@ -92,16 +92,16 @@ std::string DeadAddress() {
 }
 
 // The reason comes when the time is up, if a try has ended by then. How long one takes is the machine's matter.
-Reply<Written> PutInVain(Client& client) {
+Reply<Written> PutUntilErrorIsKnown(Client& client) {
   for (auto timeout = 50ms;; timeout *= 2) {
     Reply<Written> put = client.Do(Put{"key"}, {.timeout = timeout});
-    if (put.ok() || put.error().code != ErrorCode::kDeadlineExceeded || timeout > kLong) return put;
+    if (put.ok() || put.error().code != ErrorCode::kDeadlineExceeded || timeout > kLongTimeout) return put;
   }
 }
 
 TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
-  Member member;
-  member.Always(client::path::kPut, PutAt(7));
+  FakeMember member;
+  member.AlwaysRespond(client::path::kPut, PutAt(7));
   net::TestServer server(&member);
   Client client(DeadAddress() + "," + server.address());
   EXPECT_EQ(client.Put("key", "value").value().revision, 7);
@@ -112,12 +112,12 @@ TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
 }
 
 TEST(ClientLibrary, WithoutAnyMemberTheReasonIsTold) {
-  const std::string nowhere = DeadAddress();
-  Client client(nowhere);
-  const Reply<Written> put = PutInVain(client);
+  const std::string dead_address = DeadAddress();
+  Client client(dead_address);
+  const Reply<Written> put = PutUntilErrorIsKnown(client);
   ASSERT_FALSE(put.ok());
   EXPECT_EQ(put.error().code, ErrorCode::kUnavailable);
-  EXPECT_EQ(put.error().text, "connect: " + nowhere + ": Connection refused");
+  EXPECT_EQ(put.error().text, "connect: " + dead_address + ": Connection refused");
   EXPECT_FALSE(put.error().may_have_happened);
   EXPECT_THROW((void)put.value(), Failure);
 }
@@ -138,13 +138,13 @@ TEST(ClientLibrary, WrongArgumentsAreTheErrorOfEveryRequest) {
 // Of a member that is gone before it answered: a read is sent to another, a write is not.
 TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
   for (const bool reads : {true, false}) {
-    Member dying;
+    FakeMember dying;
     net::TestServer first(&dying);
-    Member other;
-    other.Always(client::path::kPut, PutAt(7));
-    other.Always(client::path::kRange, etcdserverpb::RangeResponse());
+    FakeMember other;
+    other.AlwaysRespond(client::path::kPut, PutAt(7));
+    other.AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
     net::TestServer second(&other);
-    Client client(first.address() + "," + second.address(), {.timeout = kLong});
+    Client client(first.address() + "," + second.address(), {.timeout = kLongTimeout});
     std::future<Reply<Found>> get;
     std::future<Reply<Written>> put;
     if (reads) get = client.Async(Get{"key"});
@@ -166,61 +166,61 @@ TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
 }
 
 TEST(ClientLibrary, AReadGoesOnWhereThereIsALeader) {
-  Member without;
-  without.On(client::path::kRange, [](std::string_view, net::ServerCall& call) {
+  FakeMember leaderless;
+  leaderless.On(client::path::kRange, [](std::string_view, net::ServerCall& call) {
     call.Finish(Status::Unavailable("etcdserver: no leader"));
   });
-  net::TestServer first(&without);
-  Member with;
-  with.Always(client::path::kRange, etcdserverpb::RangeResponse());
-  net::TestServer second(&with);
-  Client client(first.address() + "," + second.address(), {.timeout = kLong});
+  net::TestServer first(&leaderless);
+  FakeMember healthy;
+  healthy.AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
+  net::TestServer second(&healthy);
+  Client client(first.address() + "," + second.address(), {.timeout = kLongTimeout});
   EXPECT_TRUE(client.Get("key").ok());
 }
 
 TEST(ClientLibrary, AMemberThatHasStoppedAnsweringIsLeft) {
-  Member hanging;
+  FakeMember hanging;
   net::TestServer first(&hanging);
-  Member other;
-  other.Always(client::path::kRange, etcdserverpb::RangeResponse());
+  FakeMember other;
+  other.AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
   net::TestServer second(&other);
-  Client client(first.address() + "," + second.address(), {.timeout = kLong, .connect_timeout = 100ms});
+  Client client(first.address() + "," + second.address(), {.timeout = kLongTimeout, .connect_timeout = 100ms});
   EXPECT_TRUE(client.Get("key").ok());
 }
 
 TEST(ClientLibrary, ARequestEndsAtItsTimeAndWhenItIsStopped) {
-  Member hanging;
+  FakeMember hanging;
   net::TestServer server(&hanging);
-  Client client(server.address(), {.timeout = kLong});
+  Client client(server.address(), {.timeout = kLongTimeout});
   std::stop_source stop;
   auto put = client.Async(Put{"key"}, {.stop = stop.get_token()});
-  ASSERT_TRUE(server.Eventually([&] { return hanging.open == 1; }));
+  ASSERT_TRUE(server.Eventually([&] { return hanging.open_calls == 1; }));
   stop.request_stop();
   const Reply<Written> stopped = put.get();
   EXPECT_EQ(stopped.error().code, ErrorCode::kCancelled);
   EXPECT_TRUE(stopped.error().may_have_happened);
-  EXPECT_TRUE(server.Eventually([&] { return hanging.open == 0; }));  // the server hears of it
+  EXPECT_TRUE(server.Eventually([&] { return hanging.open_calls == 0; }));  // the server hears of it
   EXPECT_EQ(client.Do(Put{"key"}, {.timeout = 50ms}).error().code, ErrorCode::kDeadlineExceeded);
 }
 
 TEST(ClientLibrary, WhatIsOpenEndsWithTheClient) {
-  Member hanging;
+  FakeMember hanging;
   net::TestServer server(&hanging);
   std::future<Reply<Found>> get;
   std::optional<Watcher> watcher;
   {
-    Client client(server.address(), {.timeout = kLong});
+    Client client(server.address(), {.timeout = kLongTimeout});
     get = client.Async(Get{"key"});
     watcher.emplace(client.Watch({"key"}));
-    ASSERT_TRUE(server.Eventually([&] { return hanging.open == 2; }));
+    ASSERT_TRUE(server.Eventually([&] { return hanging.open_calls == 2; }));
   }
   EXPECT_EQ(get.get().error().code, ErrorCode::kCancelled);
   EXPECT_EQ(watcher->Next().error().code, ErrorCode::kCancelled);
 }
 
 TEST(ClientLibrary, ACallbackMayEndTheClientButNotWaitForIt) {
-  Member member;
-  member.Always(client::path::kRange, etcdserverpb::RangeResponse());
+  FakeMember member;
+  member.AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
   net::TestServer server(&member);
   auto client = std::make_unique<Client>(server.address());
   std::promise<Error> waited;
@@ -266,15 +266,15 @@ TEST(ClientLibrary, AForkedChildDoesNotRepeatItsParentsTransactionIds) {
 }
 
 TEST(ClientLibrary, ATokenThatIsRefusedIsReplaced) {
-  Member member;
-  int given = 0;
-  member.On(client::path::kAuthenticate, [&given](std::string_view message, net::ServerCall& call) {
+  FakeMember member;
+  int tokens_issued = 0;
+  member.On(client::path::kAuthenticate, [&tokens_issued](std::string_view message, net::ServerCall& call) {
     const auto request = Parse<etcdserverpb::AuthenticateRequest>(message);
     if (request.password() != "secret") {
       return call.Finish(Status::InvalidArgument("etcdserver: authentication failed, invalid user ID or password"));
     }
     etcdserverpb::AuthenticateResponse response;
-    response.set_token("token " + std::to_string(++given));
+    response.set_token("token " + std::to_string(++tokens_issued));
     call.Send(response.SerializeAsString());
     call.Finish(Status::Ok());
   });
@@ -286,10 +286,10 @@ TEST(ClientLibrary, ATokenThatIsRefusedIsReplaced) {
     call.Finish(Status::Ok());
   });
   net::TestServer server(&member);
-  Client client(server.address(), {.user = "ann", .password = "secret", .timeout = kLong});
+  Client client(server.address(), {.user = "ann", .password = "secret", .timeout = kLongTimeout});
   EXPECT_EQ(client.Put("key", "value").value().revision, 7);
-  Client stranger(server.address(), {.user = "ann", .password = "guess", .timeout = kLong});
-  const Reply<Written> refused = stranger.Put("key", "value");
+  Client bad_password_client(server.address(), {.user = "ann", .password = "guess", .timeout = kLongTimeout});
+  const Reply<Written> refused = bad_password_client.Put("key", "value");
   EXPECT_EQ(refused.error().code, ErrorCode::kInvalidArgument);
   EXPECT_FALSE(refused.error().may_have_happened);
 }
@@ -300,22 +300,22 @@ TEST(ClientLibrary, SpeaksTlsAndKnowsWhomItTrusts) {
   ca.WriteTo(folder.File("ca.pem"));
   ca.Issue("member", folder.File("member.pem"), folder.File("member.key"));
   ca.Issue("ann", folder.File("ann.pem"), folder.File("ann.key"));
-  env::TlsOptions served;
-  served.certificate_file = folder.File("member.pem");
-  served.key_file = folder.File("member.key");
-  served.ca_file = folder.File("ca.pem");
-  served.client_cert_auth = served.http = true;
-  Member member;
-  member.Always(client::path::kPut, PutAt(7));
-  net::TestServer server(&member, nullptr, {}, env::TlsContext::Open(served).value());
+  env::TlsOptions server_tls;
+  server_tls.certificate_file = folder.File("member.pem");
+  server_tls.key_file = folder.File("member.key");
+  server_tls.ca_file = folder.File("ca.pem");
+  server_tls.client_cert_auth = server_tls.http = true;
+  FakeMember member;
+  member.AlwaysRespond(client::path::kPut, PutAt(7));
+  net::TestServer server(&member, nullptr, {}, env::TlsContext::Open(server_tls).value());
   ClientOptions options;
-  options.tls.ca_file = served.ca_file;
+  options.tls.ca_file = server_tls.ca_file;
   options.tls.certificate_file = folder.File("ann.pem");
   options.tls.key_file = folder.File("ann.key");
   EXPECT_EQ(Client("https://" + server.address(), options).Put("key", "value").value().revision, 7);
   env::TestCa("another").WriteTo(folder.File("ca.pem"));
-  Client distrustful(server.address(), options);
-  const Reply<Written> refused = PutInVain(distrustful);
+  Client wrong_ca_client(server.address(), options);
+  const Reply<Written> refused = PutUntilErrorIsKnown(wrong_ca_client);
   EXPECT_NE(refused.error().text.find("certificate"), std::string::npos) << refused.error().text;
 }
 
@@ -331,7 +331,7 @@ etcdserverpb::WatchResponse EventAt(std::int64_t revision) {
 }
 
 // A member whose watches begin where they are asked to, and tell of `events` more.
-void ServeWatch(Member& member, std::vector<std::int64_t>* starts, int events, bool goes_down) {
+void ServeWatch(FakeMember& member, std::vector<std::int64_t>* starts, int events, bool goes_down) {
   member.On(client::path::kWatch, [=](std::string_view message, net::ServerCall& call) {
     const std::int64_t start = Parse<etcdserverpb::WatchRequest>(message).create_request().start_revision();
     starts->push_back(start);
@@ -346,10 +346,10 @@ void ServeWatch(Member& member, std::vector<std::int64_t>* starts, int events, b
 
 TEST(ClientLibrary, AWatchGoesOnAtAnotherMemberBehindTheLastEvent) {
   std::vector<std::int64_t> starts;
-  Member dying;
+  FakeMember dying;
   ServeWatch(dying, &starts, 2, true);
   net::TestServer first(&dying);
-  Member other;
+  FakeMember other;
   ServeWatch(other, &starts, 1, false);
   net::TestServer second(&other);
   Client client(first.address() + "," + second.address());
@@ -363,15 +363,15 @@ TEST(ClientLibrary, AWatchGoesOnAtAnotherMemberBehindTheLastEvent) {
 
 TEST(ClientLibrary, AWatchWithoutEventsGoesOnBehindTheNewsOfAQuietTime) {
   std::vector<std::int64_t> starts;
-  Member dying;
+  FakeMember dying;
   dying.On(client::path::kWatch, [](std::string_view, net::ServerCall& call) {
-    etcdserverpb::WatchResponse quiet;
-    quiet.mutable_header()->set_revision(500);
-    call.Send(quiet.SerializeAsString());
+    etcdserverpb::WatchResponse progress;
+    progress.mutable_header()->set_revision(500);
+    call.Send(progress.SerializeAsString());
     call.Finish(Status::Unavailable("going down"));
   });
   net::TestServer first(&dying);
-  Member other;
+  FakeMember other;
   ServeWatch(other, &starts, 1, false);
   net::TestServer second(&other);
   Client client(first.address() + "," + second.address());
@@ -382,7 +382,7 @@ TEST(ClientLibrary, AWatchWithoutEventsGoesOnBehindTheNewsOfAQuietTime) {
 }
 
 TEST(ClientLibrary, AWatchTellsThatItsHistoryIsCompacted) {
-  Member member;
+  FakeMember member;
   member.On(client::path::kWatch, [](std::string_view, net::ServerCall& call) {
     etcdserverpb::WatchResponse canceled;
     canceled.set_canceled(true);
@@ -402,11 +402,11 @@ TEST(ClientLibrary, AWatchTellsThatItsHistoryIsCompacted) {
 // ---- Leases
 
 TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
-  Member member;
+  FakeMember member;
   etcdserverpb::LeaseGrantResponse granted;
   granted.set_id(5);
   granted.set_ttl(6);
-  member.Always(client::path::kLeaseGrant, granted);
+  member.AlwaysRespond(client::path::kLeaseGrant, granted);
   int renewals = 0;
   member.On(client::path::kLeaseKeepAlive, [&renewals](std::string_view message, net::ServerCall& call) {
     etcdserverpb::LeaseKeepAliveResponse response;
@@ -416,7 +416,7 @@ TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
     call.Finish(Status::Ok());
   });
   net::TestServer server(&member);
-  Client client(server.address(), {.timeout = kLong});
+  Client client(server.address(), {.timeout = kLongTimeout});
   Lease lease = client.Do(KeepLease{6s}).value();
   EXPECT_EQ(lease.id(), 5);
   std::promise<void> result;
@@ -426,23 +426,23 @@ TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
 }
 
 TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
-  Member member;
+  FakeMember member;
   etcdserverpb::LeaseGrantResponse granted;
   granted.set_id(5);
   granted.set_ttl(60);
-  member.Always(client::path::kLeaseGrant, granted);
-  member.Always(client::path::kLeaseRevoke, etcdserverpb::LeaseRevokeResponse());
+  member.AlwaysRespond(client::path::kLeaseGrant, granted);
+  member.AlwaysRespond(client::path::kLeaseRevoke, etcdserverpb::LeaseRevokeResponse());
   net::TestServer server(&member);
   const auto revoked = [&] {
     return server.Run([&] { return member.request_counts[std::string(client::path::kLeaseRevoke)]; });
   };
-  Client client(server.address(), {.timeout = kLong});
+  Client client(server.address(), {.timeout = kLongTimeout});
   { const Lease lease = client.Do(KeepLease{60s}).value(); }
   EXPECT_EQ(revoked(), 1);
   // Who stands in line when the client ends leaves it: the others would wait for him.
   constexpr int kWaiters = 50;  // a client's operations are in no order
   {
-    Client waiting(server.address(), {.timeout = kLong});
+    Client waiting(server.address(), {.timeout = kLongTimeout});
     for (int i = 0; i < kWaiters; ++i) (void)waiting.Async(Acquire{"lock"});
     ASSERT_TRUE(server.Eventually([&] { return member.request_counts[std::string(client::path::kTxn)] == kWaiters; }));
   }
@@ -450,13 +450,13 @@ TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
 }
 
 // Grants every lock, with the call's number as its ticket, and renews none.
-struct LockMember : Member {
-  LockMember() {
+struct FakeLockMember : FakeMember {
+  FakeLockMember() {
     etcdserverpb::LeaseGrantResponse lease;
     lease.set_id(5);
-    Always(client::path::kLeaseGrant, lease);
-    Always(client::path::kRange, etcdserverpb::RangeResponse());
-    Always(client::path::kLocksRelease, v1::ReleaseResponse());
+    AlwaysRespond(client::path::kLeaseGrant, lease);
+    AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
+    AlwaysRespond(client::path::kLocksRelease, v1::ReleaseResponse());
     On(client::path::kLocksAcquire, [](std::string_view message, net::ServerCall& call) {
       v1::TicketResponse response;
       response.mutable_ticket()->set_ticket(Parse<v1::AcquireRequest>(message).call());
@@ -465,47 +465,47 @@ struct LockMember : Member {
       call.Finish(Status::Ok());
     });
   }
-  void FailOnce(std::string_view path, const Status& how) {
-    On(path, [how, usual = responders[std::string(path)], failed = false](std::string_view message,
+  void FailOnce(std::string_view path, const Status& status) {
+    On(path, [status, responder = responders[std::string(path)], failed = false](std::string_view message,
                                                                        net::ServerCall& call) mutable {
-      if (!std::exchange(failed, true)) return call.Finish(how);
-      usual(message, call);
+      if (!std::exchange(failed, true)) return call.Finish(status);
+      responder(message, call);
     });
   }
 };
 
 TEST(ClientLibrary, AnAcquireIsRepeatedUnderItsNumberAndAReleaseThatFailedMayBe) {
-  LockMember member;
+  FakeLockMember member;
   member.FailOnce(client::path::kLocksAcquire, Status::Unavailable("no leader"));
   member.FailOnce(client::path::kLocksRelease, Status::Internal("lost"));
   net::TestServer server(&member);
-  Client client(server.address(), {.timeout = kLong});
+  Client client(server.address(), {.timeout = kLongTimeout});
   const Mutex mutex(client, "a", {.ttl = 1h});
   Grant grant = mutex.Lock().value();
   EXPECT_EQ(grant.token().number, 101);
   EXPECT_FALSE(grant.Release().ok());
   EXPECT_EQ(grant.state(), Grant::State::kReleased) << "it may have happened";
-  const Grant beside = mutex.Lock().value();
-  EXPECT_EQ(beside.token().number, 101) << "in a new lease, whose renewals do not keep the first";
+  const Grant second_grant = mutex.Lock().value();
+  EXPECT_EQ(second_grant.token().number, 101) << "in a new lease, whose renewals do not keep the first";
   EXPECT_TRUE(grant.Release().ok());
   EXPECT_EQ(mutex.Lock().value().token().number, 102) << "the first lease serves again";
 }
 
 TEST(ClientLibrary, WhenALockLeavesASilentMemberOtherCallsFollow) {
-  LockMember silent;
+  FakeLockMember silent;
   silent.responders.erase(std::string(client::path::kRange));
-  LockMember other;
-  other.Always(client::path::kLocksRenew, v1::TicketResponse());
+  FakeLockMember other;
+  other.AlwaysRespond(client::path::kLocksRenew, v1::TicketResponse());
   net::TestServer first(&silent);
   net::TestServer second(&other);
-  Client client(first.address() + "," + second.address(), {.timeout = kLong});
+  Client client(first.address() + "," + second.address(), {.timeout = kLongTimeout});
   const Grant grant = Mutex(client, "a", {.ttl = 4s}).Lock().value();
   EXPECT_TRUE(client.Get("key").ok());
 }
 
 TEST(ClientLibrary, ALocksTimeCountsFromTheSendingOfARenewalThatEndsTheDoubt) {
   std::atomic<bool> doubted = false;
-  LockMember member;
+  FakeLockMember member;
   member.On(client::path::kLocksRenew, [&](std::string_view, net::ServerCall& call) {
     if (!doubted) return;
     std::this_thread::sleep_for(100ms);
@@ -514,11 +514,11 @@ TEST(ClientLibrary, ALocksTimeCountsFromTheSendingOfARenewalThatEndsTheDoubt) {
   });
   net::TestServer server(&member);
   std::promise<void> confirmed;
-  Client client(server.address(), {.timeout = kLong});
+  Client client(server.address(), {.timeout = kLongTimeout});
   const LockOptions options{
       .ttl = 6s, .on_in_doubt = [&] { doubted = true; }, .on_confirmed = [&] { confirmed.set_value(); }};
   const Grant grant = Mutex(client, "a", options).Lock().value();
-  ASSERT_EQ(confirmed.get_future().wait_for(kLong), std::future_status::ready);
+  ASSERT_EQ(confirmed.get_future().wait_for(kLongTimeout), std::future_status::ready);
   EXPECT_LE(grant.left(), 5400ms - 100ms);
   EXPECT_FALSE(grant.lost().stop_requested());
 }

@@ -17,21 +17,21 @@ namespace quorate::client {
 
 struct LockSession {
   std::int64_t lease = 0;
-  std::uint64_t call = 0;  // the number of its latest acquire
+  std::uint64_t call_number = 0;  // the number of its latest acquire
   std::chrono::nanoseconds ttl{0};
-  std::chrono::nanoseconds renewed{0};  // the BootTime when the last renewal that succeeded was sent
+  std::chrono::nanoseconds renewed_at{0};  // the BootTime when the last renewal that succeeded was sent
 
-  std::chrono::nanoseconds renew_at() const { return renewed + ttl / 4; }
-  std::chrono::nanoseconds doubt_at() const { return renewed + ttl / 2; }
+  std::chrono::nanoseconds renew_at() const { return renewed_at + ttl / 4; }
+  std::chrono::nanoseconds doubt_at() const { return renewed_at + ttl / 2; }
   // The rest is for clocks that run at different rates, and for the holder to stop.
-  std::chrono::nanoseconds lost_at() const { return renewed + ttl / 10 * 9; }
+  std::chrono::nanoseconds lost_at() const { return renewed_at + ttl / 10 * 9; }
 };
 
-class LockSessions {
+class LockSessionPool {
  public:
   std::optional<LockSession> Take(std::chrono::nanoseconds ttl, std::chrono::nanoseconds now) {
-    std::erase_if(idle_, [now](const LockSession& one) { return now >= one.renew_at(); });
-    const auto found = std::find_if(idle_.begin(), idle_.end(), [ttl](const auto& one) { return one.ttl == ttl; });
+    std::erase_if(idle_, [now](const LockSession& session) { return now >= session.renew_at(); });
+    const auto found = std::find_if(idle_.begin(), idle_.end(), [ttl](const auto& session) { return session.ttl == ttl; });
     if (found == idle_.end()) return std::nullopt;
     const LockSession result = *found;
     idle_.erase(found);
@@ -39,7 +39,7 @@ class LockSessions {
   }
   void Return(const LockSession& session) { idle_.push_back(session); }
 
-  std::size_t tickets = 0;  // that wait or hold
+  std::size_t active_tickets = 0;  // that wait or hold
 
  private:
   std::vector<LockSession> idle_;

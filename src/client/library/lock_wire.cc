@@ -5,11 +5,11 @@
 namespace quorate::client {
 namespace {
 
-bool ReadTicket(std::string_view bytes, TicketSeen* seen) {
-  return ForEachField(bytes, [seen](const Field& field) {
-    if (field.number == 2) seen->ticket = field.value;
-    if (field.number == 5) seen->token = field.value;
-    if (field.number == 8) seen->owner = field.bytes;
+bool ReadTicket(std::string_view bytes, TicketInfo* info) {
+  return ForEachField(bytes, [info](const Field& field) {
+    if (field.number == 2) info->ticket = field.value;
+    if (field.number == 5) info->token = field.value;
+    if (field.number == 8) info->owner = field.bytes;
     return true;
   });
 }
@@ -17,55 +17,55 @@ bool ReadTicket(std::string_view bytes, TicketSeen* seen) {
 }  // namespace
 
 std::string Encode(const AcquireTicketRequest& request) {
-  const TakeLock& what = request.what;
-  Message out;
-  out.Bytes(1, what.name).Number(2, static_cast<int>(what.mode)).Number(3, what.places).Bytes(4, what.options.owner);
-  out.Number(5, request.session).Number(7, request.call);
-  if (what.wait && what.wait->count() <= 0) out.Number(8, true);
-  if (what.wait && what.wait->count() > 0) out.Number(9, what.wait->count());
-  return out.Number(10, what.options.thread.value_or(0)).Take();
+  const TakeLock& lock = request.lock;
+  MessageWriter out;
+  out.Bytes(1, lock.name).Number(2, static_cast<int>(lock.mode)).Number(3, lock.places).Bytes(4, lock.options.owner);
+  out.Number(5, request.session).Number(7, request.call_number);
+  if (lock.wait && lock.wait->count() <= 0) out.Number(8, true);
+  if (lock.wait && lock.wait->count() > 0) out.Number(9, lock.wait->count());
+  return out.Number(10, lock.options.thread.value_or(0)).Take();
 }
 
-std::string Encode(const NameTicket& named) {
-  Message out;
-  out.Bytes(1, named.name).Number(2, named.ticket).Number(3, named.session);
-  return out.Number(4, named.ticket == 0 ? named.call : 0).Take();
+std::string Encode(const TicketRef& ticket_ref) {
+  MessageWriter out;
+  out.Bytes(1, ticket_ref.name).Number(2, ticket_ref.ticket).Number(3, ticket_ref.session);
+  return out.Number(4, ticket_ref.ticket == 0 ? ticket_ref.call_number : 0).Take();
 }
 
-std::string Encode(const AwaitTicketEnd& await) {
-  return Message().Bytes(1, await.name).Number(2, await.ticket).Take();
+std::string Encode(const AwaitEndRequest& request) {
+  return MessageWriter().Bytes(1, request.name).Number(2, request.ticket).Take();
 }
 
 std::string Encode(const HolderRequest& request) {
-  return Message().Bytes(1, request.name).Number(5, 1).Take();
+  return MessageWriter().Bytes(1, request.name).Number(5, 1).Take();
 }
 
 std::string Encode(const CheckToken& check) {
-  return Message().Bytes(1, check.token.lock).Number(2, check.token.number).Take();
+  return MessageWriter().Bytes(1, check.token.lock).Number(2, check.token.number).Take();
 }
 
 std::string Encode(const GuardKeys& guard) {
-  return Message().Bytes(1, guard.lock).Bytes(2, guard.prefix).Take();
+  return MessageWriter().Bytes(1, guard.lock).Bytes(2, guard.prefix).Take();
 }
 
 std::string Encode(const UnguardKeys& unguard) {
-  return Message().Bytes(1, unguard.lock).Bytes(2, unguard.prefix).Bytes(3, unguard.who).Bytes(4, unguard.why).Take();
+  return MessageWriter().Bytes(1, unguard.lock).Bytes(2, unguard.prefix).Bytes(3, unguard.who).Bytes(4, unguard.why).Take();
 }
 
-bool Decode(std::string_view bytes, TicketSeen* seen) {
-  const auto read = [seen](const Field& field) { return field.number != 2 || ReadTicket(field.bytes, seen); };
-  return ForEachField(bytes, read) && seen->ticket != 0 && seen->token != 0;
+bool Decode(std::string_view bytes, TicketInfo* info) {
+  const auto read = [info](const Field& field) { return field.number != 2 || ReadTicket(field.bytes, info); };
+  return ForEachField(bytes, read) && info->ticket != 0 && info->token != 0;
 }
 
 bool Decode(std::string_view bytes, FirstHolder* holder) {
-  const auto of_lock = [holder](const Field& field) { return field.number != 3 || ReadTicket(field.bytes, holder); };
+  const auto on_lock_field = [holder](const Field& field) { return field.number != 3 || ReadTicket(field.bytes, holder); };
   return ForEachField(bytes,
-                      [&](const Field& field) { return field.number != 2 || ForEachField(field.bytes, of_lock); });
+                      [&](const Field& field) { return field.number != 2 || ForEachField(field.bytes, on_lock_field); });
 }
 
 bool Decode(std::string_view bytes, TicketEnd* end) {
   return ForEachField(bytes, [end](const Field& field) {
-    if (field.number == 2) end->why = field.bytes;
+    if (field.number == 2) end->reason = field.bytes;
     return true;
   });
 }

@@ -9,30 +9,30 @@
 
 namespace quorate::client {
 
-struct TicketSeen {
+struct TicketInfo {
   std::uint64_t ticket = 0;
   std::int64_t token = 0;
   std::string owner = {};
 };
-struct FirstHolder : TicketSeen {};  // without a ticket: the lock is free
+struct FirstHolder : TicketInfo {};  // without a ticket: the lock is free
 struct TicketEnd {
-  std::string why;
+  std::string reason;
 };
 
 struct AcquireTicketRequest {
-  using Result = TicketSeen;
-  const TakeLock& what;
+  using Result = TicketInfo;
+  const TakeLock& lock;
   std::int64_t session;
-  std::uint64_t call;
+  std::uint64_t call_number;
 };
-struct NameTicket {  // for Renew and Release
+struct TicketRef {  // for Renew and Release
   using Result = Done;
   std::string_view name;
   std::uint64_t ticket;  // 0: not known yet
   std::int64_t session;
-  std::uint64_t call;
+  std::uint64_t call_number;
 };
-struct AwaitTicketEnd {
+struct AwaitEndRequest {
   using Result = TicketEnd;
   std::string_view name;
   std::uint64_t ticket;
@@ -43,14 +43,14 @@ struct HolderRequest {
 };
 
 std::string Encode(const AcquireTicketRequest& request);
-std::string Encode(const NameTicket& named);
-std::string Encode(const AwaitTicketEnd& await);
+std::string Encode(const TicketRef& ticket_ref);
+std::string Encode(const AwaitEndRequest& request);
 std::string Encode(const HolderRequest& request);
 std::string Encode(const CheckToken& check);
 std::string Encode(const GuardKeys& guard);
 std::string Encode(const UnguardKeys& unguard);
 
-bool Decode(std::string_view bytes, TicketSeen* seen);
+bool Decode(std::string_view bytes, TicketInfo* info);
 bool Decode(std::string_view bytes, FirstHolder* holder);
 bool Decode(std::string_view bytes, TicketEnd* end);
 bool Decode(std::string_view bytes, TokenChecked* checked);

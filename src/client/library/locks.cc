@@ -12,15 +12,15 @@ namespace quorate {
 namespace {
 
 // The caller's timeout and stop token, which end a ticket only until it is granted.
-class Taking final : public Client::Core::Operation {
+class TakeLockOperation final : public Client::Core::Operation {
  public:
-  Taking(Client::Core& core, TakeLock what, Callback<Grant> then, CallOptions options)
-      : Operation(core, std::move(options)), what_(std::move(what)), then_(std::move(then)) {}
+  TakeLockOperation(Client::Core& core, TakeLock request, Callback<Grant> then, CallOptions options)
+      : Operation(core, std::move(options)), request_(std::move(request)), then_(std::move(then)) {}
 
  private:
   void OnBegin() override {
     const auto ticket =
-        std::make_shared<Grant::Impl>(core(), std::move(what_), [self = shared_from_this(), this](Reply<Grant> grant) {
+        std::make_shared<Grant::Impl>(core(), std::move(request_), [self = shared_from_this(), this](Reply<Grant> grant) {
           if (!grant.ok()) return End(grant.error());
           Finish();
           std::exchange(then_, {})(std::move(grant));
@@ -29,13 +29,13 @@ class Taking final : public Client::Core::Operation {
     core().Begin(ticket);
   }
 
-  void OnEnd(const Error* why) override {
-    if (why == nullptr) return;
-    if (const auto ticket = ticket_.lock()) ticket->End(*why);
-    std::exchange(then_, {})(*why);
+  void OnEnd(const Error* error) override {
+    if (error == nullptr) return;
+    if (const auto ticket = ticket_.lock()) ticket->End(*error);
+    std::exchange(then_, {})(*error);
   }
 
-  TakeLock what_;
+  TakeLock request_;
   Callback<Grant> then_;
   std::weak_ptr<Grant::Impl> ticket_;
 };
@@ -84,7 +84,7 @@ Reply<Done> Grant::Release() {
 
 void TakeLock::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
   if (call.timeout.count() == 0) call.timeout = kNoTimeout;
-  core.Begin(std::make_shared<Taking>(core, *this, std::move(then), std::move(call)));
+  core.Begin(std::make_shared<TakeLockOperation>(core, *this, std::move(then), std::move(call)));
 }
 void CheckToken::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
   client::SendWithMethod(core, {client::path::kLocksCheck, true}, *this, std::move(then), std::move(call));

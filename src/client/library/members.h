@@ -22,59 +22,59 @@
 
 namespace quorate::client {
 
-class Members {
+class ClusterConnection {
  public:
   // Somebody with a call to make, who can be told when.
   class Waiter {
    public:
     virtual ~Waiter() = default;
-    virtual void OnMember() = 0;                    // try Start again
-    virtual void OnRefused(const Status& why) = 0;  // the cluster does not let this user in
+    virtual void OnConnected() = 0;                    // try Start again
+    virtual void OnAuthFailed(const Status& status) = 0;  // the cluster does not let this user in
 
    protected:
-    bool waits() const { return waits_; }
+    bool is_waiting() const { return waiting_; }
 
    private:
-    friend class Members;
-    std::list<Waiter*>::iterator place_;
-    bool waits_ = false;
+    friend class ClusterConnection;
+    std::list<Waiter*>::iterator position_;
+    bool waiting_ = false;
   };
 
-  Members(net::Reactor& reactor, std::vector<Endpoint> endpoints, const quorate::ClientOptions& options);
-  Members(const Members&) = delete;
-  Members& operator=(const Members&) = delete;
-  ~Members();
+  ClusterConnection(net::Reactor& reactor, std::vector<Endpoint> endpoints, const quorate::ClientOptions& options);
+  ClusterConnection(const ClusterConnection&) = delete;
+  ClusterConnection& operator=(const ClusterConnection&) = delete;
+  ~ClusterConnection();
 
   // A call to the connected member; null if there is none: then Wait. `message` is all that is sent, unless `streams`:
   // then more may be, and the member ends the call when it has no leader.
   net::ClientCall* Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
-                         std::uint64_t timeout_ns, bool streams = false, net::CallMetadata more = {});
-  void Wait(Waiter* waiter);
-  void Forget(Waiter* waiter);
+                         std::uint64_t timeout_ns, bool streaming = false, net::CallMetadata extra_metadata = {});
+  void AddWaiter(Waiter* waiter);
+  void RemoveWaiter(Waiter* waiter);
 
   // The connection that Start uses, by number: for what follows.
-  std::uint64_t link() const { return link_; }
-  void Helped() { failures_ = 0; }
+  std::uint64_t connection_id() const { return connection_id_; }
+  void ResetBackoff() { consecutive_failures_ = 0; }
   // The member of that connection could not help: the next call goes to another. Calls that are open stay.
-  void Leave(std::uint64_t link);
+  void FailOver(std::uint64_t connection_id);
   // The same for one that may be silent: if it is, its open calls end, and go elsewhere.
-  void Suspect(std::uint64_t link);
+  void ProbeAndFailOver(std::uint64_t connection_id);
   // Whether `refusal` is of the token that calls are made with: then there will be another, for who waits.
   bool ReauthenticateIfExpired(const Status& refusal);
   // Why no member is connected.
-  const Status& failure() const { return failure_; }
+  const Status& last_error() const { return last_error_; }
 
  private:
-  struct Question;
+  struct InternalCall;
 
   bool connected() const { return channel_ != nullptr && channel_->state() == net::ChannelState::kReady; }
   void Connect();  // if somebody waits
-  void OnState(std::uint64_t link, net::ChannelState state, const Status& why);
-  void SignIn();
-  void OnSignedIn(std::uint64_t link, const Status& end, std::string_view response);
-  void Admit();
+  void OnState(std::uint64_t connection_id, net::ChannelState state, const Status& status);
+  void Authenticate();
+  void OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response);
+  void NotifyWaiters();
   // Once in a while, as long as calls are open.
-  void ScheduleLivenessCheck(std::uint64_t ns);
+  void ScheduleLivenessCheck(std::uint64_t delay_ns);
   void CheckLiveness();
 
   net::Reactor& reactor_;
@@ -82,25 +82,25 @@ class Members {
   const std::string user_;
   const std::string password_;
   const std::uint64_t timeout_ns_;
-  std::size_t at_ = 0;        // in endpoints_
-  std::size_t failures_ = 0;  // members in a row that did not help
-  Status failure_;
+  std::size_t endpoint_index_ = 0;        // in endpoints_
+  std::size_t consecutive_failures_ = 0;  // members in a row that did not help
+  Status last_error_;
   std::list<Waiter*> waiters_;
-  bool signed_in_;
+  bool authenticated_;
   net::CallMetadata metadata_;
-  bool pausing_ = false;
-  boost::asio::steady_timer pause_;
+  bool backing_off_ = false;
+  boost::asio::steady_timer backoff_timer_;
   boost::asio::steady_timer liveness_timer_;
-  bool looking_ = false;
+  bool liveness_check_scheduled_ = false;
   bool recent_unary_call_ = false;          // a call that wants an answer was made since the last look
-  bool silent_ = false;         // the member did not answer the probe
-  std::uint64_t received_ = 0;  // by the connection, at the last look
-  std::unique_ptr<Question> sign_in_;
-  std::unique_ptr<Question> probe_;
-  std::list<std::unique_ptr<Question>> last_probes_;  // of suspects; they outlive the connections
-  std::uint64_t link_ = 0;
+  bool probe_timed_out_ = false;         // the member did not answer the probe
+  std::uint64_t last_bytes_received_ = 0;  // by the connection, at the last look
+  std::unique_ptr<InternalCall> auth_call_;
+  std::unique_ptr<InternalCall> probe_;
+  std::list<std::unique_ptr<InternalCall>> suspect_probes_;  // of suspects; they outlive the connections
+  std::uint64_t connection_id_ = 0;
   std::unique_ptr<net::GrpcChannel> channel_;
-  std::vector<std::unique_ptr<net::GrpcChannel>> left_;  // connections whose calls still go on
+  std::vector<std::unique_ptr<net::GrpcChannel>> draining_channels_;  // connections whose calls still go on
 };
 
 }  // namespace quorate::client

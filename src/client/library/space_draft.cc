@@ -6,7 +6,7 @@
 namespace quorate::client {
 namespace {
 
-bool IsAmong(const std::string& key, const Keys& keys) {
+bool IsInRange(const std::string& key, const Keys& keys) {
   if (keys.end.empty()) return key == keys.first;
   return key >= keys.first && (key < keys.end || keys.end == std::string_view("\0", 1));
 }
@@ -15,16 +15,16 @@ bool IsAmong(const std::string& key, const Keys& keys) {
 
 Found SpaceDraft::Read(const Keys& keys, Found stored, const CommittedInSpace& from) {
   std::vector<KeyValue>& items = stored.items;
-  const std::int64_t changed = items.empty() ? 0 : items.front().mod_revision;
-  read_.try_emplace({keys.first, keys.end}, keys.end.empty() ? changed : from.revision);
+  const std::int64_t mod_revision = items.empty() ? 0 : items.front().mod_revision;
+  read_set_.try_emplace({keys.first, keys.end}, keys.end.empty() ? mod_revision : from.revision);
   space_id_ = from.space_id;
   if (!writes()) return stored;
   std::erase_if(items, [this](const KeyValue& item) {
     return puts_.contains(item.key) ||
-           std::ranges::any_of(erased_, [&item](const Keys& erased) { return IsAmong(item.key, erased); });
+           std::ranges::any_of(erased_, [&item](const Keys& erased) { return IsInRange(item.key, erased); });
   });
   for (const auto& [key, put] : puts_) {
-    if (IsAmong(key, keys)) items.push_back({.key = key, .value = put.value, .lease = put.lease});
+    if (IsInRange(key, keys)) items.push_back({.key = key, .value = put.value, .lease = put.lease});
   }
   std::ranges::sort(items, {}, &KeyValue::key);
   stored.count = std::ssize(items);
@@ -32,13 +32,13 @@ Found SpaceDraft::Read(const Keys& keys, Found stored, const CommittedInSpace& f
 }
 
 void SpaceDraft::Erase(const Keys& keys) {
-  std::erase_if(puts_, [&keys](const auto& put) { return IsAmong(put.first, keys); });
+  std::erase_if(puts_, [&keys](const auto& put) { return IsInRange(put.first, keys); });
   erased_.push_back(keys);
 }
 
-SpacePart SpaceDraft::Conditions(const std::string& space) const {
+SpacePart SpaceDraft::ToValidationPart(const std::string& space) const {
   SpacePart part{.space = space, .space_id = space_id_};
-  for (const auto& [keys, revision] : read_) {
+  for (const auto& [keys, revision] : read_set_) {
     if (keys.second.empty()) {
       part.txn.conditions.push_back(ModRevision(keys.first) == revision);
     } else {
@@ -48,8 +48,8 @@ SpacePart SpaceDraft::Conditions(const std::string& space) const {
   return part;
 }
 
-SpacePart SpaceDraft::Commit(const std::string& space) const {
-  SpacePart part = Conditions(space);
+SpacePart SpaceDraft::ToCommitPart(const std::string& space) const {
+  SpacePart part = ToValidationPart(space);
   part.fences = fences_;
   for (const Keys& keys : erased_) AddDeletes(keys, &part.txn);
   for (const auto& [key, put] : puts_) part.txn.then_steps.push_back({put});
@@ -59,12 +59,12 @@ SpacePart SpaceDraft::Commit(const std::string& space) const {
 // Around the puts: a transaction writes no key twice.
 void SpaceDraft::AddDeletes(Keys rest, Txn* txn) const {
   for (const auto& [key, put] : puts_) {
-    if (!IsAmong(key, rest)) continue;
+    if (!IsInRange(key, rest)) continue;
     if (rest.end.empty()) return;
     if (rest.first < key) txn->then_steps.push_back({Delete{Keys::Range(rest.first, key)}});
     rest.first = key + '\0';
   }
-  if (IsAmong(rest.first, rest)) txn->then_steps.push_back({Delete{std::move(rest)}});
+  if (IsInRange(rest.first, rest)) txn->then_steps.push_back({Delete{std::move(rest)}});
 }
 
 }  // namespace quorate::client

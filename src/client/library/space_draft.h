@@ -22,16 +22,16 @@ class SpaceDraft {
   void Erase(const Keys& keys);
   void AddFence(FencingToken token) { fences_.push_back(std::move(token)); }
 
-  bool has_read() const { return !read_.empty(); }
+  bool has_read() const { return !read_set_.empty(); }
   bool writes() const { return !puts_.empty() || !erased_.empty(); }
-  SpacePart Conditions(const std::string& space) const;  // that all is as it was read
-  SpacePart Commit(const std::string& space) const;      // with the writes
+  SpacePart ToValidationPart(const std::string& space) const;  // that all is as it was read
+  SpacePart ToCommitPart(const std::string& space) const;      // with the writes
 
  private:
   void AddDeletes(Keys rest, Txn* txn) const;
 
   // By first and end. Of one key its last change, or 0; of a range the revision at which it was read.
-  std::map<std::pair<std::string, std::string>, std::int64_t> read_;
+  std::map<std::pair<std::string, std::string>, std::int64_t> read_set_;
   std::uint64_t space_id_ = 0;
   std::map<std::string, Put> puts_;
   std::vector<Keys> erased_;

@@ -17,7 +17,7 @@ class SpaceUsers {
     std::string password;
     std::string token;  // empty: the space has no users
   };
-  User Of(const std::string& space) {
+  User Get(const std::string& space) {
     const std::lock_guard lock(mutex_);
     const auto found = users_.find(space);
     return found == users_.end() ? User() : found->second;

@@ -20,84 +20,84 @@ constexpr int kRenewalTriesPerTtl = 10;
 
 }  // namespace
 
-Grant::Impl::Impl(Client::Core& core, TakeLock what, Callback<Grant> then)
+Grant::Impl::Impl(Client::Core& core, TakeLock request, Callback<Grant> then)
     : Operation(core, {.timeout = kNoTimeout}),
-      what_(std::move(what)),
+      request_(std::move(request)),
       then_(std::move(then)),
-      token_{what_.name},
+      token_{request_.name},
       timer_(core.context()) {}
 
 void Grant::Impl::OnBegin() {
-  if (ended()) return Gone();
-  const std::chrono::seconds ttl = what_.options.ttl;
+  if (ended()) return Unregister();
+  const std::chrono::seconds ttl = request_.options.ttl;
   if (ttl < kLockTtlMin || ttl > kLockTtlMax) {
     return End({ErrorCode::kInvalidArgument, "the TTL of a lock is between 2 seconds and a day"});
   }
-  client::LockSessions& sessions = core().lock_sessions;
-  if (sessions.tickets == kTicketsMax) {
+  client::LockSessionPool& sessions = core().lock_sessions;
+  if (sessions.active_tickets == kTicketsMax) {
     return End({ErrorCode::kResourceExhausted,
                 "one client holds and waits for " + std::to_string(kTicketsMax) + " locks at most"});
   }
-  ++sessions.tickets;
+  ++sessions.active_tickets;
   counted_ = true;
-  if (const auto idle = sessions.Take(ttl, client::BootTime())) return Enter(*idle);
+  if (const auto idle = sessions.Take(ttl, client::BootTime())) return StartWithSession(*idle);
   OpenSession();
 }
 
 void Grant::Impl::OpenSession() {
   // Repeatable: a lease too many runs out.
-  client::SendWithMethod(core(), {client::path::kLeaseGrant, true}, GrantLease{what_.options.ttl},
-                [self = shared_from_this(), this, sent = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
+  client::SendWithMethod(core(), {client::path::kLeaseGrant, true}, GrantLease{request_.options.ttl},
+                [self = shared_from_this(), this, sent_at = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
                   if (ended()) return;
                   if (!lease_reply.ok()) return End(lease_reply.error());
-                  const client::LockSession session{lease_reply->lease, 0, what_.options.ttl, sent};
+                  const client::LockSession session{lease_reply->lease, 0, request_.options.ttl, sent_at};
                   // Finding a member may have used up its time; now there is one.
                   if (client::BootTime() >= session.doubt_at() && !std::exchange(reopened_, true)) return OpenSession();
-                  Enter(session);
+                  StartWithSession(session);
                 });
 }
 
-void Grant::Impl::Enter(const client::LockSession& session) {
+void Grant::Impl::StartWithSession(const client::LockSession& session) {
   session_ = session;
-  ++session_.call;
+  ++session_.call_number;
   renew_at_ = session_.renew_at();
   Tick();
 }
 
-void Grant::Impl::Listen() {
-  std::exchange(listening_, {}).request_stop();
-  listen_at_ = kNoTimeout;
-  listening_link_ = core().members().link();
-  const std::stop_token replaced = listening_.get_token();
+void Grant::Impl::StartLongPoll() {
+  std::exchange(cancel_long_poll_, {}).request_stop();
+  long_poll_at_ = kNoTimeout;
+  long_poll_connection_id_ = core().cluster().connection_id();
+  const std::stop_token replaced = cancel_long_poll_.get_token();
   if (!granted()) {
     return client::SendWithMethod(core(), {client::path::kLocksAcquire, true},
-                         client::AcquireTicketRequest{what_, session_.lease, session_.call},
-                         [self = shared_from_this(), this, replaced](const Reply<client::TicketSeen>& seen) {
-                           if (!replaced.stop_requested()) OnAcquireReply(seen);
+                         client::AcquireTicketRequest{request_, session_.lease, session_.call_number},
+                         [self = shared_from_this(), this, replaced](const Reply<client::TicketInfo>& reply) {
+                           if (!replaced.stop_requested()) OnAcquireReply(reply);
                          },
                          {kNoTimeout, replaced});
   }
-  client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitTicketEnd{what_.name, ticket_},
+  client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitEndRequest{request_.name, ticket_},
                 [self = shared_from_this(), this, replaced](const Reply<client::TicketEnd>& end) {
                   if (replaced.stop_requested()) return;
-                  if (end.ok()) return End({ErrorCode::kNotFound, end->why});
-                  listen_at_ = renew_at_;
+                  if (end.ok()) return End({ErrorCode::kNotFound, end->reason});
+                  long_poll_at_ = renew_at_;
                 },
                 {kNoTimeout, replaced});
 }
 
-void Grant::Impl::OnAcquireReply(const Reply<client::TicketSeen>& seen) {
-  if (!seen.ok()) {
-    if (seen.error().code == ErrorCode::kAlreadyExists) ReturnSession();
-    return End(seen.error());
+void Grant::Impl::OnAcquireReply(const Reply<client::TicketInfo>& reply) {
+  if (!reply.ok()) {
+    if (reply.error().code == ErrorCode::kAlreadyExists) ReturnSession();
+    return End(reply.error());
   }
-  ticket_ = seen->ticket;
-  token_.number = seen->token;
-  listen_at_ = client::BootTime() + kAwaitEndDelay;
+  ticket_ = reply->ticket;
+  token_.number = reply->token;
+  long_poll_at_ = client::BootTime() + kAwaitEndDelay;
   Tick();
 }
 
-bool Grant::Impl::EndIfLate() {
+bool Grant::Impl::EndIfExpired() {
   if (!ended() && client::BootTime() >= session_.lost_at()) {
     End({ErrorCode::kUnavailable,
          std::string(then_ ? "the place in the queue" : "the lock") + " could not be renewed within its TTL"});
@@ -106,14 +106,14 @@ bool Grant::Impl::EndIfLate() {
 }
 
 void Grant::Impl::Tick() {
-  if (EndIfLate()) return;
+  if (EndIfExpired()) return;
   const auto now = client::BootTime();
   if (now >= renew_at_) Renew();
-  if (now >= listen_at_) Listen();
+  if (now >= long_poll_at_) StartLongPoll();
   if (ended()) return;  // with the client
   doubt_at_ = session_.doubt_at();
   lost_at_ = session_.lost_at();
-  auto next = std::min({renew_at_, listen_at_, session_.lost_at()});
+  auto next = std::min({renew_at_, long_poll_at_, session_.lost_at()});
   if (granted()) next = std::min(next, now + client::kBootTimePollInterval);
   timer_.expires_after(next - now);
   timer_.async_wait([self = shared_from_this(), this](const boost::system::error_code& error) {
@@ -128,21 +128,21 @@ void Grant::Impl::NotifyHolder(bool in_doubt) {
     return std::exchange(then_,
                          {})(Grant(core().shared_from_this(), std::static_pointer_cast<Impl>(shared_from_this())));
   }
-  const auto& callback = in_doubt ? what_.options.on_in_doubt : what_.options.on_confirmed;
+  const auto& callback = in_doubt ? request_.options.on_in_doubt : request_.options.on_confirmed;
   if (std::exchange(in_doubt_, in_doubt) != in_doubt && callback) callback();
 }
 
 void Grant::Impl::Renew() {
   // A silent member is left sooner than Members would. The renewal that it has stays open: it may only be slow.
-  if (renewing_link_) core().members().Suspect(*renewing_link_);
-  renewing_link_ = core().members().link();
-  const auto sent = client::BootTime();
-  renew_at_ = sent + session_.ttl / kRenewalTriesPerTtl;
-  const auto on_reply = [self = shared_from_this(), this, sent](const auto& reply) {
-    OnRenewal(sent, reply.ok() ? nullptr : &reply.error());
+  if (renewal_connection_id_) core().cluster().ProbeAndFailOver(*renewal_connection_id_);
+  renewal_connection_id_ = core().cluster().connection_id();
+  const auto sent_at = client::BootTime();
+  renew_at_ = sent_at + session_.ttl / kRenewalTriesPerTtl;
+  const auto on_reply = [self = shared_from_this(), this, sent_at](const auto& reply) {
+    OnRenewal(sent_at, reply.ok() ? nullptr : &reply.error());
   };
   // The acquire of one who waits may not have arrived yet, so there is no ticket to name.
-  if (granted()) return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, named(), on_reply, {session_.ttl});
+  if (granted()) return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, ticket_ref(), on_reply, {session_.ttl});
   client::SendRequest(core(), RenewLease{session_.lease},
               [on_reply](Reply<LeaseLife> lease_reply) {
                 if (lease_reply.ok() && lease_reply->left.count() <= 0) lease_reply = Error{ErrorCode::kNotFound, "its session has ended"};
@@ -151,48 +151,48 @@ void Grant::Impl::Renew() {
               {session_.ttl});
 }
 
-void Grant::Impl::OnRenewal(std::chrono::nanoseconds sent, const Error* failure) {
-  if (EndIfLate()) return;
+void Grant::Impl::OnRenewal(std::chrono::nanoseconds sent_at, const Error* failure) {
+  if (EndIfExpired()) return;
   if (failure != nullptr && failure->code == ErrorCode::kNotFound) return End(*failure);
-  if (failure != nullptr || sent <= session_.renewed) return;
-  session_.renewed = sent;
+  if (failure != nullptr || sent_at <= session_.renewed_at) return;
+  session_.renewed_at = sent_at;
   renew_at_ = session_.renew_at();
-  renewing_link_.reset();
+  renewal_connection_id_.reset();
   // A member that was left may never answer, while renewals elsewhere keep the ticket alive.
-  if (listening_link_ != core().members().link()) listen_at_ = {};
+  if (long_poll_connection_id_ != core().cluster().connection_id()) long_poll_at_ = {};
   Tick();
 }
 
-void Grant::Impl::OnEnd(const Error* why) {
+void Grant::Impl::OnEnd(const Error* error) {
   timer_.cancel();
-  listening_.request_stop();
-  if (counted_) --core().lock_sessions.tickets;
-  if (why == nullptr) {
-    given_up_ = true;
+  cancel_long_poll_.request_stop();
+  if (counted_) --core().lock_sessions.active_tickets;
+  if (error == nullptr) {
+    released_ = true;
   } else if (then_) {
-    if (session_.lease != 0 && !over_) SendRelease([](const Reply<Done>&) {});
-    std::exchange(then_, {})(*why);
+    if (session_.lease != 0 && !session_returned_) SendRelease([](const Reply<Done>&) {});
+    std::exchange(then_, {})(*error);
   } else {
-    why_lost_ = *why;
+    lost_error_ = *error;
     lost_.request_stop();
-    if (what_.options.on_lost) what_.options.on_lost(*why);
+    if (request_.options.on_lost) request_.options.on_lost(*error);
   }
 }
 
 void Grant::Impl::SendRelease(Callback<Done> then) {
-  client::SendWithMethod(core(), {client::path::kLocksRelease, true, true}, named(), std::move(then));
+  client::SendWithMethod(core(), {client::path::kLocksRelease, true, true}, ticket_ref(), std::move(then));
 }
 
 void Grant::Impl::ReturnSession() {
-  if (!over_.exchange(true)) core().lock_sessions.Return(session_);
+  if (!session_returned_.exchange(true)) core().lock_sessions.Return(session_);
 }
 
 Reply<Done> Grant::Impl::Release() {
-  if (over_) return Done{};
-  core().PerformNow([this] {
-    if (!EndIfLate()) Finish();
+  if (session_returned_) return Done{};
+  core().RunAndWait([this] {
+    if (!EndIfExpired()) Finish();
   });
-  if (lost_.stop_requested()) return why_lost_;
+  if (lost_.stop_requested()) return lost_error_;
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   auto result = promise->get_future();
   SendRelease([self = shared_from_this(), this, promise](Reply<Done> done) {
@@ -203,13 +203,13 @@ Reply<Done> Grant::Impl::Release() {
 }
 
 Grant::State Grant::Impl::state() const {
-  if (given_up_) return State::kReleased;
+  if (released_) return State::kReleased;
   if (left().count() == 0) return State::kLost;
   return client::BootTime() >= doubt_at_.load() ? State::kInDoubt : State::kHeld;
 }
 
 std::chrono::nanoseconds Grant::Impl::left() const {
-  if (given_up_ || lost_.stop_requested()) return {};
+  if (released_ || lost_.stop_requested()) return {};
   return std::max(lost_at_.load() - client::BootTime(), std::chrono::nanoseconds::zero());
 }
 

@@ -22,7 +22,7 @@ namespace quorate {
 
 class Grant::Impl final : public Client::Core::Operation {
  public:
-  Impl(Client::Core& core, TakeLock what, Callback<Grant> then);
+  Impl(Client::Core& core, TakeLock request, Callback<Grant> then);
 
   const FencingToken& token() const { return token_; }
   State state() const;
@@ -32,22 +32,22 @@ class Grant::Impl final : public Client::Core::Operation {
 
  private:
   void OnBegin() override;
-  void OnEnd(const Error* why) override;
+  void OnEnd(const Error* error) override;
   void OpenSession();
   void ReturnSession();
-  void Enter(const client::LockSession& session);
-  void Listen();  // for the grant, then for the end
-  void OnAcquireReply(const Reply<client::TicketSeen>& seen);
+  void StartWithSession(const client::LockSession& session);
+  void StartLongPoll();  // for the grant, then for the end
+  void OnAcquireReply(const Reply<client::TicketInfo>& reply);
   void Tick();  // does what is due, and sets the timer
-  bool EndIfLate();
+  bool EndIfExpired();
   void Renew();
-  void OnRenewal(std::chrono::nanoseconds sent, const Error* failure);
+  void OnRenewal(std::chrono::nanoseconds sent_at, const Error* failure);
   void NotifyHolder(bool in_doubt);
   void SendRelease(Callback<Done> then);
   bool granted() const { return ticket_ != 0; }
-  client::NameTicket named() const { return {what_.name, ticket_, session_.lease, session_.call}; }
+  client::TicketRef ticket_ref() const { return {request_.name, ticket_, session_.lease, session_.call_number}; }
 
-  const TakeLock what_;
+  const TakeLock request_;
   Callback<Grant> then_;  // empty once it is told
   client::LockSession session_;
   std::uint64_t ticket_ = 0;
@@ -57,17 +57,17 @@ class Grant::Impl final : public Client::Core::Operation {
   bool in_doubt_ = false;
   boost::asio::steady_timer timer_;
   std::chrono::nanoseconds renew_at_{0};
-  std::optional<std::uint64_t> renewing_link_;  // where a renewal is unanswered
-  std::chrono::nanoseconds listen_at_{0};
-  std::uint64_t listening_link_ = 0;
-  std::stop_source listening_;
+  std::optional<std::uint64_t> renewal_connection_id_;  // where a renewal is unanswered
+  std::chrono::nanoseconds long_poll_at_{0};
+  std::uint64_t long_poll_connection_id_ = 0;
+  std::stop_source cancel_long_poll_;
 
   // For other threads.
   std::atomic<std::chrono::nanoseconds> doubt_at_{};
   std::atomic<std::chrono::nanoseconds> lost_at_{};
-  std::atomic<bool> given_up_ = false;  // by its holder
-  std::atomic<bool> over_ = false;      // the cluster has said so, and the session is another's
-  Error why_lost_;                      // written before lost_ is told
+  std::atomic<bool> released_ = false;  // by its holder
+  std::atomic<bool> session_returned_ = false;      // the cluster has said so, and the session is another's
+  Error lost_error_;                      // written before lost_ is told
   std::stop_source lost_;
 };
 

@@ -18,51 +18,51 @@ namespace {
 using std::chrono::nanoseconds;
 using std::chrono::steady_clock;
 
-constexpr int kTriesPerPause = 16;                                  // at first
+constexpr int kInitialPauseFactor = 16;                                  // at first
 constexpr nanoseconds kConflictPauseMax = std::chrono::seconds(1);  // to which it grows
 
-class OneTry final : public Draft {
+class TransactAttempt final : public Draft {
  public:
-  OneTry(Client& client, const TransactOptions& options, steady_clock::time_point began)
-      : client_(client), options_(options), began_(began) {}
+  TransactAttempt(Client& client, const TransactOptions& options, steady_clock::time_point start)
+      : client_(client), options_(options), start_(start) {}
 
   // Without `succeeded`: somebody else came first.
   Reply<CommittedAcross> Run(const std::function<void(Draft&)>& body) {
     try {
       body(*this);
-    } catch (const Over&) {
-      if (!end_) throw;  // of a transaction around this one
+    } catch (const AttemptAborted&) {
+      if (!result_) throw;  // of a transaction around this one
     }
-    if (end_) return *end_;
-    if (std::ranges::none_of(spaces_, [](const auto& one) { return one.second.writes(); })) {
+    if (result_) return *result_;
+    if (std::ranges::none_of(spaces_, [](const auto& entry) { return entry.second.writes(); })) {
       return CommittedAcross{.succeeded = true};
     }
     Across commit{.parts = {}, .revisions = options_.revisions, .classic = options_.classic};
-    for (const auto& [name, space] : spaces_) commit.parts.push_back(space.Commit(name));
+    for (const auto& [name, space] : spaces_) commit.parts.push_back(space.ToCommitPart(name));
     return Send(std::move(commit));
   }
 
-  std::vector<Found> Get(const std::vector<SpaceKeys>& wanted) override {
-    if (end_) throw Over();
-    if (wanted.empty()) return {};
+  std::vector<Found> Get(const std::vector<SpaceKeys>& reads) override {
+    if (result_) throw AttemptAborted();
+    if (reads.empty()) return {};
     Across read;
     for (const auto& [name, space] : spaces_) {
-      if (space.has_read()) read.parts.push_back(space.Conditions(name));
+      if (space.has_read()) read.parts.push_back(space.ToValidationPart(name));
     }
-    std::vector<std::pair<std::size_t, std::size_t>> places;  // part and step
-    for (const auto& [space, keys] : wanted) {
+    std::vector<std::pair<std::size_t, std::size_t>> positions;  // part and step
+    for (const auto& [space, keys] : reads) {
       auto part = std::ranges::find(read.parts, space, &SpacePart::space);
       if (part == read.parts.end()) part = read.parts.insert(part, SpacePart{space});
-      places.emplace_back(part - read.parts.begin(), part->txn.then_steps.size());
+      positions.emplace_back(part - read.parts.begin(), part->txn.then_steps.size());
       part->txn.then_steps.push_back({quorate::Get{keys}});
     }
     const Reply<CommittedAcross> reply = Send(std::move(read));
-    if (!reply.ok() || !reply->succeeded) Leave(reply);
+    if (!reply.ok() || !reply->succeeded) AbortAttempt(reply);
     std::vector<Found> found;
-    for (std::size_t i = 0; i < wanted.size(); ++i) {
-      const CommittedInSpace& part = reply->parts[places[i].first];
-      if (part.results_lost) Leave(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
-      found.push_back(spaces_[wanted[i].space].Read(wanted[i].keys, part.at<Found>(places[i].second), part));
+    for (std::size_t i = 0; i < reads.size(); ++i) {
+      const CommittedInSpace& part = reply->parts[positions[i].first];
+      if (part.results_lost) AbortAttempt(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
+      found.push_back(spaces_[reads[i].space].Read(reads[i].keys, part.at<Found>(positions[i].second), part));
     }
     return found;
   }
@@ -74,29 +74,29 @@ class OneTry final : public Draft {
   void Fence(const std::string& space, FencingToken token) override { spaces_[space].AddFence(std::move(token)); }
 
  private:
-  struct Over {};  // no std::exception: it passes the body's own handlers
+  struct AttemptAborted {};  // no std::exception: it passes the body's own handlers
 
-  [[noreturn]] void Leave(const Reply<CommittedAcross>& end) {
-    end_ = end;
-    throw Over();
+  [[noreturn]] void AbortAttempt(const Reply<CommittedAcross>& result) {
+    result_ = result;
+    throw AttemptAborted();
   }
   Reply<CommittedAcross> Send(Across request) {
     if (options_.stop.stop_requested()) return Error{ErrorCode::kCancelled, "context canceled"};
-    const nanoseconds left = options_.timeout - (steady_clock::now() - began_);
-    if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "context deadline exceeded"};
-    return client_.Do(std::move(request), {options_.timeout == kNoTimeout ? kNoTimeout : left, options_.stop});
+    const nanoseconds remaining = options_.timeout - (steady_clock::now() - start_);
+    if (remaining.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "context deadline exceeded"};
+    return client_.Do(std::move(request), {options_.timeout == kNoTimeout ? kNoTimeout : remaining, options_.stop});
   }
 
   Client& client_;
   const TransactOptions& options_;
-  const steady_clock::time_point began_;  // the first try
+  const steady_clock::time_point start_;  // the first try
   std::map<std::string, client::SpaceDraft> spaces_;
-  std::optional<Reply<CommittedAcross>> end_;  // a body that catches everything cannot go on to a commit
+  std::optional<Reply<CommittedAcross>> result_;  // a body that catches everything cannot go on to a commit
 };
 
-void PauseUpTo(nanoseconds longest, const std::stop_token& stop) {
+void PauseUpTo(nanoseconds max_pause, const std::stop_token& stop) {
   thread_local std::mt19937_64 random{std::random_device()()};
-  const nanoseconds pause(std::uniform_int_distribution<std::int64_t>(0, longest.count())(random));
+  const nanoseconds pause(std::uniform_int_distribution<std::int64_t>(0, max_pause.count())(random));
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop, pause, [] { return false; });
@@ -106,18 +106,18 @@ void PauseUpTo(nanoseconds longest, const std::stop_token& stop) {
 
 Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)>& body,
                                 const TransactOptions& options) {
-  const steady_clock::time_point began = steady_clock::now();
+  const steady_clock::time_point start = steady_clock::now();
   nanoseconds pause{0};
-  for (int tries = 1;; ++tries) {
-    const steady_clock::time_point tried = steady_clock::now();
-    Reply<CommittedAcross> end = OneTry(client, options, began).Run(body);
-    if (!end.ok() || end->succeeded) return end;
+  for (int attempts = 1;; ++attempts) {
+    const steady_clock::time_point attempt_start = steady_clock::now();
+    Reply<CommittedAcross> result = TransactAttempt(client, options, start).Run(body);
+    if (!result.ok() || result->succeeded) return result;
     // In units of a try, which is as long as others need to get through, however far away the cluster is.
-    const nanoseconds took = steady_clock::now() - tried;
-    const nanoseconds left = options.timeout - (steady_clock::now() - began);
-    pause = std::min(std::max(kTriesPerPause * took, std::min(4 * pause, kConflictPauseMax)), left / 4);
-    if (left < 2 * took) {
-      return Error{ErrorCode::kAborted, "others changed what was read, in each of " + std::to_string(tries) + " tries"};
+    const nanoseconds elapsed = steady_clock::now() - attempt_start;
+    const nanoseconds remaining = options.timeout - (steady_clock::now() - start);
+    pause = std::min(std::max(kInitialPauseFactor * elapsed, std::min(4 * pause, kConflictPauseMax)), remaining / 4);
+    if (remaining < 2 * elapsed) {
+      return Error{ErrorCode::kAborted, "others changed what was read, in each of " + std::to_string(attempts) + " tries"};
     }
     PauseUpTo(pause, options.stop);
   }

@@ -21,62 +21,62 @@ namespace {
 
 using client::WallMs;
 using std::chrono::milliseconds;
-using Word = DatabaseAnswer::Word;
+using AnswerCode = DatabaseAnswer::Word;
 
 constexpr milliseconds kLimitMax = std::chrono::hours(1);
-constexpr std::size_t kWhyMax = 1'000;
+constexpr std::size_t kReasonBytesMax = 1'000;
 constexpr std::size_t kStepsMax = 100;  // a store takes 128 operations, the ledger's own among them
-constexpr milliseconds kPause(100);     // before the store is asked again
+constexpr milliseconds kRetryDelay(100);     // before the store is asked again
 constexpr milliseconds kLingerMax(5);   // of a decision, for others
-constexpr char kWhatAnIdIs[] =
+constexpr char kInvalidIdMessage[] =
     "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c";
-const std::string kNobody(16, '0');  // the service's part in a name that no ledger gave
+const std::string kNoLedgerService(16, '0');  // the service's part in a name that no ledger gave
 
-Error Wrong(std::string text) {
-  return {ErrorCode::kInvalidArgument, std::move(text)};
+Error InvalidArgumentError(std::string message) {
+  return {ErrorCode::kInvalidArgument, std::move(message)};
 }
 
 // The keys of the ledger hold outcomes, which would mean nothing if programs wrote them.
 bool WritesLedger(const std::vector<Step>& steps) {
-  const std::string first(txn::kLedgerPrefix);
-  return std::any_of(steps.begin(), steps.end(), [&first](const Step& step) {
-    if (const auto* put = std::get_if<Put>(&step.request)) return put->key.starts_with(first);
+  const std::string prefix(txn::kLedgerPrefix);
+  return std::any_of(steps.begin(), steps.end(), [&prefix](const Step& step) {
+    if (const auto* put = std::get_if<Put>(&step.request)) return put->key.starts_with(prefix);
     if (const auto* inner = std::get_if<Txn>(&step.request))
       return WritesLedger(inner->then_steps) || WritesLedger(inner->else_steps);
     const auto* erase = std::get_if<Delete>(&step.request);
     if (erase == nullptr) return false;
     const Keys& keys = erase->keys;
-    if (keys.end.empty()) return keys.first.starts_with(first);
-    return keys.first < PrefixEnd(first) && (keys.end == std::string(1, '\0') || keys.end > first);
+    if (keys.end.empty()) return keys.first.starts_with(prefix);
+    return keys.first < PrefixEnd(prefix) && (keys.end == std::string(1, '\0') || keys.end > prefix);
   });
 }
 
 // Whether an error of the store leaves open what it did: then it is asked again.
-bool LeavesOpen(ErrorCode code) {
+bool IsOutcomeUnknown(ErrorCode code) {
   return code == ErrorCode::kUnavailable || code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kUnknown ||
          code == ErrorCode::kInternal;
 }
 
 // Others write databases, too: what they throw is no answer.
 template <class Begin>
-Database::Answer Try(Begin begin) {
+Database::Answer StartCatching(Begin begin) {
   try {
     return begin();
   } catch (const std::exception& error) {
-    return Database::Now({Word::kUnknown, error.what()});
+    return Database::Now({AnswerCode::kUnknown, error.what()});
   }
 }
-DatabaseAnswer Wait(const Database::Answer& answer) {
+DatabaseAnswer WaitCatching(const Database::Answer& answer) {
   try {
     return answer();
   } catch (const std::exception& error) {
-    return {Word::kUnknown, error.what()};
+    return {AnswerCode::kUnknown, error.what()};
   }
 }
 // From the last that was asked to the first, which has mostly answered by then: the thread sleeps once.
 std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answers) {
   std::vector<DatabaseAnswer> results(answers.size());
-  for (std::size_t i = answers.size(); i-- > 0;) results[i] = Wait(answers[i]);
+  for (std::size_t i = answers.size(); i-- > 0;) results[i] = WaitCatching(answers[i]);
   return results;
 }
 
@@ -85,56 +85,56 @@ std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answ
 class Transaction::Impl {
  public:
   Impl(std::shared_ptr<Client::Core> core, TransactionOptions options)
-      : core_(std::move(core)), options_(std::move(options)), own_id_(!options_.id.empty()), began_ms_(WallMs()) {
-    if (!own_id_) options_.id = Across::NewId();
-    ++core_->ledger.transactions;
+      : core_(std::move(core)), options_(std::move(options)), caller_chose_id_(!options_.id.empty()), start_ms_(WallMs()) {
+    if (!caller_chose_id_) options_.id = Across::NewId();
+    ++core_->ledger.open_transactions;
   }
   ~Impl() {
     if (!ended_) End(nullptr, "its program went on without it");
-    --core_->ledger.transactions;
+    --core_->ledger.open_transactions;
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
   std::optional<Error> Begin(const std::vector<Participant>& databases);
   // `keys`: null to roll back, because of `why`.
-  const Ended& End(const Txn* keys, std::string why);
+  const Ended& End(const Txn* keys, std::string reason);
   const std::string& id() const { return options_.id; }
 
  private:
-  std::optional<Error> Check(const std::vector<Participant>& databases);
+  std::optional<Error> Validate(const std::vector<Participant>& databases);
   std::optional<Error> BeginInLedger();
-  std::optional<Error> StartAll(const std::string& service);
-  Ended EndAlone(const Txn* keys);
-  Ended EndPlain(const Txn* keys);
+  std::optional<Error> StartBranches(const std::string& service);
+  Ended EndOnePhase(const Txn* keys);
+  Ended EndWithoutDatabases(const Txn* keys);
   Ended EndWithLedger(const Txn* keys);
-  void GoOn(const Txn* keys);
+  void RunPendingSteps(const Txn* keys);
   Database::Answer SendToDatabase(const txn::StepRequest& order);
   txn::StepResult OnDatabaseAnswer(const txn::StepRequest& order, const DatabaseAnswer& answer);
   void DecideInLedger(const txn::StepRequest& order, const Txn* keys);
-  txn::BeginArguments BeginningOf(std::string id, std::vector<std::string> names, std::uint64_t now_ms,
-                                  milliseconds ahead) const {
+  txn::BeginArguments MakeBeginArguments(std::string id, std::vector<std::string> names, std::uint64_t now_ms,
+                                  milliseconds extra_time) const {
     return {std::move(id), std::move(names), now_ms,
-            now_ms + static_cast<std::uint64_t>((options_.limit + ahead).count()), own_id_};
+            now_ms + static_cast<std::uint64_t>((options_.limit + extra_time).count()), caller_chose_id_};
   }
-  void Because(const std::string& why) {
-    if (result_.why.empty()) result_.why = why;
+  void SetReasonIfEmpty(const std::string& reason) {
+    if (result_.why.empty()) result_.why = reason;
   }
   void NoteRemainingChanges(const std::string& database, const DatabaseAnswer& rolled_back) {
-    if (rolled_back.word != Word::kYes || rolled_back.why.empty()) return;
+    if (rolled_back.word != AnswerCode::kYes || rolled_back.why.empty()) return;
     result_.why += (result_.why.empty() ? "" : "; ") + database + ": " + rolled_back.why;
   }
 
   const std::shared_ptr<Client::Core> core_;
   TransactionOptions options_;
-  const bool own_id_;
-  const std::uint64_t began_ms_;
+  const bool caller_chose_id_;
+  const std::uint64_t start_ms_;
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
-  std::optional<txn::TwoPhase> steps_;
-  std::vector<txn::StepRequest> working_;  // answered when the program has done its part
-  std::optional<txn::StepRequest> begin_;  // answered when the ledger's word is wanted
-  std::function<Reply<txn::Entry>()> begun_;
+  std::optional<txn::TwoPhaseCommit> two_phase_;
+  std::vector<txn::StepRequest> work_steps_;  // answered when the program has done its part
+  std::optional<txn::StepRequest> begin_step_;  // answered when the ledger's word is wanted
+  std::function<Reply<txn::Entry>()> await_begin_;
   std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
   Ended result_;
   std::optional<Ended> ended_;
@@ -142,31 +142,31 @@ class Transaction::Impl {
 
 // ---- The beginning
 
-std::optional<Error> Transaction::Impl::Check(const std::vector<Participant>& databases) {
-  if (!txn::MadeAtMs(id())) return Wrong(kWhatAnIdIs);
-  if (const Status may = txn::MayBegin(id(), began_ms_); !may.ok())
-    return Error{static_cast<ErrorCode>(may.code()), may.message()};
+std::optional<Error> Transaction::Impl::Validate(const std::vector<Participant>& databases) {
+  if (!txn::IdTimeMs(id())) return InvalidArgumentError(kInvalidIdMessage);
+  if (const Status allowed = txn::CheckIdAge(id(), start_ms_); !allowed.ok())
+    return Error{static_cast<ErrorCode>(allowed.code()), allowed.message()};
   if (options_.limit < milliseconds(1) || options_.limit > kLimitMax)
-    return Wrong("a transaction's limit is up to an hour");
-  for (const Participant& one : databases) {
-    if (!txn::IsDatabaseName(one.name)) return Wrong("a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
-    const auto [place, fresh] = databases_.emplace(one.name, &one.database.get());
-    if (!fresh && place->second != &one.database.get())
-      return Wrong("two connections are called " + one.name + ": one database takes part once");
+    return InvalidArgumentError("a transaction's limit is up to an hour");
+  for (const Participant& participant : databases) {
+    if (!txn::IsDatabaseName(participant.name)) return InvalidArgumentError("a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
+    const auto [it, inserted] = databases_.emplace(participant.name, &participant.database.get());
+    if (!inserted && it->second != &participant.database.get())
+      return InvalidArgumentError("two connections are called " + participant.name + ": one database takes part once");
   }
-  if (options_.one_phase && databases_.size() != 1) return Wrong("one_phase is for one database");
+  if (options_.one_phase && databases_.size() != 1) return InvalidArgumentError("one_phase is for one database");
   return std::nullopt;
 }
 
 std::optional<Error> Transaction::Impl::Begin(const std::vector<Participant>& databases) {
-  std::optional<Error> wrong = Check(databases);
-  if (!wrong && options_.one_phase) {
-    wrong = StartAll(kNobody);
-  } else if (!wrong && (!databases_.empty() || own_id_)) {
-    wrong = BeginInLedger();
+  std::optional<Error> error = Validate(databases);
+  if (!error && options_.one_phase) {
+    error = StartBranches(kNoLedgerService);
+  } else if (!error && (!databases_.empty() || caller_chose_id_)) {
+    error = BeginInLedger();
   }
-  if (wrong && !ended_) ended_.emplace();  // nothing is left to roll back
-  return wrong;
+  if (error && !ended_) ended_.emplace();  // nothing is left to roll back
+  return error;
 }
 
 std::optional<Error> Transaction::Impl::BeginInLedger() {
@@ -175,69 +175,69 @@ std::optional<Error> Transaction::Impl::BeginInLedger() {
   std::vector<std::string> names;
   names.reserve(databases_.size());
   for (const auto& [name, database] : databases_) names.push_back(name);
-  if (!own_id_) {
-    if (auto ahead = core_->ledger.TakePrestarted(names, options_.limit, began_ms_)) {
-      options_.id = std::move(ahead->id);
-      begun_ = [] { return txn::Entry(); };
+  if (!caller_chose_id_) {
+    if (auto prestarted = core_->ledger.TakePrestarted(names, options_.limit, start_ms_)) {
+      options_.id = std::move(prestarted->id);
+      await_begin_ = [] { return txn::Entry(); };
     }
   }
-  if (!begun_) begun_ = client::BeginEntry(*core_, *identity, BeginningOf(id(), names, began_ms_, milliseconds(0)));
-  if (own_id_) {  // its attempt, and with that the branches' names, are the store's to say
-    const Reply<txn::Entry> begun = begun_();
-    if (!begun.ok()) return begun.error().code == ErrorCode::kAlreadyExists ? Wrong(begun.error().text) : begun.error();
-    if (begun->outcome == txn::Outcome::kCommit)
+  if (!await_begin_) await_begin_ = client::BeginEntry(*core_, *identity, MakeBeginArguments(id(), names, start_ms_, milliseconds(0)));
+  if (caller_chose_id_) {  // its attempt, and with that the branches' names, are the store's to say
+    const Reply<txn::Entry> entry = await_begin_();
+    if (!entry.ok()) return entry.error().code == ErrorCode::kAlreadyExists ? InvalidArgumentError(entry.error().text) : entry.error();
+    if (entry->outcome == txn::Outcome::kCommit)
       return Error{ErrorCode::kAlreadyExists, "transaction " + id() + " was committed before"};
-    attempt_ = begun->attempt;
+    attempt_ = entry->attempt;
   }
-  steps_.emplace(names, true);
-  for (txn::StepRequest& order : steps_->Next()) {
+  two_phase_.emplace(names, true);
+  for (txn::StepRequest& order : two_phase_->TakeRequests()) {
     if (order.step == txn::Step::kBegin) {
-      begin_ = std::move(order);
+      begin_step_ = std::move(order);
     } else {
-      working_.push_back(std::move(order));
+      work_steps_.push_back(std::move(order));
     }
   }
-  return StartAll(identity->service);
+  return StartBranches(identity->service);
 }
 
-std::optional<Error> Transaction::Impl::StartAll(const std::string& service) {
+std::optional<Error> Transaction::Impl::StartBranches(const std::string& service) {
   std::vector<Database::Answer> answers;
   for (const auto& [name, database] : databases_) {
-    const txn::BranchName as{service, id(), attempt_, name};
-    const Branch branch{txn::kXaFormat, txn::GlobalPart(as), name, txn::PostgresName(as), options_.limit};
-    answers.push_back(Try([&, to = database] { return to->Start(branch); }));
+    const txn::BranchName branch_name{service, id(), attempt_, name};
+    const Branch branch{txn::kXaFormat, txn::XaGlobalId(branch_name), name, txn::PostgresName(branch_name), options_.limit};
+    answers.push_back(StartCatching([&, target = database] { return target->Start(branch); }));
   }
-  std::optional<Error> wrong;
+  std::optional<Error> error;
   auto database = databases_.begin();
   for (const DatabaseAnswer& result : WaitForAll(answers)) {
     const std::string& name = database++->first;
-    if (result.word == Word::kYes || wrong) continue;
-    wrong = Error{result.word == Word::kNo ? ErrorCode::kFailedPrecondition : ErrorCode::kUnavailable,
+    if (result.word == AnswerCode::kYes || error) continue;
+    error = Error{result.word == AnswerCode::kNo ? ErrorCode::kFailedPrecondition : ErrorCode::kUnavailable,
                   name + ": " + result.why};
   }
-  if (wrong) End(nullptr, wrong->text);
-  return wrong;
+  if (error) End(nullptr, error->text);
+  return error;
 }
 
 // ---- The end
 
-const Ended& Transaction::Impl::End(const Txn* keys, std::string why) {
+const Ended& Transaction::Impl::End(const Txn* keys, std::string reason) {
   if (ended_) return *ended_;
   if (keys != nullptr && !keys->else_steps.empty()) {
-    why = "a transaction over databases has no Else";
+    reason = "a transaction over databases has no Else";
   } else if (keys != nullptr && WritesLedger(keys->then_steps)) {
-    why = "keys below " + std::string(txn::kLedgerPrefix) +
+    reason = "keys below " + std::string(txn::kLedgerPrefix) +
           " hold the outcomes of transactions: programs cannot write them";
   } else if (keys != nullptr && options_.one_phase && !(keys->conditions.empty() && keys->then_steps.empty())) {
-    why = "with keys there are two phases";
+    reason = "with keys there are two phases";
   }
-  if (!why.empty()) keys = nullptr;
-  result_.why = std::move(why);
-  ended_ = options_.one_phase ? EndAlone(keys) : steps_ ? EndWithLedger(keys) : EndPlain(keys);
+  if (!reason.empty()) keys = nullptr;
+  result_.why = std::move(reason);
+  ended_ = options_.one_phase ? EndOnePhase(keys) : two_phase_ ? EndWithLedger(keys) : EndWithoutDatabases(keys);
   return *ended_;
 }
 
-Ended Transaction::Impl::EndPlain(const Txn* keys) {
+Ended Transaction::Impl::EndWithoutDatabases(const Txn* keys) {
   result_.outcome = Outcome::kAborted;
   if (keys == nullptr) return std::move(result_);
   std::promise<Reply<Committed>> promise;
@@ -256,27 +256,27 @@ Ended Transaction::Impl::EndPlain(const Txn* keys) {
   return std::move(result_);
 }
 
-Ended Transaction::Impl::EndAlone(const Txn* keys) {
+Ended Transaction::Impl::EndOnePhase(const Txn* keys) {
   const auto& [name, database] = *databases_.begin();
-  const DatabaseAnswer result = Wait(keys == nullptr ? database->RollBack() : database->CommitAlone());
-  result_.outcome = keys == nullptr || result.word == Word::kNo ? Outcome::kAborted
-                  : result.word == Word::kUnknown             ? Outcome::kUnknown
+  const DatabaseAnswer result = WaitCatching(keys == nullptr ? database->RollBack() : database->CommitAlone());
+  result_.outcome = keys == nullptr || result.word == AnswerCode::kNo ? Outcome::kAborted
+                  : result.word == AnswerCode::kUnknown             ? Outcome::kUnknown
                                                             : Outcome::kCommitted;
   if (keys == nullptr) NoteRemainingChanges(name, result);
-  if (!result.why.empty()) Because(name + ": " + result.why);
+  if (!result.why.empty()) SetReasonIfEmpty(name + ": " + result.why);
   return std::move(result_);
 }
 
 Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
-  if (keys == nullptr) steps_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
-  for (const txn::StepRequest& order : working_) steps_->On(order, keys == nullptr ? txn::StepResult::kNo : txn::StepResult::kYes);
-  GoOn(keys);  // rolls back at once, whether or not the store has answered
-  Reply<txn::Entry> begun = !own_id_ ? begun_() : Reply<txn::Entry>(txn::Entry());
-  if (!begun.ok()) Because(begun.error().text);
-  steps_->On(*begin_, begun.ok() ? txn::StepResult::kYes : txn::StepResult::kNo);
-  GoOn(keys);
-  result_.outcome = steps_->outcome() == txn::Outcome::kCommit  ? Outcome::kCommitted
-                  : steps_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
+  if (keys == nullptr) two_phase_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
+  for (const txn::StepRequest& order : work_steps_) two_phase_->OnResult(order, keys == nullptr ? txn::StepResult::kRefused : txn::StepResult::kOk);
+  RunPendingSteps(keys);  // rolls back at once, whether or not the store has answered
+  Reply<txn::Entry> entry = !caller_chose_id_ ? await_begin_() : Reply<txn::Entry>(txn::Entry());
+  if (!entry.ok()) SetReasonIfEmpty(entry.error().text);
+  two_phase_->OnResult(*begin_step_, entry.ok() ? txn::StepResult::kOk : txn::StepResult::kRefused);
+  RunPendingSteps(keys);
+  result_.outcome = two_phase_->outcome() == txn::Outcome::kCommit  ? Outcome::kCommitted
+                  : two_phase_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
                                                               : Outcome::kUnknown;
   if (keys == nullptr && result_.outcome == Outcome::kUnknown) result_.outcome = Outcome::kAborted;  // nothing was prepared
   if (result_.committed()) result_.why.clear();
@@ -284,26 +284,26 @@ Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
 }
 
 // Carries out what the core wants: databases side by side, and the ledger.
-void Transaction::Impl::GoOn(const Txn* keys) {
-  for (std::vector<txn::StepRequest> orders = steps_->Next(); !orders.empty(); orders = steps_->Next()) {
-    const bool prepares = orders.front().step == txn::Step::kPrepare;
+void Transaction::Impl::RunPendingSteps(const Txn* keys) {
+  for (std::vector<txn::StepRequest> orders = two_phase_->TakeRequests(); !orders.empty(); orders = two_phase_->TakeRequests()) {
+    const bool is_prepare = orders.front().step == txn::Step::kPrepare;
     const auto start = std::chrono::steady_clock::now();
-    if (prepares) ++core_->ledger.decisions.preparing;
+    if (is_prepare) ++core_->ledger.decisions.preparing;
     std::vector<Database::Answer> answers;
     for (const txn::StepRequest& order : orders) {
-      if (!order.database.empty()) answers.push_back(Try([&] { return SendToDatabase(order); }));
+      if (!order.database.empty()) answers.push_back(StartCatching([&] { return SendToDatabase(order); }));
     }
     for (const txn::StepRequest& order : orders) {
       if (order.database.empty()) DecideInLedger(order, keys);
     }
     const std::vector<DatabaseAnswer> results = WaitForAll(answers);
-    if (prepares) {
+    if (is_prepare) {
       --core_->ledger.decisions.preparing;
       linger_ = std::min<std::chrono::nanoseconds>((std::chrono::steady_clock::now() - start) / 2, kLingerMax);
     }
     auto answer = results.begin();
     for (const txn::StepRequest& order : orders) {
-      if (!order.database.empty()) steps_->On(order, OnDatabaseAnswer(order, *answer++));
+      if (!order.database.empty()) two_phase_->OnResult(order, OnDatabaseAnswer(order, *answer++));
     }
   }
 }
@@ -322,11 +322,11 @@ Database::Answer Transaction::Impl::SendToDatabase(const txn::StepRequest& order
 
 txn::StepResult Transaction::Impl::OnDatabaseAnswer(const txn::StepRequest& order, const DatabaseAnswer& answer) {
   if (order.step == txn::Step::kRollBack) NoteRemainingChanges(order.database, answer);
-  if (answer.word == Word::kNo || answer.word == Word::kUnknown) {
+  if (answer.word == AnswerCode::kNo || answer.word == AnswerCode::kUnknown) {
     if (order.step != txn::Step::kPrepare) result_.pending.push_back(order.database);
-    Because(order.database + ": " + answer.why);
+    SetReasonIfEmpty(order.database + ": " + answer.why);
   }
-  constexpr txn::StepResult kStepResults[] = {txn::StepResult::kYes, txn::StepResult::kNo, txn::StepResult::kOnlyRead, txn::StepResult::kUnknown};
+  constexpr txn::StepResult kStepResults[] = {txn::StepResult::kOk, txn::StepResult::kRefused, txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
   return kStepResults[static_cast<std::size_t>(answer.word)];
 }
 
@@ -334,44 +334,44 @@ void Transaction::Impl::DecideInLedger(const txn::StepRequest& order, const Txn*
   const bool commit = order.step == txn::Step::kDecide;
   txn::DecideArguments arguments{.id = id(),
                                  .attempt = attempt_,
-                                 .wanted = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
-                                 .with_program = commit,
-                                 .digest = commit ? txn::DigestOf(client::EncodeDecided(*keys)) : "",
-                                 .why = commit ? "" : result_.why.substr(0, kWhyMax),
+                                 .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+                                 .with_client_txn = commit,
+                                 .digest = commit ? txn::DigestOf(client::EncodeDecideRequest(*keys)) : "",
+                                 .reason = commit ? "" : result_.why.substr(0, kReasonBytesMax),
                                  .now_ms = WallMs()};
-  if (commit && !own_id_ && keys->then_steps.size() < kStepsMax && core_->ledger.busy()) {
+  if (commit && !caller_chose_id_ && keys->then_steps.size() < kStepsMax && core_->ledger.busy()) {
     std::vector<std::string> names;
     names.reserve(databases_.size());
     for (const auto& [name, database] : databases_) names.push_back(name);
-    arguments.next = BeginningOf(Across::NewId(), std::move(names), arguments.now_ms, client::kAheadMax);
+    arguments.begin_next = MakeBeginArguments(Across::NewId(), std::move(names), arguments.now_ms, client::kPrestartedAgeMax);
   }
-  Reply<client::LedgerDecision> decided = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
-  if (arguments.next && (!decided.ok() || decided->next_begun)) {
+  Reply<client::LedgerDecision> decision = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
+  if (arguments.begin_next && (!decision.ok() || decision->next_begun)) {
     // Without an answer it may have begun: then it is taken back.
     client::CachePrestarted(
-        *core_, {arguments.next->id, arguments.next->databases, options_.limit, decided.ok() ? arguments.now_ms : 0});
+        *core_, {arguments.begin_next->id, arguments.begin_next->databases, options_.limit, decision.ok() ? arguments.now_ms : 0});
   }
-  if (decided.ok()) {
-    result_.conditions_failed = decided->conditions_failed;
-    if (decided->conditions_failed) Because("its conditions did not hold");
-    if (commit) result_.results = std::move(decided->results);
-    return steps_->OnOutcome(order, decided->outcome);
+  if (decision.ok()) {
+    result_.conditions_failed = decision->conditions_failed;
+    if (decision->conditions_failed) SetReasonIfEmpty("its conditions did not hold");
+    if (commit) result_.results = std::move(decision->results);
+    return two_phase_->OnOutcome(order, decision->outcome);
   }
-  Because(decided.error().text);
-  if (!LeavesOpen(decided.error().code)) return steps_->On(order, txn::StepResult::kNo);
+  SetReasonIfEmpty(decision.error().text);
+  if (!IsOutcomeUnknown(decision.error().code)) return two_phase_->OnResult(order, txn::StepResult::kRefused);
   // Twice its limit: by then recovery has aborted what was not decided, and the store would have said so.
-  if (WallMs() > began_ms_ + 2 * static_cast<std::uint64_t>(options_.limit.count())) steps_->GiveUp();
-  steps_->On(order, txn::StepResult::kUnknown);
-  std::this_thread::sleep_for(kPause);
+  if (WallMs() > start_ms_ + 2 * static_cast<std::uint64_t>(options_.limit.count())) two_phase_->GiveUp();
+  two_phase_->OnResult(order, txn::StepResult::kUnknown);
+  std::this_thread::sleep_for(kRetryDelay);
 }
 
 // ---- Transaction
 
 Reply<Transaction> Transaction::Begin(Client& client, const std::vector<Participant>& databases,
                                       TransactionOptions options) {
-  if (const Error* wrong = client.CannotWait()) return *wrong;
+  if (const Error* error = client.CannotWait()) return *error;
   auto impl = std::make_unique<Impl>(client.core_, std::move(options));
-  if (std::optional<Error> wrong = impl->Begin(databases)) return *std::move(wrong);
+  if (std::optional<Error> error = impl->Begin(databases)) return *std::move(error);
   return Transaction(std::move(impl));
 }
 
@@ -386,13 +386,13 @@ const std::string& Transaction::id() const {
 Ended Transaction::Commit(const Txn& keys) {
   return impl_->End(&keys, {});
 }
-Ended Transaction::RollBack(std::string why) {
-  return impl_->End(nullptr, std::move(why));
+Ended Transaction::RollBack(std::string reason) {
+  return impl_->End(nullptr, std::move(reason));
 }
 
 Reply<Outcome> Transaction::OutcomeOf(Client& client, const std::string& id) {
-  if (const Error* wrong = client.CannotWait()) return *wrong;
-  if (!txn::MadeAtMs(id)) return Wrong(kWhatAnIdIs);
+  if (const Error* error = client.CannotWait()) return *error;
+  if (!txn::IdTimeMs(id)) return InvalidArgumentError(kInvalidIdMessage);
   const Reply<std::vector<txn::Entry>> attempts = client::ReadEntries(*client.core_, id);
   if (!attempts.ok()) return attempts.error();
   if (attempts->empty()) return Outcome::kUnknown;

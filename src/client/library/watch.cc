@@ -15,7 +15,7 @@ namespace client {
 namespace {
 
 // Of an answer that would be the same at every other member, now and later.
-bool IsFinal(StatusCode code) {
+bool IsPermanentError(StatusCode code) {
   switch (code) {
     case StatusCode::kInvalidArgument:
     case StatusCode::kPermissionDenied:
@@ -29,89 +29,89 @@ bool IsFinal(StatusCode code) {
   }
 }
 
-class RunningWatch final : public Client::Core::Operation, public net::ClientCallHandler, public Members::Waiter {
+class RunningWatch final : public Client::Core::Operation, public net::ClientCallHandler, public ClusterConnection::Waiter {
  public:
-  RunningWatch(Client::Core& core, Watch what, Callback<Changes> on_changes)
+  RunningWatch(Client::Core& core, Watch request, Callback<Changes> on_changes)
       : Operation(core, {.timeout = kNoTimeout}),
-        what_(std::move(what)),
+        request_(std::move(request)),
         on_changes_(std::make_shared<Callback<Changes>>(std::move(on_changes))) {}
 
  private:
-  void OnBegin() override { Try(); }
-  void OnMember() override { Try(); }
-  void OnRefused(const Status& why) override { End({static_cast<ErrorCode>(why.code()), why.message()}); }
+  void OnBegin() override { StartAttempt(); }
+  void OnConnected() override { StartAttempt(); }
+  void OnAuthFailed(const Status& status) override { End({static_cast<ErrorCode>(status.code()), status.message()}); }
 
-  void Try() {
-    link_ = core().members().link();
-    call_ = core().members().Start(path::kWatch, Encode(what_), this, 0, true);
-    if (call_ == nullptr) core().members().Wait(this);
+  void StartAttempt() {
+    connection_id_ = core().cluster().connection_id();
+    call_ = core().cluster().Start(path::kWatch, Encode(request_), this, 0, true);
+    if (call_ == nullptr) core().cluster().AddWaiter(this);
   }
 
-  void OnMessage(std::string_view message) override {
+  void OnMessage(std::string_view bytes) override {
     if (ended()) return;
-    WatchNews news;
-    if (!Decode(message, &news)) return End({ErrorCode::kInternal, "an event cannot be read"});
-    if (news.canceled) return OnCanceled(news);
-    core().members().Helped();
-    signed_in_again_ = false;
-    const Changes& changes = news.changes;
+    WatchMessage message;
+    if (!Decode(bytes, &message)) return End({ErrorCode::kInternal, "an event cannot be read"});
+    if (message.canceled) return OnCanceled(message);
+    core().cluster().ResetBackoff();
+    reauthenticated_ = false;
+    const Changes& changes = message.changes;
     if (!changes.events.empty()) {
-      what_.from_revision = changes.events.back().item.mod_revision + 1;
+      request_.from_revision = changes.events.back().item.mod_revision + 1;
       const auto callback = on_changes_;  // it may end this
-      return (*callback)(std::move(news.changes));
+      return (*callback)(std::move(message.changes));
     }
     // Of a watch that begins with the past, the first word says nothing about how far it is.
-    if (!news.created || what_.from_revision == 0) {
-      what_.from_revision = std::max(what_.from_revision, changes.revision + 1);
+    if (!message.created || request_.from_revision == 0) {
+      request_.from_revision = std::max(request_.from_revision, changes.revision + 1);
     }
   }
 
-  void OnCanceled(const WatchNews& news) {
-    if (news.compacted_revision != 0) {
+  void OnCanceled(const WatchMessage& message) {
+    if (message.compacted_revision != 0) {
       Error error{ErrorCode::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};
-      error.compacted_revision = news.compacted_revision;
+      error.compacted_revision = message.compacted_revision;
       return End(error);
     }
     // The server quotes its refusal: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
-    const std::string reason = news.reason.substr(std::min(news.reason.find("etcdserver: "), news.reason.size()));
-    if (!signed_in_again_ && core().members().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
-      signed_in_again_ = true;
+    const std::string reason = message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
+    if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
+      reauthenticated_ = true;
       return call_->Cancel();  // and from OnDone to the next try
     }
     const bool denied = reason.find("permission denied") != std::string::npos;
-    End({denied ? ErrorCode::kPermissionDenied : ErrorCode::kCancelled, reason.empty() ? news.reason : reason});
+    End({denied ? ErrorCode::kPermissionDenied : ErrorCode::kCancelled, reason.empty() ? message.reason : reason});
   }
 
   void OnDone(const net::CallEnd& end) override {
     call_ = nullptr;
-    if (ended()) return Gone();
-    Members& members = core().members();
-    const bool reauthenticating = !signed_in_again_ && members.ReauthenticateIfExpired(end.status);
-    signed_in_again_ = signed_in_again_ || reauthenticating;
-    if (!reauthenticating && IsFinal(end.status.code())) return OnRefused(end.status);
-    if (!reauthenticating && end.status.code() != StatusCode::kCancelled) members.Leave(link_);
-    members.Wait(this);
+    if (ended()) return Unregister();
+    ClusterConnection& cluster = core().cluster();
+    const bool reauthenticating = !reauthenticated_ && cluster.ReauthenticateIfExpired(end.status);
+    reauthenticated_ = reauthenticated_ || reauthenticating;
+    if (!reauthenticating && IsPermanentError(end.status.code())) return OnAuthFailed(end.status);
+    if (!reauthenticating && end.status.code() != StatusCode::kCancelled) cluster.FailOver(connection_id_);
+    cluster.AddWaiter(this);
   }
 
-  void OnEnd(const Error* why) override {
-    core().members().Forget(this);
+  void OnEnd(const Error* error) override {
+    core().cluster().RemoveWaiter(this);
     if (call_ != nullptr) call_->Cancel();
     const auto callback = std::exchange(on_changes_, nullptr);
-    if (why != nullptr) (*callback)(*why);
+    if (error != nullptr) (*callback)(*error);
   }
-  bool lingers() const override { return call_ != nullptr; }
+  bool has_open_calls() const override { return call_ != nullptr; }
 
-  Watch what_;                                     // its from_revision follows what was seen
+  Watch request_;                                     // its from_revision follows what was seen
   std::shared_ptr<Callback<Changes>> on_changes_;  // until it has ended
-  std::uint64_t link_ = 0;
+  std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;
-  bool signed_in_again_ = false;
+  bool reauthenticated_ = false;
 };
 
 }  // namespace
 
-std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch what, Callback<Changes> on_changes) {
-  auto watch = std::make_shared<RunningWatch>(core, std::move(what), std::move(on_changes));
+std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch request, Callback<Changes> on_changes) {
+  auto watch = std::make_shared<RunningWatch>(core, std::move(request), std::move(on_changes));
   core.Begin(watch);
   return watch;
 }
@@ -126,35 +126,35 @@ class Watcher::Impl {
 
   void Add(Reply<Changes> changes) {
     const std::lock_guard lock(mutex_);
-    waiting_.push_back(std::move(changes));
-    more_.notify_one();
+    queue_.push_back(std::move(changes));
+    changes_available_.notify_one();
   }
 
   Reply<Changes> Next(std::chrono::nanoseconds timeout) {
     if (core_->on_loop()) return Error{ErrorCode::kFailedPrecondition, "a callback cannot wait for the client"};
     std::unique_lock lock(mutex_);
-    const auto has_more = [this] { return !waiting_.empty(); };
+    const auto has_more = [this] { return !queue_.empty(); };
     if (timeout == kNoTimeout) {
-      more_.wait(lock, has_more);
-    } else if (!more_.wait_for(lock, timeout, has_more)) {
+      changes_available_.wait(lock, has_more);
+    } else if (!changes_available_.wait_for(lock, timeout, has_more)) {
       return Error{ErrorCode::kDeadlineExceeded, "nothing has changed"};
     }
-    if (!waiting_.front().ok()) return waiting_.front();  // and so it stays
-    Reply<Changes> next = std::move(waiting_.front());
-    waiting_.pop_front();
+    if (!queue_.front().ok()) return queue_.front();  // and so it stays
+    Reply<Changes> next = std::move(queue_.front());
+    queue_.pop_front();
     return next;
   }
 
   void End() {
-    core_->PerformNow([this] { operation_->Finish(); });
+    core_->RunAndWait([this] { operation_->Finish(); });
   }
 
  private:
   const std::shared_ptr<Client::Core> core_;  // outlives its operation
   std::shared_ptr<Client::Core::Operation> operation_;
   std::mutex mutex_;
-  std::condition_variable more_;
-  std::deque<Reply<Changes>> waiting_;
+  std::condition_variable changes_available_;
+  std::deque<Reply<Changes>> queue_;
 };
 
 Watcher::Watcher(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}

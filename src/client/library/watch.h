@@ -13,6 +13,6 @@
 namespace quorate::client {
 
 // Finish ends it without a word to its callback.
-std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch what, Callback<Changes> on_changes);
+std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch request, Callback<Changes> on_changes);
 
 }  // namespace quorate::client

@@ -61,15 +61,15 @@ bool ReadCommitted(std::string_view bytes, Committed* committed, int depth) {
 }
 
 std::string EncodeCondition(const Condition& condition) {
-  Message out;
+  MessageWriter out;
   out.Number(1, static_cast<int>(condition.relation)).Number(2, static_cast<int>(condition.target));
   out.Bytes(3, condition.keys.first);
   constexpr std::uint32_t kOperands[] = {4, 5, 6, 7, 8};  // by target
   const std::uint32_t operand = kOperands[static_cast<std::size_t>(condition.target)];
   if (condition.target == Condition::Target::kValue) {
-    out.Chosen(operand, condition.value);
+    out.ExplicitBytes(operand, condition.value);
   } else {
-    out.ChosenNumber(operand, condition.number);
+    out.ExplicitNumber(operand, condition.number);
   }
   return out.Bytes(64, condition.keys.end).Take();
 }
@@ -77,7 +77,7 @@ std::string EncodeCondition(const Condition& condition) {
 std::string EncodeStep(const Step& step) {
   return std::visit(
       [&step](const auto& request) {
-        return Message().Chosen(static_cast<std::uint32_t>(step.request.index()) + 1, Encode(request)).Take();
+        return MessageWriter().ExplicitBytes(static_cast<std::uint32_t>(step.request.index()) + 1, Encode(request)).Take();
       },
       step.request);
 }
@@ -88,7 +88,7 @@ std::string Encode(const Get& get) {
   constexpr int kAscending = 1;
   constexpr int kDescending = 2;
   const bool sorted = get.descending || get.sort != SortBy::kKey;
-  Message out;
+  MessageWriter out;
   out.Bytes(1, get.keys.first).Bytes(2, get.keys.end).Number(3, get.limit).Number(4, get.revision);
   if (sorted) out.Number(5, get.descending ? kDescending : kAscending).Number(6, static_cast<int>(get.sort));
   out.Number(7, get.serializable).Number(8, get.keys_only).Number(9, get.count_only);
@@ -97,7 +97,7 @@ std::string Encode(const Get& get) {
 }
 
 std::string Encode(const Put& put) {
-  return Message()
+  return MessageWriter()
       .Bytes(1, put.key)
       .Bytes(2, put.value)
       .Number(3, put.lease)
@@ -108,56 +108,56 @@ std::string Encode(const Put& put) {
 }
 
 std::string Encode(const Delete& erase) {
-  return Message().Bytes(1, erase.keys.first).Bytes(2, erase.keys.end).Number(3, erase.previous).Take();
+  return MessageWriter().Bytes(1, erase.keys.first).Bytes(2, erase.keys.end).Number(3, erase.previous).Take();
 }
 
 std::string Encode(const Txn& txn) {
-  Message out;
-  for (const Condition& condition : txn.conditions) out.Chosen(1, EncodeCondition(condition));
-  for (const Step& step : txn.then_steps) out.Chosen(2, EncodeStep(step));
-  for (const Step& step : txn.else_steps) out.Chosen(3, EncodeStep(step));
+  MessageWriter out;
+  for (const Condition& condition : txn.conditions) out.ExplicitBytes(1, EncodeCondition(condition));
+  for (const Step& step : txn.then_steps) out.ExplicitBytes(2, EncodeStep(step));
+  for (const Step& step : txn.else_steps) out.ExplicitBytes(3, EncodeStep(step));
   return out.Take();
 }
 
-std::string EncodeDecided(const Txn& txn) {
-  Message out;
-  for (const Condition& condition : txn.conditions) out.Chosen(3, EncodeCondition(condition));
-  for (const Step& step : txn.then_steps) out.Chosen(4, EncodeStep(step));
+std::string EncodeDecideRequest(const Txn& txn) {
+  MessageWriter out;
+  for (const Condition& condition : txn.conditions) out.ExplicitBytes(3, EncodeCondition(condition));
+  for (const Step& step : txn.then_steps) out.ExplicitBytes(4, EncodeStep(step));
   return out.Take();
 }
 
 std::string Encode(const Compact& compact) {
-  return Message().Number(1, compact.revision).Number(2, compact.physical).Take();
+  return MessageWriter().Number(1, compact.revision).Number(2, compact.physical).Take();
 }
 
 std::string Encode(const GrantLease& grant) {
-  return Message().Number(1, grant.ttl.count()).Number(2, grant.lease).Take();
+  return MessageWriter().Number(1, grant.ttl.count()).Number(2, grant.lease).Take();
 }
 
 std::string Encode(const RenewLease& renew) {
-  return Message().Number(1, renew.lease).Take();
+  return MessageWriter().Number(1, renew.lease).Take();
 }
 
 std::string Encode(const RevokeLease& revoke) {
-  return Message().Number(1, revoke.lease).Take();
+  return MessageWriter().Number(1, revoke.lease).Take();
 }
 
 std::string Encode(const LookUpLease& look_up) {
-  return Message().Number(1, look_up.lease).Number(2, look_up.keys).Take();
+  return MessageWriter().Number(1, look_up.lease).Number(2, look_up.keys).Take();
 }
 
 std::string Encode(const Watch& watch) {
   constexpr int kNoPuts = 0;
   constexpr int kNoDeletes = 1;
-  Message create;
+  MessageWriter create;
   create.Bytes(1, watch.keys.first).Bytes(2, watch.keys.end).Number(3, watch.from_revision).Number(4, true);
-  if (watch.without_puts) create.ChosenNumber(5, kNoPuts);
-  if (watch.without_deletes) create.ChosenNumber(5, kNoDeletes);
-  return Message().Chosen(1, create.Number(6, watch.previous).Take()).Take();
+  if (watch.without_puts) create.ExplicitNumber(5, kNoPuts);
+  if (watch.without_deletes) create.ExplicitNumber(5, kNoDeletes);
+  return MessageWriter().ExplicitBytes(1, create.Number(6, watch.previous).Take()).Take();
 }
 
-std::string EncodeSignIn(std::string_view user, std::string_view password) {
-  return Message().Bytes(1, user).Bytes(2, password).Take();
+std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password) {
+  return MessageWriter().Bytes(1, user).Bytes(2, password).Take();
 }
 
 bool Decode(std::string_view bytes, Found* found) {
@@ -207,22 +207,22 @@ bool Decode(std::string_view bytes, LeaseLife* lease) {
   });
 }
 
-bool Decode(std::string_view bytes, WatchNews* news) {
-  return ForEachField(bytes, [news](const Field& field) {
-    if (field.number == 1) return ReadHeader(field.bytes, &news->changes.revision);
-    if (field.number == 3) news->created = field.value != 0;
-    if (field.number == 4) news->canceled = field.value != 0;
-    if (field.number == 5) news->compacted_revision = field.value;
-    if (field.number == 6) news->reason = field.bytes;
-    if (field.number == 11) return ReadEvent(field.bytes, &news->changes.events.emplace_back());
+bool Decode(std::string_view bytes, WatchMessage* message) {
+  return ForEachField(bytes, [message](const Field& field) {
+    if (field.number == 1) return ReadHeader(field.bytes, &message->changes.revision);
+    if (field.number == 3) message->created = field.value != 0;
+    if (field.number == 4) message->canceled = field.value != 0;
+    if (field.number == 5) message->compacted_revision = field.value;
+    if (field.number == 6) message->reason = field.bytes;
+    if (field.number == 11) return ReadEvent(field.bytes, &message->changes.events.emplace_back());
     return true;
   });
 }
 
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster) {
   return ForEachField(bytes, [cluster](const Field& field) {
-    return field.number != 1 || ForEachField(field.bytes, [cluster](const Field& of_header) {
-             if (of_header.number == 1) *cluster = static_cast<std::uint64_t>(of_header.value);
+    return field.number != 1 || ForEachField(field.bytes, [cluster](const Field& header_field) {
+             if (header_field.number == 1) *cluster = static_cast<std::uint64_t>(header_field.value);
              return true;
            });
   });

@@ -25,11 +25,11 @@ std::string Encode(const RevokeLease& revoke);
 std::string Encode(const LookUpLease& look_up);
 std::string Encode(const Watch& watch);  // and asks for news of the revision when nothing changes
 // The conditions and steps of Then, as quorate.v1.DecideRequest has them.
-std::string EncodeDecided(const Txn& txn);
-std::string EncodeSignIn(std::string_view user, std::string_view password);
+std::string EncodeDecideRequest(const Txn& txn);
+std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password);
 
 // A message of a watch.
-struct WatchNews {
+struct WatchMessage {
   Changes changes;
   bool created = false;
   bool canceled = false;
@@ -44,7 +44,7 @@ bool Decode(std::string_view bytes, Deleted* deleted);
 bool Decode(std::string_view bytes, Committed* committed);
 bool Decode(std::string_view bytes, Done* done);
 bool Decode(std::string_view bytes, LeaseLife* lease);
-bool Decode(std::string_view bytes, WatchNews* news);
+bool Decode(std::string_view bytes, WatchMessage* message);
 // Of any answer: the cluster that it comes from.
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster);
 bool DecodeToken(std::string_view bytes, std::string* token);

@@ -13,17 +13,17 @@ namespace quorate::client {
 enum WireType : std::uint32_t { kVarint = 0, kFixed64 = 1, kLengthDelimited = 2, kFixed32 = 5 };
 
 // One message on its way out.
-class Message {
+class MessageWriter {
  public:
   // Without a value on the wire a field is zero or empty; one of several that exclude each other must be there.
-  Message& Number(std::uint32_t field, std::int64_t value) { return value == 0 ? *this : ChosenNumber(field, value); }
-  Message& Bytes(std::uint32_t field, std::string_view value) { return value.empty() ? *this : Chosen(field, value); }
-  Message& ChosenNumber(std::uint32_t field, std::int64_t value) {
+  MessageWriter& Number(std::uint32_t field, std::int64_t value) { return value == 0 ? *this : ExplicitNumber(field, value); }
+  MessageWriter& Bytes(std::uint32_t field, std::string_view value) { return value.empty() ? *this : ExplicitBytes(field, value); }
+  MessageWriter& ExplicitNumber(std::uint32_t field, std::int64_t value) {
     out_.PutVarint(field << 3 | kVarint);
     out_.PutVarint(static_cast<std::uint64_t>(value));
     return *this;
   }
-  Message& Chosen(std::uint32_t field, std::string_view value) {
+  MessageWriter& ExplicitBytes(std::uint32_t field, std::string_view value) {
     out_.PutVarint(field << 3 | kLengthDelimited);
     out_.PutBytes(value);
     return *this;

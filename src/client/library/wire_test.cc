@@ -11,7 +11,7 @@ namespace quorate::client {
 namespace {
 
 template <class Message>
-std::string Text(const std::string& bytes) {
+std::string ParseToDebugString(const std::string& bytes) {
   Message message;
   EXPECT_TRUE(message.ParseFromString(bytes));
   EXPECT_EQ(message.SerializeAsString().size(), bytes.size());  // nothing of it is unknown or said twice
@@ -29,20 +29,20 @@ TEST(Wire, RequestsAreWhatProtocReads) {
   get.min_create_revision = 3;
   get.max_create_revision = 4;
   EXPECT_EQ(
-      Text<etcdserverpb::RangeRequest>(Encode(get)),
+      ParseToDebugString<etcdserverpb::RangeRequest>(Encode(get)),
       "key: \"a/\" range_end: \"a0\" limit: 5 revision: 7 sort_order: DESCEND sort_target: MOD serializable: true "
       "keys_only: true count_only: true min_mod_revision: 1 max_mod_revision: 2 min_create_revision: 3 "
       "max_create_revision: 4");
-  EXPECT_EQ(Text<etcdserverpb::RangeRequest>(Encode(Get{Keys::All()})), "key: \"\\000\" range_end: \"\\000\"");
-  EXPECT_EQ(Text<etcdserverpb::PutRequest>(Encode(Put{"k", std::string("\0\xff", 2), -1, true, true, true})),
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::RangeRequest>(Encode(Get{Keys::All()})), "key: \"\\000\" range_end: \"\\000\"");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::PutRequest>(Encode(Put{"k", std::string("\0\xff", 2), -1, true, true, true})),
             "key: \"k\" value: \"\\000\\377\" lease: -1 prev_kv: true ignore_value: true ignore_lease: true");
-  EXPECT_EQ(Text<etcdserverpb::DeleteRangeRequest>(Encode(Delete{Keys::Range("a", "c"), true})),
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::DeleteRangeRequest>(Encode(Delete{Keys::Range("a", "c"), true})),
             "key: \"a\" range_end: \"c\" prev_kv: true");
-  EXPECT_EQ(Text<etcdserverpb::CompactionRequest>(Encode(Compact{9, true})), "revision: 9 physical: true");
-  EXPECT_EQ(Text<etcdserverpb::LeaseGrantRequest>(Encode(GrantLease{std::chrono::seconds(3), 4})), "TTL: 3 ID: 4");
-  EXPECT_EQ(Text<etcdserverpb::LeaseTimeToLiveRequest>(Encode(LookUpLease{4, true})), "ID: 4 keys: true");
-  EXPECT_EQ(Text<etcdserverpb::AuthenticateRequest>(EncodeSignIn("a", "b")), "name: \"a\" password: \"b\"");
-  EXPECT_EQ(Text<etcdserverpb::WatchRequest>(Encode(Watch{"k", 3, true, true, true})),
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::CompactionRequest>(Encode(Compact{9, true})), "revision: 9 physical: true");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::LeaseGrantRequest>(Encode(GrantLease{std::chrono::seconds(3), 4})), "TTL: 3 ID: 4");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::LeaseTimeToLiveRequest>(Encode(LookUpLease{4, true})), "ID: 4 keys: true");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::AuthenticateRequest>(EncodeAuthenticateRequest("a", "b")), "name: \"a\" password: \"b\"");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::WatchRequest>(Encode(Watch{"k", 3, true, true, true})),
             "create_request { key: \"k\" start_revision: 3 progress_notify: true filters: NOPUT filters: NODELETE "
             "prev_kv: true }");
 }
@@ -50,7 +50,7 @@ TEST(Wire, RequestsAreWhatProtocReads) {
 // What an id has decided is known by its digest, whoever asks.
 TEST(Wire, WhatIsDecidedIsWhatProtocReads) {
   const Txn txn = Txn().If(Value("a") == "b").Then(Put{"c", "d"});
-  EXPECT_EQ(Text<v1::DecideRequest>(EncodeDecided(txn)),
+  EXPECT_EQ(ParseToDebugString<v1::DecideRequest>(EncodeDecideRequest(txn)),
             "compare { target: VALUE key: \"a\" value: \"b\" } "
             "success { request_put { key: \"c\" value: \"d\" } }");
 }
@@ -61,7 +61,7 @@ TEST(Wire, ATransactionIsWhatProtocReads) {
                           LeaseOf(Keys::Prefix("e")) == 5, Missing("f"))
                       .Then(Put{"a", "b"}, Get{"c"}, Delete{"d"}, Txn().Then(Get{"e"}))
                       .Else(Get{"f"});
-  EXPECT_EQ(Text<etcdserverpb::TxnRequest>(Encode(txn)),
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::TxnRequest>(Encode(txn)),
             "compare { target: VALUE key: \"a\" value: \"\" } "
             "compare { result: GREATER key: \"b\" version: 0 } "
             "compare { result: NOT_EQUAL target: CREATE key: \"c\" create_revision: 3 } "
@@ -132,7 +132,7 @@ TEST(Wire, EventsOfProtocAreRead) {
   response.set_canceled(true);
   response.set_compact_revision(6);
   response.set_cancel_reason("why");
-  WatchNews news;
+  WatchMessage news;
   ASSERT_TRUE(Decode(response.SerializeAsString(), &news));
   EXPECT_TRUE(news.changes.events.at(0).deleted);
   ExpectItem(news.changes.events.at(0).item, "a");
@@ -145,9 +145,9 @@ TEST(Wire, EventsOfProtocAreRead) {
 TEST(Wire, WhatIsCutShortOrNestedWithoutEndIsRefused) {
   etcdserverpb::RangeResponse response;
   *response.add_kvs() = Item("a");
-  const std::string whole = response.SerializeAsString();
+  const std::string encoded = response.SerializeAsString();
   Found found;
-  for (std::size_t size = 1; size < whole.size(); ++size) EXPECT_FALSE(Decode(whole.substr(0, size), &found)) << size;
+  for (std::size_t size = 1; size < encoded.size(); ++size) EXPECT_FALSE(Decode(encoded.substr(0, size), &found)) << size;
   Committed committed;
   std::string nested;
   for (int depth = 0; depth < 150; ++depth) {

@@ -19,7 +19,7 @@ TEST(RaftBytes, MessagesAreFixed) {
   change.payload = EncodeChange({{{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}, {}});
   const ReadRequestId read{Life(3), 300};
   const Term term(300);
-  ExpectPinned<Message>(
+  ExpectGoldenBytes<Message>(
       {
           {{term, VoteRequest{true, Campaign::kRefused, LogIndex(9), Term(3)}}, "0101ac0201030903"},
           {{term, VoteReply{true, true}}, "0102ac020101"},
@@ -40,7 +40,7 @@ TEST(RaftBytes, MessagesAreFixed) {
 }
 
 TEST(RaftBytes, HardStateIsFixed) {
-  ExpectPinned<HardState>(
+  ExpectGoldenBytes<HardState>(
       {{{Term(300), ReplicaId(2), LogIndex(5), Life(6), {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}},
         "01ac020205060201020103"},
        {{}, "01000000000000"}},

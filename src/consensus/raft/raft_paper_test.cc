@@ -27,17 +27,17 @@ VoteRequest AskVote(std::uint64_t last, std::uint64_t last_term, Campaign campai
 // ---- 5.1 Terms
 
 TEST(RaftPaper51, ANewerTermIsAdoptedInAnyRole) {
-  Subject follower(3, 2);
+  ReplicaUnderTest follower(3, 2);
   follower.Deliver(2, 5, Append(0, 0));
   EXPECT_EQ(follower.term(), 5u);
 
-  Subject candidate(3, 2);
+  ReplicaUnderTest candidate(3, 2);
   while (candidate.role() != Role::kCandidate) candidate.Tick(1);
   candidate.Deliver(2, 5, VoteReply{false, false});
   EXPECT_EQ(candidate.role(), Role::kFollower);
   EXPECT_EQ(candidate.term(), 5u);
 
-  Subject leader(3);
+  ReplicaUnderTest leader(3);
   leader.Elect();
   leader.Deliver(2, 9, HeartbeatReply{});
   EXPECT_EQ(leader.role(), Role::kFollower);
@@ -45,19 +45,19 @@ TEST(RaftPaper51, ANewerTermIsAdoptedInAnyRole) {
 }
 
 TEST(RaftPaper51, ARequestOfAnOlderTermIsRefusedWithTheNewerOne) {
-  Subject node(3, 4);
+  ReplicaUnderTest node(3, 4);
   node.Deliver(2, 3, Append(0, 0, {MakeEntry(1, 3)}));
   EXPECT_TRUE(node.log().empty());
   EXPECT_EQ(node.leadership().leader, std::nullopt);
-  EXPECT_EQ(node.LatestTerm(), Term(4));
+  EXPECT_EQ(node.LastMessageTerm(), Term(4));
 }
 
 TEST(RaftPaper51, TermAndVoteSurviveARestart) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 3, AskVote(0, 0));
   node.Restart();
   EXPECT_EQ(node.term(), 3u);
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(3, 3, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(), testing::ElementsAre(VoteReply{false, false}));
   node.Deliver(2, 3, AskVote(0, 0));
@@ -67,7 +67,7 @@ TEST(RaftPaper51, TermAndVoteSurviveARestart) {
 // ---- 5.2 Leader election
 
 TEST(RaftPaper52, ANodeStartsAsFollowerAndStaysOneWhileItHearsFromALeader) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   EXPECT_EQ(node.role(), Role::kFollower);
   for (std::uint64_t round = 0; round < 20; ++round) {
     node.Deliver(2, 1, Heartbeat{});
@@ -79,7 +79,7 @@ TEST(RaftPaper52, ANodeStartsAsFollowerAndStaysOneWhileItHearsFromALeader) {
 TEST(RaftPaper52, TheElectionTimeoutIsDrawnBetweenOneAndTwoTimesTheLimit) {
   std::vector<std::uint64_t> timeouts;
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    Subject node(3, 0, {}, ReplicaId(), seed);
+    ReplicaUnderTest node(3, 0, {}, ReplicaId(), seed);
     std::uint64_t ticks = 0;
     for (; node.role() != Role::kCandidate; ++ticks) node.Tick(1);
     timeouts.push_back(ticks);
@@ -89,20 +89,20 @@ TEST(RaftPaper52, TheElectionTimeoutIsDrawnBetweenOneAndTwoTimesTheLimit) {
 }
 
 TEST(RaftPaper52, ACandidateEntersANewTermVotesForItselfAndAsksTheOthersOnceThatIsDurable) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
   EXPECT_EQ(node.term(), 1u) << "a pre-vote enters no term";
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 2, VoteReply{true, true});
   EXPECT_EQ(node.term(), 2u);
   EXPECT_EQ(node.hard_state().vote, ReplicaId(1));
   EXPECT_EQ(node.Sent<VoteRequest>().size(), 2u);
-  EXPECT_EQ(node.LatestAfter(), node.written());
+  EXPECT_EQ(node.LastMessagePersistSeq(), node.written());
 }
 
 TEST(RaftPaper52, AMajorityOfVotesElectsAndAMajorityOfRefusalsDoesNot) {
   const auto outcome = [](std::vector<bool> answers) {
-    Subject node(5, 1);
+    ReplicaUnderTest node(5, 1);
     while (node.role() != Role::kCandidate) node.Tick(1);
     node.Deliver(2, 2, VoteReply{true, true});
     node.Deliver(3, 2, VoteReply{true, true});
@@ -117,7 +117,7 @@ TEST(RaftPaper52, AMajorityOfVotesElectsAndAMajorityOfRefusalsDoesNot) {
 }
 
 TEST(RaftPaper52, TheOwnVoteCountsOnlyOnceItIsDurable) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
   node.Deliver(2, 2, VoteReply{true, true});
   node.Deliver(2, 2, VoteReply{false, true});
@@ -127,7 +127,7 @@ TEST(RaftPaper52, TheOwnVoteCountsOnlyOnceItIsDurable) {
 }
 
 TEST(RaftPaper52, AVoteRepeatedByOneVoterCountsOnce) {
-  Subject node(5, 1);
+  ReplicaUnderTest node(5, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
   node.Deliver(2, 2, VoteReply{true, true});
   node.Deliver(3, 2, VoteReply{true, true});
@@ -138,10 +138,10 @@ TEST(RaftPaper52, AVoteRepeatedByOneVoterCountsOnce) {
 }
 
 TEST(RaftPaper52, OneVotePerTermFirstComeFirstServedAndSentOnceItIsDurable) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 2, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(2), testing::ElementsAre(VoteReply{false, true}));
-  EXPECT_EQ(node.LatestAfter(), node.written());
+  EXPECT_EQ(node.LastMessagePersistSeq(), node.written());
   node.Deliver(3, 2, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(3), testing::ElementsAre(VoteReply{false, false}));
   node.Deliver(2, 2, AskVote(0, 0));
@@ -149,7 +149,7 @@ TEST(RaftPaper52, OneVotePerTermFirstComeFirstServedAndSentOnceItIsDurable) {
 }
 
 TEST(RaftPaper52, ACandidateThatHearsTheTermsLeaderFollowsIt) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
   node.Deliver(2, 2, VoteReply{true, true});
   ASSERT_EQ(node.term(), 2u);
@@ -159,9 +159,9 @@ TEST(RaftPaper52, ACandidateThatHearsTheTermsLeaderFollowsIt) {
 }
 
 TEST(RaftPaper52, ALeaderSendsHeartbeatsInTime) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
-  node.Forget();
+  node.ClearOutputs();
   node.Tick(kHeartbeatTicks);
   EXPECT_EQ(node.Sent<Heartbeat>(2).size(), 1u);
   EXPECT_EQ(node.Sent<Heartbeat>(3).size(), 1u);
@@ -170,27 +170,27 @@ TEST(RaftPaper52, ALeaderSendsHeartbeatsInTime) {
 // ---- 5.3 Log replication
 
 TEST(RaftPaper53, ALeaderAppendsAndReplicatesAtOnceWithThePrecedingEntrysIndexAndTerm) {
-  Subject node(3, 1, {1, 1});
+  ReplicaUnderTest node(3, 1, {1, 1});
   node.Elect();
   node.Persist();
   node.Deliver(2, 2, AppendReply{LogIndex(3)});
-  node.Forget();
+  node.ClearOutputs();
   node.Propose("x");
   ASSERT_EQ(node.Sent<AppendRequest>(2).size(), 1u);
   const AppendRequest request = node.Sent<AppendRequest>(2)[0];
   EXPECT_EQ(request.prev_index, LogIndex(3));
   EXPECT_EQ(request.prev_term, Term(2));
   EXPECT_EQ(request.entries.size(), 1u);
-  EXPECT_EQ(node.LatestAfter(), PersistSeq()) << "an append waits for no disk (thesis 10.2.1)";
+  EXPECT_EQ(node.LastMessagePersistSeq(), PersistSeq()) << "an append waits for no disk (thesis 10.2.1)";
 }
 
 TEST(RaftPaper53, AnEntryIsCommittedOnceAMajorityHasItDurably) {
-  Subject node(5);
+  ReplicaUnderTest node(5);
   node.Elect();
   node.Persist();
   for (const std::uint64_t peer : {2, 3}) node.Deliver(peer, 1, AppendReply{LogIndex(1)});
   node.Propose("x");
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 1, AppendReply{LogIndex(2)});
   node.Deliver(3, 1, AppendReply{LogIndex(2)});
   EXPECT_TRUE(node.Decided().empty()) << "the leader's own disk has not finished";
@@ -199,16 +199,16 @@ TEST(RaftPaper53, AnEntryIsCommittedOnceAMajorityHasItDurably) {
 }
 
 TEST(RaftPaper53, CommittingAnEntryCommitsWhatPrecedesIt) {
-  Subject node(3, 2, {1, 2});
+  ReplicaUnderTest node(3, 2, {1, 2});
   node.Elect();
   node.Persist();
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 3, AppendReply{LogIndex(3)});
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1, 2, 3));
 }
 
 TEST(RaftPaper53, AFollowerRefusesWhatDoesNotFollowOnItsLog) {
-  Subject node(3, 2, {1, 2});
+  ReplicaUnderTest node(3, 2, {1, 2});
   node.Deliver(2, 3, Append(3, 3, {MakeEntry(4, 3)}));
   node.Deliver(2, 3, Append(2, 1, {MakeEntry(3, 3)}));
   EXPECT_THAT(node.Sent<AppendReject>(), testing::ElementsAre(AppendReject{LogIndex(3), LogIndex(2), Term(2)},
@@ -229,34 +229,34 @@ TEST(RaftPaper53, AConflictingEntryGoesWithAllThatFollowIt) {
            {0, 0, {MakeEntry(1, 3)}, {3}},
            {2, 2, {}, {1, 2}},
        }) {
-    Subject node(3, 4, {1, 2});
+    ReplicaUnderTest node(3, 4, {1, 2});
     node.Deliver(2, 5, Append(c.prev, c.prev_term, c.entries));
     EXPECT_EQ(node.LogTerms(), c.result);
   }
 }
 
 TEST(RaftPaper53, ALateOrRepeatedAppendTakesNothingAway) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1), MakeEntry(2, 1), MakeEntry(3, 1)}));
   node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   EXPECT_THAT(node.LogTerms(), testing::ElementsAre(1, 1, 1));
 }
 
 TEST(RaftPaper53, AFollowerAcknowledgesOnceItsDiskHasFinished) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(1)}));
-  EXPECT_EQ(node.LatestAfter(), node.written());
+  EXPECT_EQ(node.LastMessagePersistSeq(), node.written());
 }
 
 TEST(RaftPaper53, AFollowerCommitsOnlyWhatTheMessageHasVerified) {
-  Subject node(3, 1, {1, 1, 1});
+  ReplicaUnderTest node(3, 1, {1, 1, 1});
   node.Deliver(2, 2, Append(1, 1, {}, 3));
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1)) << "figure 2, step 5: min(leaderCommit, last new entry)";
 }
 
 TEST(RaftPaper53, AFollowerExecutesOnlyWhatIsDurableHere) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}, 1));
   EXPECT_TRUE(node.Decided().empty());
   node.Persist();
@@ -271,17 +271,17 @@ TEST(RaftPaper53, FollowersOfFigureSevenAreBroughtToTheLeadersLog) {
       {1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7}, {1, 1, 1, 4, 4, 4, 4}, {1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3},
   };
   for (const std::vector<std::uint64_t>& terms : followers) {
-    Subject leader(3, 7, leaders);
+    ReplicaUnderTest leader(3, 7, leaders);
     leader.Elect();
-    Subject follower(3, 7, terms);
+    ReplicaUnderTest follower(3, 7, terms);
     std::size_t exchanges = 0;
     for (; follower.LogTerms() != leader.LogTerms() && exchanges < 20; ++exchanges) {
       for (const AppendRequest& request : leader.Sent<AppendRequest>(2)) follower.Deliver(2, leader.term(), request);
-      leader.Forget();
+      leader.ClearOutputs();
       follower.Persist();
       for (const AppendReject& reject : follower.Sent<AppendReject>()) leader.Deliver(2, leader.term(), reject);
       for (const AppendReply& reply : follower.Sent<AppendReply>()) leader.Deliver(2, leader.term(), reply);
-      follower.Forget();
+      follower.ClearOutputs();
     }
     EXPECT_EQ(follower.LogTerms(), leader.LogTerms());
     EXPECT_LE(exchanges, 4u) << "back-tracking goes by terms, not by entries";
@@ -289,7 +289,7 @@ TEST(RaftPaper53, FollowersOfFigureSevenAreBroughtToTheLeadersLog) {
 }
 
 TEST(RaftPaper53, AFollowerThatDeniesWhatItAcknowledgedHasLostIt) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Propose("x");
   node.Persist();
@@ -306,13 +306,13 @@ TEST(RaftPaper53, AFollowerThatDeniesWhatItAcknowledgedHasLostIt) {
   deny(7);
   node.Acknowledge(2, 2);  // so these were overtaken on their way
   deny(7);
-  EXPECT_TRUE(node.forgetful().empty());
+  EXPECT_TRUE(node.peers_with_lost_log().empty());
   deny(3);
-  EXPECT_THAT(node.forgetful(), testing::ElementsAre(ReplicaId(2)));
+  EXPECT_THAT(node.peers_with_lost_log(), testing::ElementsAre(ReplicaId(2)));
 }
 
 TEST(RaftPaper53, ALeaderDoesNotOverwriteItsOwnLog) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Propose("x");
   const std::vector<Entry> before = node.log();
@@ -338,20 +338,20 @@ TEST(RaftPaper54, AVoterRefusesACandidateWhoseLogIsLessUpToDate) {
            {{2}, 1, 1, false},
            {{2}, 9, 1, false},
        }) {
-    Subject node(3, 2, c.mine);
+    ReplicaUnderTest node(3, 2, c.mine);
     node.Deliver(2, 3, AskVote(c.last, c.last_term));
     EXPECT_THAT(node.Sent<VoteReply>(), testing::ElementsAre(VoteReply{false, c.granted}));
-    Subject asked_before(3, 2, c.mine);
+    ReplicaUnderTest asked_before(3, 2, c.mine);
     asked_before.Deliver(2, 3, VoteRequest{true, Campaign::kTimeout, LogIndex(c.last), Term(c.last_term)});
     EXPECT_THAT(asked_before.Sent<VoteReply>(), testing::ElementsAre(VoteReply{true, c.granted}));
   }
 }
 
 TEST(RaftPaper54, EntriesOfEarlierTermsAreNotCommittedByCounting) {
-  Subject node(3, 2, {1, 2});
+  ReplicaUnderTest node(3, 2, {1, 2});
   node.Elect();
   node.Persist();
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 3, AppendReply{LogIndex(2)});
   node.Deliver(3, 3, AppendReply{LogIndex(2)});
   EXPECT_TRUE(node.Decided().empty()) << "figure 8";
@@ -360,10 +360,10 @@ TEST(RaftPaper54, EntriesOfEarlierTermsAreNotCommittedByCounting) {
 }
 
 TEST(RaftPaper54, AnAcknowledgementOfAnEarlierTermDoesNotCount) {
-  Subject node(3, 2, {1, 2});
+  ReplicaUnderTest node(3, 2, {1, 2});
   node.Elect();
   node.Persist();
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 2, AppendReply{LogIndex(3)});
   EXPECT_TRUE(node.Decided().empty());
 }
@@ -377,12 +377,12 @@ std::vector<ReplicaId> Ids(std::vector<std::uint64_t> numbers) {
 }
 
 // Node 1 leads 1, 2 and 3, has 4 as a learner that has everything, and all is committed (two entries).
-void LeadWithLearner(Subject& node) {
+void LeadWithLearner(ReplicaUnderTest& node) {
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);
   node.Acknowledge(3, 1);
-  node.Change(Ids({1, 2, 3}), Ids({4}));
+  node.ProposeMembers(Ids({1, 2, 3}), Ids({4}));
   node.Persist();
   node.Acknowledge(2, 2);
   node.Acknowledge(4, 2);
@@ -390,12 +390,12 @@ void LeadWithLearner(Subject& node) {
 }
 
 TEST(RaftPaper6, AConfigurationIsInForceFromWhenItIsInTheLog) {
-  Subject leader(3);
+  ReplicaUnderTest leader(3);
   LeadWithLearner(leader);
-  leader.Change(Ids({1, 2, 4}));
+  leader.ProposeMembers(Ids({1, 2, 4}));
   EXPECT_EQ(leader.members(), (Membership{Ids({1, 2, 4}), Ids({1, 2, 3}), {}}));
 
-  Subject follower(3, 1);
+  ReplicaUnderTest follower(3, 1);
   Entry change{
       LogIndex(1), {1, ReplicaId()}, EntryKind::kMembership, {}, EncodeChange({{Ids({1, 2, 3}), {}, Ids({4})}, {}})};
   follower.Deliver(2, 1, Append(0, 0, {change}));
@@ -419,9 +419,9 @@ TEST(RaftPaper6, ANewcomerThatWasToldTodaysMembersTakesALogThatBeginsWithThoseOf
 }
 
 TEST(RaftPaper6, AJointConfigurationNeedsAMajorityOfBoth) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
-  node.Change(Ids({1, 4}));
+  node.ProposeMembers(Ids({1, 4}));
   node.Persist();
   node.Acknowledge(2, 3);
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1, 2)) << "a majority of the former voters only";
@@ -430,9 +430,9 @@ TEST(RaftPaper6, AJointConfigurationNeedsAMajorityOfBoth) {
 }
 
 TEST(RaftPaper6, OnceTheJointConfigurationIsCommittedTheNewOneFollowsAndAnswersTheOrigin) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
-  node.Change(Ids({1, 2, 4}));
+  node.ProposeMembers(Ids({1, 2, 4}));
   node.Persist();
   node.Acknowledge(2, 3);
   node.Acknowledge(4, 3);
@@ -445,7 +445,7 @@ TEST(RaftPaper6, OnceTheJointConfigurationIsCommittedTheNewOneFollowsAndAnswersT
 }
 
 TEST(RaftPaper6, AnElectionInAJointConfigurationNeedsAMajorityOfBoth) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   Entry joint{LogIndex(1),
               {1, ReplicaId()},
               EntryKind::kMembership,
@@ -464,9 +464,9 @@ TEST(RaftPaper6, AnElectionInAJointConfigurationNeedsAMajorityOfBoth) {
 }
 
 TEST(RaftPaper6, AReadInAJointConfigurationNeedsAMajorityOfBoth) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
-  node.Change(Ids({1, 4}));
+  node.ProposeMembers(Ids({1, 4}));
   node.Persist();
   node.Step(ReadBarrier{ReadId(1)});
   const HeartbeatReply confirmed{node.Sent<Heartbeat>(2).back().round, LogIndex(2), LogIndex(2), LogIndex(2)};
@@ -477,52 +477,52 @@ TEST(RaftPaper6, AReadInAJointConfigurationNeedsAMajorityOfBoth) {
 }
 
 TEST(RaftPaper6, NoChangeBeforeAnEntryOfTheOwnTermIsCommitted) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
-  node.Change(Ids({1, 2}));
+  node.ProposeMembers(Ids({1, 2}));
   ASSERT_EQ(node.failed().size(), 1u);
   EXPECT_EQ(node.failed()[0].reason, FailureReason::kDropped);
   node.Acknowledge(2, 1);
-  node.Change(Ids({1, 2}));
+  node.ProposeMembers(Ids({1, 2}));
   EXPECT_EQ(node.failed().size(), 1u);
 }
 
 TEST(RaftPaper6, OneChangeAtATimeAndOnlyALegalOne) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
-  node.Change({});
-  node.Change(Ids({1, 2, 3}), Ids({3}));
-  node.Change(Ids({2, 1}));
+  node.ProposeMembers({});
+  node.ProposeMembers(Ids({1, 2, 3}), Ids({3}));
+  node.ProposeMembers(Ids({2, 1}));
   EXPECT_EQ(node.failed().size(), 3u);
-  node.Change(Ids({1, 2, 3, 4}));
+  node.ProposeMembers(Ids({1, 2, 3, 4}));
   EXPECT_EQ(node.failed().size(), 3u);
-  node.Change(Ids({1, 2, 3}));
+  node.ProposeMembers(Ids({1, 2, 3}));
   EXPECT_EQ(node.failed().size(), 4u) << "the former one is under way";
 }
 
 TEST(RaftPaper6, ANewVoterIsALearnerThatHasCaughtUp) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);
-  node.Change(Ids({1, 2, 3, 4}));
+  node.ProposeMembers(Ids({1, 2, 3, 4}));
   EXPECT_EQ(node.failed().size(), 1u) << "no learner";
-  node.Change(Ids({1, 2, 3}), Ids({4}));
+  node.ProposeMembers(Ids({1, 2, 3}), Ids({4}));
   node.Persist();
   node.Acknowledge(2, 2);
-  node.Change(Ids({1, 2, 3, 4}));
+  node.ProposeMembers(Ids({1, 2, 3, 4}));
   EXPECT_EQ(node.failed().size(), 2u) << "has nothing";
   node.Acknowledge(4, 2);
-  node.Change(Ids({1, 2, 3, 4}));
+  node.ProposeMembers(Ids({1, 2, 3, 4}));
   EXPECT_EQ(node.failed().size(), 2u);
 }
 
 TEST(RaftPaper6, ALearnerGetsNoEntriesFromANewLeaderUntilAQuorumHasOneOfItsTerm) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
   node.Restart();
-  node.Forget();
+  node.ClearOutputs();
   node.Elect();
   node.Persist();
   node.Tick(kHeartbeatTicks);
@@ -533,11 +533,11 @@ TEST(RaftPaper6, ALearnerGetsNoEntriesFromANewLeaderUntilAQuorumHasOneOfItsTerm)
 }
 
 TEST(RaftPaper6, ALeaderThatIsNotInTheNewConfigurationStepsDownOnceThatIsCommitted) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);
-  node.Change(Ids({2, 3}));
+  node.ProposeMembers(Ids({2, 3}));
   node.Persist();
   node.Acknowledge(2, 2);
   node.Acknowledge(3, 2);
@@ -547,24 +547,24 @@ TEST(RaftPaper6, ALeaderThatIsNotInTheNewConfigurationStepsDownOnceThatIsCommitt
   node.Acknowledge(3, 3);
   EXPECT_EQ(node.role(), Role::kLearner);
   EXPECT_EQ(node.Sent<TimeoutNow>().size(), 1u);
-  node.Forget();
+  node.ClearOutputs();
   node.Tick(5 * kElectionTicks);
   EXPECT_TRUE(node.Sent<VoteRequest>().empty()) << "a removed member campaigns no more";
 }
 
 // Thesis 4.2.2: it may be the only one that has the entry which removes it; then nobody else gets its vote.
 TEST(RaftPaper6, WhoIsRemovedByAnEntryThatIsNotCommittedStillCampaigns) {
-  Subject node(2);
+  ReplicaUnderTest node(2);
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);
-  node.Change(Ids({2}));
+  node.ProposeMembers(Ids({2}));
   node.Persist();
   node.Acknowledge(2, 2);
   node.Persist();
   ASSERT_EQ(node.members(), (Membership{Ids({2}), {}, {}}));
   node.Restart();
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 1, AskVote(2, 1));
   node.Tick(2 * kElectionTicks);
   ASSERT_EQ(node.role(), Role::kCandidate);
@@ -574,17 +574,17 @@ TEST(RaftPaper6, WhoIsRemovedByAnEntryThatIsNotCommittedStillCampaigns) {
   ASSERT_EQ(node.role(), Role::kLeader);
   node.Acknowledge(2, 4);
   EXPECT_EQ(node.role(), Role::kLearner) << "committed: it leads and campaigns no more";
-  node.Forget();
+  node.ClearOutputs();
   node.Tick(5 * kElectionTicks);
   EXPECT_TRUE(node.Sent<VoteRequest>().empty());
 }
 
 TEST(RaftPaper6, AnAcknowledgementOfARemovedMemberDoesNotCount) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
   for (const std::uint64_t peer : {2, 3}) node.Acknowledge(peer, 1);
-  node.Change(Ids({1, 2}));
+  node.ProposeMembers(Ids({1, 2}));
   node.Persist();
   node.Acknowledge(2, 2);
   node.Propose("4");
@@ -597,7 +597,7 @@ TEST(RaftPaper6, AnAcknowledgementOfARemovedMemberDoesNotCount) {
 }
 
 TEST(RaftPaper6, LeadershipIsHandedToVotersOnly) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
   node.Step(TransferLeadership{ReplicaId(4)});
   EXPECT_TRUE(node.Sent<TimeoutNow>().empty());
@@ -613,7 +613,7 @@ SnapshotMeta MakeMeta(std::uint64_t last, std::uint64_t term) {
 
 TEST(RaftPaper7, ASnapshotOfWhatTheLogLacksReplacesAllOfIt) {
   for (const std::vector<std::uint64_t>& terms : std::vector<std::vector<std::uint64_t>>{{}, {1}, {1, 1, 1, 1, 1, 1}}) {
-    Subject node(3, 3, terms);
+    ReplicaUnderTest node(3, 3, terms);
     node.Step(SnapshotReceived{ReplicaId(2), MakeMeta(4, 2)});
     EXPECT_EQ(node.snapshot(), MakeMeta(4, 2));
     EXPECT_TRUE(node.log().empty());
@@ -621,7 +621,7 @@ TEST(RaftPaper7, ASnapshotOfWhatTheLogLacksReplacesAllOfIt) {
     EXPECT_EQ(node.hard_state().commit, LogIndex(4));
     node.Persist();
     node.Step(Applied{LogIndex(4)});
-    node.Forget();
+    node.ClearOutputs();
     node.Deliver(2, 3, Append(4, 2, {MakeEntry(5, 3)}, 5));
     EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(5)}));
     node.Persist();
@@ -632,7 +632,7 @@ TEST(RaftPaper7, ASnapshotOfWhatTheLogLacksReplacesAllOfIt) {
 }
 
 TEST(RaftPaper7, ASnapshotOfWhatTheLogHoldsOnlyCommits) {
-  Subject node(3, 2, {1, 2, 2});
+  ReplicaUnderTest node(3, 2, {1, 2, 2});
   node.Step(SnapshotReceived{ReplicaId(2), MakeMeta(2, 2)});
   EXPECT_EQ(node.snapshot(), SnapshotMeta());
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1, 2));
@@ -642,43 +642,43 @@ TEST(RaftPaper7, ASnapshotOfWhatTheLogHoldsOnlyCommits) {
 }
 
 TEST(RaftPaper7, AnAppendThatBeginsBelowTheSnapshotCountsFromThere) {
-  Subject node(3, 2);
+  ReplicaUnderTest node(3, 2);
   node.Step(SnapshotReceived{ReplicaId(2), MakeMeta(4, 2)});
   node.Persist();
   node.Deliver(2, 2, Append(2, 1, {MakeEntry(3, 2), MakeEntry(4, 2), MakeEntry(5, 2)}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(5)}));
   EXPECT_THAT(node.LogTerms(), testing::ElementsAre(2));
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(2, 2, Append(1, 1, {}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(4)}));
 }
 
 TEST(RaftPaper7, AFollowerThatNeedsWhatWasReleasedGetsOneSnapshotAtATime) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Propose("x");
   node.Persist();
   node.Acknowledge(2, 2);
   node.Release(2);
-  EXPECT_TRUE(node.snapshots_wanted().empty()) << "nothing was heard of it yet";
+  EXPECT_TRUE(node.snapshot_targets().empty()) << "nothing was heard of it yet";
   node.Deliver(3, 1, HeartbeatReply{ReadRound(), LogIndex(1), LogIndex(), LogIndex()});
-  EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3));
+  EXPECT_THAT(node.snapshot_targets(), testing::ElementsAre(3));
   node.Deliver(3, 1, HeartbeatReply{});
-  EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3));
+  EXPECT_THAT(node.snapshot_targets(), testing::ElementsAre(3));
   node.Step(SnapshotSent{ReplicaId(3), MakeMeta(2, 1), false});
   node.Deliver(2, 1, HeartbeatReply{ReadRound(), LogIndex(2), LogIndex(2), LogIndex(2)});
   node.Tick(kElectionTicks - 1);
-  EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3)) << "the next try waits";
+  EXPECT_THAT(node.snapshot_targets(), testing::ElementsAre(3)) << "the next try waits";
   node.Tick(1);
-  EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3, 3));
-  node.Forget();
+  EXPECT_THAT(node.snapshot_targets(), testing::ElementsAre(3, 3));
+  node.ClearOutputs();
   node.Step(SnapshotSent{ReplicaId(3), MakeMeta(2, 1), true});
   ASSERT_EQ(node.Sent<AppendRequest>(3).size(), 1u);
   EXPECT_EQ(node.Sent<AppendRequest>(3)[0].prev_index, LogIndex(2));
 }
 
 TEST(RaftPaper7, WhatASnapshotSaysOfTheMembersIsWhatWasInForceThere) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   LeadWithLearner(node);
   node.Step(Applied{LogIndex(2)});
   EXPECT_EQ(node.core().MetaAt(LogIndex(1)).members, (Membership{Ids({1, 2, 3}), {}, {}}));
@@ -700,17 +700,17 @@ TEST(RaftPaper7, ARestoredDirectoryHasASnapshotAndNoHardState) {
 // ---- 8 Client interaction
 
 TEST(RaftPaper8, ALeaderBeginsItsTermWithANoOp) {
-  Subject node(3, 1, {1});
+  ReplicaUnderTest node(3, 1, {1});
   node.Elect();
   ASSERT_EQ(node.log().size(), 2u);
   EXPECT_EQ(node.log().back().kind, EntryKind::kNoop);
 }
 
 TEST(RaftPaper8, AReadWaitsForAnEntryOfTheLeadersTermAndThenForARoundOfHeartbeats) {
-  Subject node(3, 1, {1});
+  ReplicaUnderTest node(3, 1, {1});
   node.Elect();
   node.Persist();
-  node.Forget();
+  node.ClearOutputs();
   node.Step(ReadBarrier{ReadId(1)});
   EXPECT_TRUE(node.Sent<Heartbeat>().empty());
   node.Deliver(2, 2, AppendReply{LogIndex(2)});
@@ -722,7 +722,7 @@ TEST(RaftPaper8, AReadWaitsForAnEntryOfTheLeadersTermAndThenForARoundOfHeartbeat
 }
 
 TEST(RaftPaper8, AnAnswerToAnEarlierRoundDoesNotConfirmALaterRead) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
   node.Deliver(2, 1, AppendReply{LogIndex(1)});
@@ -735,20 +735,20 @@ TEST(RaftPaper8, AnAnswerToAnEarlierRoundDoesNotConfirmALaterRead) {
 
 // Raft offers no lease here: with lease reads on, a round is asked for all the same, whatever any clock says.
 TEST(RaftPaper8, LeaseReadsTakeARoundToo) {
-  Subject node(3, 0, {}, ReplicaId(), 1, true);
+  ReplicaUnderTest node(3, 0, {}, ReplicaId(), 1, true);
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);
   node.Tick(kHeartbeatTicks);
   node.Deliver(2, node.term(), HeartbeatReply{ReadRound(0), LogIndex(1), LogIndex(1), LogIndex(1)});
-  node.Forget();
+  node.ClearOutputs();
   node.Step(ReadBarrier{ReadId(1)});
   EXPECT_TRUE(node.reads().empty());
   EXPECT_EQ(node.Sent<Heartbeat>().size(), 2u);
 }
 
 TEST(RaftPaper8, AProposalOnANodeThatDoesNotLeadIsCertainlyNotAppended) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Propose("x");
   ASSERT_EQ(node.failed().size(), 1u);
   EXPECT_EQ(node.failed()[0].reason, FailureReason::kNotLeader);
@@ -758,9 +758,9 @@ TEST(RaftPaper8, AProposalOnANodeThatDoesNotLeadIsCertainlyNotAppended) {
 // ---- Thesis 4.2.3, 6.2, 9.6 and the contract of core.h
 
 TEST(RaftThesis, AVoterThatHearsFromALeaderIgnoresCandidates) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 1, Heartbeat{});
-  node.Forget();
+  node.ClearOutputs();
   node.Deliver(3, 2, AskVote(9, 1));
   EXPECT_EQ(node.term(), 1u);
   EXPECT_TRUE(node.Sent<VoteReply>().empty());
@@ -769,7 +769,7 @@ TEST(RaftThesis, AVoterThatHearsFromALeaderIgnoresCandidates) {
 }
 
 TEST(RaftThesis, ALeaderThatNoQuorumAnswersStepsDown) {
-  Subject node(3);
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Tick(kElectionTicks);
   EXPECT_EQ(node.role(), Role::kFollower);
@@ -777,7 +777,7 @@ TEST(RaftThesis, ALeaderThatNoQuorumAnswersStepsDown) {
 }
 
 TEST(RaftCore, ACommitIndexAloneCausesNoSync) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   node.Persist();
   const PersistSeq before = node.written();
@@ -790,7 +790,7 @@ TEST(RaftCore, ACommitIndexAloneCausesNoSync) {
 }
 
 TEST(RaftCore, GarbageChangesNothing) {
-  Subject node(3, 1);
+  ReplicaUnderTest node(3, 1);
   node.Step(Receive{ReplicaId(2), LinkId(1), Bytes(std::string("\x01\x63 nonsense"))});
   node.Step(Receive{ReplicaId(2), LinkId(1), Bytes()});
   EXPECT_EQ(node.term(), 1u);

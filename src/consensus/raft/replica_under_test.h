@@ -26,9 +26,9 @@ inline std::vector<Entry> MakeLog(const std::vector<std::uint64_t>& terms) {
 }
 
 // Node 1 of a cluster, with a disk that finishes when told.
-class Subject {
+class ReplicaUnderTest {
  public:
-  explicit Subject(std::uint64_t members, std::uint64_t term = 0, std::vector<std::uint64_t> log_terms = {},
+  explicit ReplicaUnderTest(std::uint64_t members, std::uint64_t term = 0, std::vector<std::uint64_t> log_terms = {},
                    ReplicaId vote = ReplicaId(), std::uint64_t seed = 1, bool lease_reads = false) {
     options_.self = ReplicaId(1);
     options_.election_ticks = kElectionTicks;
@@ -70,7 +70,7 @@ class Subject {
   }
   // Delivers a reply in which peer `from` acknowledges the entries up to `match`.
   void Acknowledge(std::uint64_t from, std::uint64_t match) { Deliver(from, term(), AppendReply{LogIndex(match)}); }
-  void Change(std::vector<ReplicaId> voters, std::vector<ReplicaId> learners = {}) {
+  void ProposeMembers(std::vector<ReplicaId> voters, std::vector<ReplicaId> learners = {}) {
     const Origin origin{ReplicaId(9), Incarnation(1), ProposalId(++changes_)};
     Step(ChangeMembers{origin, {std::move(voters), {}, std::move(learners)}});
   }
@@ -108,9 +108,9 @@ class Subject {
     return found;
   }
   // The batch that the latest message had to wait for.
-  PersistSeq LatestAfter() const { return outbound_.back().after; }
-  Term LatestTerm() const { return DecodeMessage(outbound_.back().payload)->term; }
-  void Forget() {
+  PersistSeq LastMessagePersistSeq() const { return outbound_.back().after; }
+  Term LastMessageTerm() const { return DecodeMessage(outbound_.back().payload)->term; }
+  void ClearOutputs() {
     outbound_.clear();
     decided_.clear();
     reads_.clear();
@@ -121,7 +121,7 @@ class Subject {
   const Leadership& leadership() const { return leadership_; }
   const HardState& hard_state() const { return hard_state_; }
   const std::vector<Entry>& log() const { return log_; }
-  const std::vector<ReplicaId>& forgetful() const { return forgetful_; }
+  const std::vector<ReplicaId>& peers_with_lost_log() const { return peers_with_lost_log_; }
   std::vector<std::uint64_t> LogTerms() const {
     std::vector<std::uint64_t> terms;
     for (const Entry& entry : log_) terms.push_back(entry.ballot.number);
@@ -138,15 +138,15 @@ class Subject {
   const Membership& members() const { return members_; }
   const SnapshotMeta& snapshot() const { return snapshot_; }
   bool installed_with_hard_state() const { return installed_with_hard_state_; }
-  const std::vector<std::uint64_t>& snapshots_wanted() const { return snapshots_wanted_; }
+  const std::vector<std::uint64_t>& snapshot_targets() const { return snapshot_targets_; }
   PersistSeq written() const { return written_; }
   bool wrote_without_sync() const { return wrote_without_sync_; }
 
  private:
   void Boot(Recovered recovered) {
-    Result<std::unique_ptr<Core>> made = MakeCore(Protocol::kRaft, options_, std::move(recovered));
-    ASSERT_TRUE(made.ok()) << made.status().message();
-    core_ = std::move(made).value();
+    Result<std::unique_ptr<Core>> created = MakeCore(Protocol::kRaft, options_, std::move(recovered));
+    ASSERT_TRUE(created.ok()) << created.status().message();
+    core_ = std::move(created).value();
     written_ = persisted_ = PersistSeq();
     leadership_ = Leadership();
     while (core_->HasReady()) ProcessReady();
@@ -172,8 +172,8 @@ class Subject {
     }
     if (ready.leadership) leadership_ = *ready.leadership;
     if (ready.membership) members_ = *ready.membership;
-    for (const SendSnapshot& send : ready.send_snapshot) snapshots_wanted_.push_back(send.to.value);
-    forgetful_.insert(forgetful_.end(), ready.forgetful.begin(), ready.forgetful.end());
+    for (const SendSnapshot& send : ready.send_snapshot) snapshot_targets_.push_back(send.to.value);
+    peers_with_lost_log_.insert(peers_with_lost_log_.end(), ready.forgetful.begin(), ready.forgetful.end());
     if (ready.load_log) Step(LogLoaded{ready.load_log->first, {}});
     std::move(ready.outbound.begin(), ready.outbound.end(), std::back_inserter(outbound_));
     std::move(ready.decided.begin(), ready.decided.end(), std::back_inserter(decided_));
@@ -190,8 +190,8 @@ class Subject {
   bool installed_with_hard_state_ = false;
   Leadership leadership_;
   Membership members_;
-  std::vector<std::uint64_t> snapshots_wanted_;
-  std::vector<ReplicaId> forgetful_;
+  std::vector<std::uint64_t> snapshot_targets_;
+  std::vector<ReplicaId> peers_with_lost_log_;
   std::uint64_t changes_ = 0;
   std::vector<Outbound> outbound_;
   std::vector<Entry> decided_;

@@ -10,16 +10,16 @@ namespace quorate::coord {
 
 Status Access::CheckCommand(const Identity& who, const Plan& plan) const {
   if (open()) return {};
-  switch (plan.kind().caller) {
-    case Caller::kServer:
+  switch (plan.kind().auth_rule) {
+    case AuthRule::kInternal:
       return {};
-    case Caller::kAdmin:
+    case AuthRule::kAdmin:
       return auth_.CheckAdmin(who);
-    case Caller::kUser:
+    case AuthRule::kAuthenticated:
       RETURN_IF_ERROR(auth_.CheckUser(who));
-      return CheckTouches(who, plan.touches());
-    case Caller::kToucher:
-      return CheckTouches(who, plan.touches());
+      return CheckTouches(who, plan.accesses());
+    case AuthRule::kKeyPermission:
+      return CheckTouches(who, plan.accesses());
   }
   return errors::PermissionDenied();
 }
@@ -27,30 +27,30 @@ Status Access::CheckCommand(const Identity& who, const Plan& plan) const {
 Status Access::CheckReadTxn(const Identity& who, const TxnRequest& txn) const {
   if (open()) return {};
   RETURN_IF_ERROR(auth_.CheckUser(who));  // an empty one reads the revision
-  return CheckTouches(who, TouchesOf(txn));
+  return CheckTouches(who, KeyAccessesOf(txn));
 }
 
 // In all branches: whether the compares hold is for those to know who may do either.
-Status Access::CheckTouches(const Identity& who, const Touches& touches) const {
+Status Access::CheckTouches(const Identity& who, const KeyAccesses& touches) const {
   std::set<std::int64_t> checked_sessions;
-  for (const Touch& touch : touches) {
-    switch (touch.how) {
-      case Touch::How::kReads:
+  for (const KeyAccess& touch : touches) {
+    switch (touch.type) {
+      case KeyAccess::Type::kReads:
         RETURN_IF_ERROR(auth_.CheckKeys(who, touch.key, touch.end, Permission::Type::kRead));
         break;
-      case Touch::How::kWrites:
+      case KeyAccess::Type::kWrites:
         RETURN_IF_ERROR(auth_.CheckKeys(who, touch.key, touch.end, Permission::Type::kWrite));
         break;
-      case Touch::How::kCompares: {
-        const std::optional<std::string_view> lock = fencing_.LockOf(touch.key, touch.end);
+      case KeyAccess::Type::kCompares: {
+        const std::optional<std::string_view> lock = fencing_.LockNameOf(touch.key, touch.end);
         RETURN_IF_ERROR(lock ? CheckSeesLock(who, *lock) : CheckRead(who, touch.key, touch.end));
         break;
       }
-      case Touch::How::kGuards:
+      case KeyAccess::Type::kGuards:
         RETURN_IF_ERROR(auth_.CheckKeys(who, touch.key, PrefixEnd(std::string(touch.key)), Permission::Type::kWrite));
         break;
-      case Touch::How::kKeepsKeysOf:
-      case Touch::How::kEndsKeysOf:
+      case KeyAccess::Type::kKeepsSessionKeys:
+      case KeyAccess::Type::kDeletesSessionKeys:
         if (checked_sessions.insert(touch.session).second) RETURN_IF_ERROR(CheckWritesKeysOf(who, touch.session));
     }
   }

@@ -39,7 +39,7 @@ class Access {
   Status CheckSeesLock(const Identity& who, std::string_view lock) const;
 
  private:
-  Status CheckTouches(const Identity& who, const Touches& touches) const;
+  Status CheckTouches(const Identity& who, const KeyAccesses& touches) const;
   Status CheckWritesKeysOf(const Identity& who, std::int64_t session) const;
 
   const Auth& auth_;

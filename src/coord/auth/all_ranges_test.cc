@@ -9,18 +9,18 @@
 namespace quorate::coord {
 namespace {
 
-constexpr unsigned kStretches = 5;  // from each of the letters a to e to the next one, and from e on
+constexpr unsigned kSegments = 5;  // from each of the letters a to e to the next one, and from e on
 
-struct Stretch {
+struct TestRange {
   std::string key, end;
   unsigned bits = 0;
 };
 
-std::vector<Stretch> AllStretches() {
-  std::vector<Stretch> all;
-  for (unsigned from = 0; from < kStretches; ++from) {
-    for (unsigned to = from + 1; to <= kStretches; ++to) {
-      const std::string end = to == kStretches ? std::string(1, '\0') : std::string(1, static_cast<char>('a' + to));
+std::vector<TestRange> AllRanges() {
+  std::vector<TestRange> all;
+  for (unsigned from = 0; from < kSegments; ++from) {
+    for (unsigned to = from + 1; to <= kSegments; ++to) {
+      const std::string end = to == kSegments ? std::string(1, '\0') : std::string(1, static_cast<char>('a' + to));
       all.push_back({std::string(1, static_cast<char>('a' + from)), end, (1U << to) - (1U << from)});
     }
   }
@@ -28,14 +28,14 @@ std::vector<Stretch> AllStretches() {
 }
 
 TEST(AllRangesTest, WhatIsGrantedIsCoveredAndNothingBetween) {
-  const std::vector<Stretch> all = AllStretches();
-  for (const Stretch& first : all) {
-    for (const Stretch& second : all) {
-      for (const Stretch& third : all) {
+  const std::vector<TestRange> all = AllRanges();
+  for (const TestRange& first : all) {
+    for (const TestRange& second : all) {
+      for (const TestRange& third : all) {
         KeyRanges ranges;
-        for (const Stretch* granted : {&first, &second, &third}) ranges.Add(granted->key, granted->end);
+        for (const TestRange* granted : {&first, &second, &third}) ranges.Add(granted->key, granted->end);
         const unsigned granted = first.bits | second.bits | third.bits;
-        for (const Stretch& requested : all) {
+        for (const TestRange& requested : all) {
           ASSERT_EQ(ranges.Cover(requested.key, requested.end), (requested.bits & ~granted) == 0)
               << granted << " does not tell of " << requested.bits;
         }

@@ -12,20 +12,20 @@ namespace quorate::coord {
 struct Execution;
 
 using AuthKinds = Kinds<
-    Kind<AuthEnable, AuthResponse, KindRules{.number = 21, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<AuthDisable, AuthResponse, KindRules{.number = 22, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<AddUser, AuthResponse, KindRules{.number = 23, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<DeleteUser, AuthResponse, KindRules{.number = 24, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<ChangePassword, AuthResponse, KindRules{.number = 25, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<GrantRole, AuthResponse, KindRules{.number = 26, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<RevokeRole, AuthResponse, KindRules{.number = 27, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<AddRole, AuthResponse, KindRules{.number = 28, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<DeleteRole, AuthResponse, KindRules{.number = 29, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<GrantPermission, AuthResponse, KindRules{.number = 30, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<RevokePermission, AuthResponse, KindRules{.number = 31, .caller = Caller::kAdmin, .level = kAuthLevel}>,
-    Kind<AssignToken, AssignTokenResponse, KindRules{.number = 32, .caller = Caller::kServer, .level = kAuthLevel}>,
-    Kind<RenewTokens, TokensResponse, KindRules{.number = 33, .caller = Caller::kServer, .level = kAuthLevel}>,
-    Kind<ExpireTokens, TokensResponse, KindRules{.number = 34, .caller = Caller::kServer, .level = kAuthLevel}>>;
+    Kind<AuthEnable, AuthResponse, KindRules{.number = 21, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<AuthDisable, AuthResponse, KindRules{.number = 22, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<AddUser, AuthResponse, KindRules{.number = 23, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<DeleteUser, AuthResponse, KindRules{.number = 24, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<ChangePassword, AuthResponse, KindRules{.number = 25, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<GrantRole, AuthResponse, KindRules{.number = 26, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<RevokeRole, AuthResponse, KindRules{.number = 27, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<AddRole, AuthResponse, KindRules{.number = 28, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<DeleteRole, AuthResponse, KindRules{.number = 29, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<GrantPermission, AuthResponse, KindRules{.number = 30, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<RevokePermission, AuthResponse, KindRules{.number = 31, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
+    Kind<AssignToken, AssignTokenResponse, KindRules{.number = 32, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>,
+    Kind<RenewTokens, TokensResponse, KindRules{.number = 33, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>,
+    Kind<ExpireTokens, TokensResponse, KindRules{.number = 34, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>>;
 
 template <>
 inline constexpr auto kFields<AddUser> = std::tuple(&AddUser::name, &AddUser::password_hash, &AddUser::no_password);

@@ -20,12 +20,12 @@ struct TokenCredential {  // of those that the tables know (coord/auth/tokens.h)
   LogIndex index;
   std::string secret_digest;
 };
-struct BadToken {};  // it is none, or has ended
+struct InvalidToken {};  // it is none, or has ended
 
 // An Identity holds at its own auth revision only, as a signed token's does, or nobody's.
-using Credential = std::variant<Identity, UserCredential, TokenCredential, BadToken>;
+using Credential = std::variant<Identity, UserCredential, TokenCredential, InvalidToken>;
 
-enum class Right : std::uint8_t {
+enum class Privilege : std::uint8_t {
   kNone,   // anybody may, once what was shown is known here
   kUser,   // whoever is known; for keys the command or the read says more
   kAdmin,  // who has the role root

@@ -10,9 +10,9 @@ Result<PublishMemberResponse> Execute(const PublishMember& member, const Executi
 
 Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const Execution& run) {
   FeatureLevel& level = run.state.level;
-  const bool first = level.now() < kMembersLevel && raise.level >= kMembersLevel;
+  const bool enables_members = level.now() < kMembersLevel && raise.level >= kMembersLevel;
   level.Raise(raise.level);
-  if (first || (level.now() >= kMembersLevel && run.state.members.empty())) run.state.members.Enter(raise.members);
+  if (enables_members || (level.now() >= kMembersLevel && run.state.members.empty())) run.state.members.Enter(raise.members);
   return RaiseFeatureLevelResponse{level.now()};
 }
 

@@ -13,14 +13,14 @@ namespace quorate::coord {
 struct Execution;
 
 using ClusterKinds = Kinds<
-    Kind<PublishMember, PublishMemberResponse, KindRules{.number = 10, .caller = Caller::kServer}>,
-    Kind<RaiseFeatureLevel, RaiseFeatureLevelResponse, KindRules{.number = 11, .caller = Caller::kServer}>,
-    Kind<AddMember, MembersResponse, KindRules{.number = 12, .caller = Caller::kAdmin, .level = kMembersLevel}>,
-    Kind<RemoveMember, MembersResponse, KindRules{.number = 13, .caller = Caller::kAdmin, .level = kMembersLevel}>,
-    Kind<UpdateMember, MembersResponse, KindRules{.number = 14, .caller = Caller::kAdmin, .level = kMembersLevel}>,
-    Kind<PromoteMember, MembersResponse, KindRules{.number = 15, .caller = Caller::kAdmin, .level = kMembersLevel}>,
-    Kind<ReplaceMember, MembersResponse, KindRules{.number = 16, .caller = Caller::kAdmin, .level = kMembersLevel}>,
-    Kind<AlarmRequest, AlarmResponse, KindRules{.number = 17, .caller = Caller::kAdmin, .level = kMembersLevel}>>;
+    Kind<PublishMember, PublishMemberResponse, KindRules{.number = 10, .auth_rule = AuthRule::kInternal}>,
+    Kind<RaiseFeatureLevel, RaiseFeatureLevelResponse, KindRules{.number = 11, .auth_rule = AuthRule::kInternal}>,
+    Kind<AddMember, MembersResponse, KindRules{.number = 12, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<RemoveMember, MembersResponse, KindRules{.number = 13, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<UpdateMember, MembersResponse, KindRules{.number = 14, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<PromoteMember, MembersResponse, KindRules{.number = 15, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<ReplaceMember, MembersResponse, KindRules{.number = 16, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<AlarmRequest, AlarmResponse, KindRules{.number = 17, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>>;
 
 template <>
 inline constexpr auto kFields<PublishMember> =

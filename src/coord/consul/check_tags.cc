@@ -10,14 +10,14 @@ namespace quorate::coord::consul {
 namespace {
 
 // No client can send this tag, because it is not valid UTF-8. It is on disk.
-const TextList& LinkMarker() {
-  static const TextList marker{"\xff"};
+const PackedStrings& LinkMarker() {
+  static const PackedStrings marker{"\xff"};
   return marker;
 }
 
 }  // namespace
 
-TextList TagsToStore(const Service& service, std::uint32_t level) {
+PackedStrings TagsToStore(const Service& service, std::uint32_t level) {
   return level >= kLinkedTagsLevel && service.tags.bytes() > kCopiedTagBytesMax ? LinkMarker() : service.tags;
 }
 
@@ -26,27 +26,27 @@ bool HasLinkedTags(const Check& check) {
 }
 
 const Service* LinkedService(const Store& store, const Check& check) {
-  return HasLinkedTags(check) ? store.Find<Service>(OnNode(check.node, check.service_id)) : nullptr;
+  return HasLinkedTags(check) ? store.Find<Service>(NodeScopedKey(check.node, check.service_id)) : nullptr;
 }
 
-const TextList& TagsOf(const Check& check, const Service* service) {
-  static const TextList none;
+const PackedStrings& TagsOf(const Check& check, const Service* service) {
+  static const PackedStrings none;
   if (!HasLinkedTags(check)) return check.service_tags;
   return service == nullptr ? none : service->tags;
 }
 
 std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations) {
-  std::map<std::string, std::size_t> written;  // the largest tags of each service that the operations write
+  std::map<std::string, std::size_t> max_tag_bytes;  // the largest tags of each service that the operations write
   std::uint64_t bytes = 0;
   for (const auto& [verb, record] : operations) {
     if (verb > Verb::kAdd && verb != Verb::kRedefine) continue;
     if (const std::optional<Service> service = Unpack<Service>(record)) {
-      std::size_t& largest = written[KeyOf(*service)];
+      std::size_t& largest = max_tag_bytes[KeyOf(*service)];
       largest = std::max(largest, service->tags.bytes());
     } else if (const std::optional<Check> check = Unpack<Check>(record)) {
-      const std::string key = OnNode(check->node, check->service_id);
+      const std::string key = NodeScopedKey(check->node, check->service_id);
       const Service* stored = store.Find<Service>(key);
-      bytes += std::max(written[key], stored == nullptr ? 0 : stored->tags.bytes());
+      bytes += std::max(max_tag_bytes[key], stored == nullptr ? 0 : stored->tags.bytes());
     }
   }
   return bytes;

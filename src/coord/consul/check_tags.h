@@ -16,12 +16,12 @@ inline constexpr std::uint32_t kLinkedTagsLevel = 11;
 inline constexpr std::size_t kCopiedTagBytesMax = 4 << 10;
 
 // Returns what a check of `service` stores as its tags at feature level `level`.
-TextList TagsToStore(const Service& service, std::uint32_t level);
+PackedStrings TagsToStore(const Service& service, std::uint32_t level);
 bool HasLinkedTags(const Check& check);
 // Returns the service whose tags `check` shows, or null if the check has its own copy.
 const Service* LinkedService(const Store& store, const Check& check);
 // Returns the tags to show. `service` is the check's service. It may be null if the tags are not linked.
-const TextList& TagsOf(const Check& check, const Service* service);
+const PackedStrings& TagsOf(const Check& check, const Service* service);
 
 // Returns how many bytes of tags `operations` would copy into checks below kLinkedTagsLevel.
 std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations);

@@ -25,7 +25,7 @@ struct ConsulChanged {
 
 using ConsulKinds = Kinds<
     Kind<ChangeConsul, ConsulChanged,
-         KindRules{.number = 120, .caller = Caller::kServer, .level = kConsulLevel, .needs_agreeing_members = true}>>;
+         KindRules{.number = 120, .auth_rule = AuthRule::kInternal, .level = kConsulLevel, .blocked_by_corrupt_alarm = true}>>;
 
 template <>
 inline constexpr auto kFields<ChangeConsul> = std::tuple(&ChangeConsul::operations, &ChangeConsul::adds_bytes);
@@ -33,6 +33,6 @@ inline constexpr auto kFields<ChangeConsul> = std::tuple(&ChangeConsul::operatio
 inline std::uint64_t AddsBytes(const ChangeConsul& change) {
   return change.adds_bytes;
 }
-Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& run);
+Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& execution);
 
 }  // namespace quorate::coord

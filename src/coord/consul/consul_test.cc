@@ -15,14 +15,14 @@ namespace {
 
 struct Harness : MachineHarness {
   Harness() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
-  const Store& rows() { return machine().consul().store(); }
+  const Store& store() { return machine().consul().store(); }
   Index index() { return static_cast<Index>(machine().revision()); }
-  bool Do(const Operations& operations) {
-    return OutcomeOf(std::get<ConsulChanged>(Apply(CommandOf(operations)).body)).failures.empty();
+  bool TryApply(const Operations& operations) {
+    return DecodeOutcome(std::get<ConsulChanged>(Apply(EncodeOperations(operations)).body)).failures.empty();
   }
   void ExpireAt(std::uint64_t ns) {
     std::vector<Command> due;
-    machine().consul().AddDue(time_ns = ns, &due);
+    machine().consul().CollectDueCommands(time_ns = ns, &due);
     for (Command& command : due) Apply(std::move(command.body));
   }
 };
@@ -35,9 +35,9 @@ void ExpectRow(const Record& record, int kind, std::string_view hex) {
 }
 
 TEST(ConsulStateTest, RowsAndOperationsKeepTheirBytes) {
-  ExpectRow(Mark{"a", 1}, 1, "01016101");
+  ExpectRow(TopicMark{"a", 1}, 1, "01016101");
   ExpectRow(Tombstone{"a", 1}, 2, "01016101");
-  ExpectRow(Gap{"a", "b", 1}, 3, "010161016201");
+  ExpectRow(TombstoneRange{"a", "b", 1}, 3, "010161016201");
   ExpectRow(Timer{"a", 1}, 4, "01016101");
   ExpectRow(Node{"a", "b", "c", "d", {{"e", "f"}}, {{"g", "h"}}, 1, 2}, 5,
             "010161016201630164010165016601016701680102");
@@ -91,24 +91,24 @@ TEST(ConsulStateTest, RowsAndOperationsKeepTheirBytes) {
   ExpectRow(Token{"a", "b", "c", {{"d"}, {{"e", {"f"}}}, {{"g", {"h"}}}}, {"i"}, "j", "k", true, 1, 2, 3, 4}, 14,
             "01016101620163010164010165010166010167010168010169016a016b0102040304");
   ExpectRow(Note{"a", "b", 1, 2}, 15, "01016101620102");
-  EXPECT_EQ(quorate::Hex(CommandOf({Op(Verb::kLift, Mark{"", 7})}).operations), "01010f0103010007");
+  EXPECT_EQ(quorate::Hex(EncodeOperations({Op(Verb::kRaiseIndex, TopicMark{"", 7})}).operations), "01010f0103010007");
   EXPECT_EQ(quorate::Hex(KeyOf(Service{"N", "I"})), "6e0069");
 }
 
 TEST(ConsulStateTest, AListThatFailsLeavesNothing) {
   Harness state;
   state.check_hash = true;
-  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
                         Op(Verb::kSet, Session{.id = "s", .node = "n", .lock_delay_ns = 9}),
                         Op(Verb::kLock, Entry{"k", "v", 0, "s"})}));
-  const std::uint64_t hash = state->StateHash(), bytes = state.rows().bytes();
-  EXPECT_FALSE(state.Do({Op(Verb::kDelete, Node{"N"}), Op(Verb::kGet, Entry{"none"})}));
+  const std::uint64_t hash = state->StateHash(), bytes = state.store().bytes();
+  EXPECT_FALSE(state.TryApply({Op(Verb::kDelete, Node{"N"}), Op(Verb::kGet, Entry{"none"})}));
   EXPECT_EQ(state->StateHash(), hash);
-  EXPECT_FALSE(state.rows().Linked<Service>(By::kName, "web").empty());
-  EXPECT_FALSE(state.rows().Linked<Entry>(By::kSession, "s").empty());
-  EXPECT_FALSE(state->consul().NextDue());
+  EXPECT_FALSE(state.store().Lookup<Service>(By::kName, "web").empty());
+  EXPECT_FALSE(state.store().Lookup<Entry>(By::kSession, "s").empty());
+  EXPECT_FALSE(state->consul().NextDeadline());
   state.Reopen();
-  EXPECT_EQ(state.rows().bytes(), bytes);
+  EXPECT_EQ(state.store().bytes(), bytes);
 }
 
 TEST(ConsulStateTest, RenewalsTakeNoIndexAndTimersEndToTheNanosecond) {
@@ -118,28 +118,28 @@ TEST(ConsulStateTest, RenewalsTakeNoIndexAndTimersEndToTheNanosecond) {
                     .status = kPassing,
                     .service_id = "i",
                     .definition = {.ttl_ns = 10, .deregister_after_ns = 50}};
-  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}), Op(Verb::kSet, check),
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}), Op(Verb::kSet, check),
                         Op(Verb::kSet, Session{.id = "s", .node = "n", .ttl_ns = 10})}));
   const Index before = state.index();
   state.time_ns = 5;
-  ASSERT_TRUE(state.Do({Op(Verb::kReport, check), Op(Verb::kRenew, Session{"s"})}));
+  ASSERT_TRUE(state.TryApply({Op(Verb::kReport, check), Op(Verb::kRenew, Session{"s"})}));
   state.ExpireAt(14);
   EXPECT_EQ(state.index(), before);
   state.ExpireAt(15);
-  EXPECT_EQ(state.rows().Find<Check>(KeyOf(check))->output, "TTL expired");
-  EXPECT_EQ(state->consul().NextDue(), 25U);
+  EXPECT_EQ(state.store().Find<Check>(KeyOf(check))->output, "TTL expired");
+  EXPECT_EQ(state->consul().NextDeadline(), 25U);
   state.ExpireAt(64);
-  EXPECT_EQ(state.rows().count<Session>(), 0U);
-  EXPECT_EQ(state.rows().count<Service>(), 1U);
+  EXPECT_EQ(state.store().count<Session>(), 0U);
+  EXPECT_EQ(state.store().count<Service>(), 1U);
   state.ExpireAt(65);
-  EXPECT_EQ(state.rows().count<Service>(), 0U);
-  EXPECT_FALSE(state->consul().NextDue());
+  EXPECT_EQ(state.store().count<Service>(), 0U);
+  EXPECT_FALSE(state->consul().NextDeadline());
 }
 
 TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
   Harness state;
-  ASSERT_TRUE(state.Do({Op(Verb::kSet, Entry{"5/quiet"})}));
-  const Index quiet = state.index();
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Entry{"5/quiet"})}));
+  const Index untouched_index = state.index();
   std::mt19937 random(1);
   std::map<std::string, Index> written;
   for (int round = 0; round < 30; ++round) {
@@ -150,35 +150,35 @@ TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
       if (count > 2) operations.push_back(Op(Verb::kDelete, entry));
       written[entry.key] = state.index() + 1;
     }
-    ASSERT_TRUE(state.Do(operations));
+    ASSERT_TRUE(state.TryApply(operations));
   }
   state.Reopen();
   for (const auto& [key, index] : written) {
-    ASSERT_GE(IndexOf(state.rows(), TopicOf(About::kKey, key)), index) << key;
-    ASSERT_GE(IndexOfKeys(state.rows(), key), index) << key;
+    ASSERT_GE(IndexOf(state.store(), TopicOf(TopicKind::kKey, key)), index) << key;
+    ASSERT_GE(IndexOfKeys(state.store(), key), index) << key;
   }
-  EXPECT_EQ(IndexOfKeys(state.rows(), "5/"), quiet);
-  EXPECT_EQ(state.rows().count<Tombstone>(), kTombstonesMax);
-  EXPECT_LE(state.rows().count<Gap>(), 92U);  // one more than keys were ever left
+  EXPECT_EQ(IndexOfKeys(state.store(), "5/"), untouched_index);
+  EXPECT_EQ(state.store().count<Tombstone>(), kTombstonesMax);
+  EXPECT_LE(state.store().count<TombstoneRange>(), 92U);  // one more than keys were ever left
 }
 
 TEST(ConsulStateTest, ALargeTreeLeavesOneGap) {
   Harness state;
   Operations operations{Op(Verb::kSet, Entry{"u"})};
-  for (std::size_t at = 0; at <= kTombstonesMax; ++at)
-    operations.push_back(Op(Verb::kSet, Entry{"t/" + std::to_string(at)}));
-  ASSERT_TRUE(state.Do(operations) && state.Do({Op(Verb::kDeleteTree, Entry{"t/"})}));
-  EXPECT_EQ(state.rows().count<Gap>() + state.rows().count<Tombstone>(), 1U);
-  EXPECT_EQ(IndexOf(state.rows(), TopicOf(About::kKey, "t/77")), state.index());
-  EXPECT_EQ(IndexOfKeys(state.rows(), "t"), state.index());
-  EXPECT_EQ(IndexOfKeys(state.rows(), "u"), state.index() - 1);
+  for (std::size_t i = 0; i <= kTombstonesMax; ++i)
+    operations.push_back(Op(Verb::kSet, Entry{"t/" + std::to_string(i)}));
+  ASSERT_TRUE(state.TryApply(operations) && state.TryApply({Op(Verb::kDeleteTree, Entry{"t/"})}));
+  EXPECT_EQ(state.store().count<TombstoneRange>() + state.store().count<Tombstone>(), 1U);
+  EXPECT_EQ(IndexOf(state.store(), TopicOf(TopicKind::kKey, "t/77")), state.index());
+  EXPECT_EQ(IndexOfKeys(state.store(), "t"), state.index());
+  EXPECT_EQ(IndexOfKeys(state.store(), "u"), state.index() - 1);
 }
 
 TEST(ConsulStateTest, ATimerKeepsWhatItHadLeftWhereTimeBeginsAnew) {
   const std::string row = Pack(Timer{"s", 70}).bytes;
-  EXPECT_EQ(RowFromTimeZero("\x04s", row, 50), Pack(Timer{"s", 20}).bytes);
-  EXPECT_EQ(RowFromTimeZero("\x04s", row, 90), Pack(Timer{"s", 0}).bytes);
-  EXPECT_EQ(RowFromTimeZero("\x01s", row, 50), row);
+  EXPECT_EQ(RowWithRebasedTimer("\x04s", row, 50), Pack(Timer{"s", 20}).bytes);
+  EXPECT_EQ(RowWithRebasedTimer("\x04s", row, 90), Pack(Timer{"s", 0}).bytes);
+  EXPECT_EQ(RowWithRebasedTimer("\x01s", row, 50), row);
 }
 
 }  // namespace

@@ -7,51 +7,51 @@
 namespace quorate::coord::consul {
 namespace {
 
-constexpr std::size_t kTimerBytesAtOnce = 16 << 10;
+constexpr std::size_t kExpiryBatchBytesMax = 16 << 10;
 
 }  // namespace
 
-const Store& Feed::store() const {
+const Store& ChangeFeed::store() const {
   return *state_->consul;
 }
 
-std::uint64_t Feed::now_ns() const {
+std::uint64_t ChangeFeed::now_ns() const {
   return state_->cluster_time.known();
 }
 
-std::uint32_t Feed::feature_level() const {
+std::uint32_t ChangeFeed::feature_level() const {
   return state_->level.now();
 }
 
-std::uint64_t Feed::bytes() const {
+std::uint64_t ChangeFeed::bytes() const {
   return store().bytes();
 }
 
-std::optional<std::uint64_t> Feed::NextDue() const {
+std::optional<std::uint64_t> ChangeFeed::NextDeadline() const {
   if (store().count<Timer>() == 0) return std::nullopt;
-  return (*store().Linked<Timer>(By::kOrder).begin()).due_ns;
+  return (*store().Lookup<Timer>(By::kOrder).begin()).due_ns;
 }
 
-void Feed::AddDue(std::uint64_t now_ns, std::vector<Command>* due) const {
+void ChangeFeed::CollectDueCommands(std::uint64_t now_ns, std::vector<Command>* due) const {
   if (store().count<Timer>() == 0) return;
   Operations expiries;
   std::size_t bytes = 0;
-  for (const Timer& timer : store().Linked<Timer>(By::kOrder)) {
-    if (timer.due_ns > now_ns || bytes > kTimerBytesAtOnce) break;
+  for (const Timer& timer : store().Lookup<Timer>(By::kOrder)) {
+    if (timer.due_ns > now_ns || bytes > kExpiryBatchBytesMax) break;
     bytes += expiries.emplace_back(Op(Verb::kExpire, timer)).record.bytes.size();
   }
-  if (!expiries.empty()) due->push_back({Envelope{}, CommandOf(expiries)});
+  if (!expiries.empty()) due->push_back({Envelope{}, EncodeOperations(expiries)});
 }
 
-void Feed::NotifyListeners() {
+void ChangeFeed::NotifyListeners() {
   for (const std::string& topic : state_->consul->TakeChangedTopics()) {
-    for (Listener* listener : listeners_) listener->OnChanged(topic);
+    for (ChangeListener* listener : listeners_) listener->OnChanged(topic);
   }
 }
 
-void Feed::Rebase(const State& state) {
+void ChangeFeed::ResetState(const State& state) {
   state_ = &state;
-  for (Listener* listener : listeners_) listener->OnChanged("");
+  for (ChangeListener* listener : listeners_) listener->OnChanged("");
 }
 
 }  // namespace quorate::coord::consul

@@ -19,33 +19,33 @@ namespace quorate::coord::consul {
 
 class Store;
 
-class Listener {
+class ChangeListener {
  public:
-  virtual ~Listener() = default;
+  virtual ~ChangeListener() = default;
   // The empty topic: anything may have changed, as by a snapshot.
   virtual void OnChanged(const std::string& topic) = 0;
 };
 
-class Feed {
+class ChangeFeed {
  public:
-  explicit Feed(const State& state) : state_(&state) {}
+  explicit ChangeFeed(const State& state) : state_(&state) {}
 
-  void Listen(Listener* listener) { listeners_.push_back(listener); }
-  void Leave(Listener* listener) { std::erase(listeners_, listener); }
+  void AddListener(ChangeListener* listener) { listeners_.push_back(listener); }
+  void RemoveListener(ChangeListener* listener) { std::erase(listeners_, listener); }
   const Store& store() const;    // not to be kept
   std::uint64_t now_ns() const;  // cluster time, as far as it is known here
   std::uint32_t feature_level() const;
 
   // For the machine.
   std::uint64_t bytes() const;
-  std::optional<std::uint64_t> NextDue() const;  // cluster time; nothing: no timer runs
-  void AddDue(std::uint64_t now_ns, std::vector<Command>* due) const;
+  std::optional<std::uint64_t> NextDeadline() const;  // cluster time; nothing: no timer runs
+  void CollectDueCommands(std::uint64_t now_ns, std::vector<Command>* due) const;
   void NotifyListeners();
-  void Rebase(const State& state);
+  void ResetState(const State& state);
 
  private:
   const State* state_;
-  std::vector<Listener*> listeners_;
+  std::vector<ChangeListener*> listeners_;
 };
 
 }  // namespace quorate::coord::consul

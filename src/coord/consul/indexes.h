@@ -20,7 +20,7 @@ namespace quorate::coord::consul {
 inline constexpr std::size_t kTombstonesMax = 8'192;
 
 // A topic's first byte. On disk.
-enum class About : char {
+enum class TopicKind : char {
   kKey = 'k',
   kService = 's',  // its instances, their nodes and their checks
   kNode = 'n',     // and its services
@@ -36,7 +36,7 @@ enum class About : char {
   kAcls = 'A',
   kNotes = 'O',
 };
-std::string TopicOf(About about, std::string_view name = {});
+std::string TopicOf(TopicKind kind, std::string_view name = {});
 
 Index IndexOf(const Store& store, std::string_view topic);
 // Of the keys that begin with `prefix`, from `from` on, and up to `last` unless that is empty.
@@ -44,6 +44,6 @@ Index IndexOfKeys(const Store& store, std::string_view prefix, std::string_view 
 Index IndexOfCatalog(const Store& store);  // moves with any node, service, check, query or ACL
 
 // The command of this index has changed them.
-void MarkChanged(Store& store, const Texts& topics, Index index);
+void MarkChanged(Store& store, const Strings& topics, Index index);
 
 }  // namespace quorate::coord::consul

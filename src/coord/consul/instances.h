@@ -25,9 +25,9 @@ struct Instance {
   std::shared_ptr<const Checks> node_checks = {};  // shared by the instances of a node; null: none
 
   // Calls `test` with the node's checks and then with its own, until `test` returns true. Returns whether it did.
-  template <class Test>
-  bool AnyCheck(Test test) const {
-    return (node_checks != nullptr && std::ranges::any_of(*node_checks, test)) || std::ranges::any_of(checks, test);
+  template <class Predicate>
+  bool AnyCheck(Predicate predicate) const {
+    return (node_checks != nullptr && std::ranges::any_of(*node_checks, predicate)) || std::ranges::any_of(checks, predicate);
   }
 };
 
@@ -39,11 +39,11 @@ std::vector<Instance> InstancesOf(const Store& store, std::string_view name);  /
 // of each node only once.
 class CheckMatcher {
  public:
-  explicit CheckMatcher(std::function<bool(const Check*)> test) : test_(std::move(test)) {}
+  explicit CheckMatcher(std::function<bool(const Check*)> predicate) : predicate_(std::move(predicate)) {}
   bool Matches(const Instance& instance);
 
  private:
-  std::function<bool(const Check*)> test_;
+  std::function<bool(const Check*)> predicate_;
   std::shared_ptr<const Checks> node_checks_;
   bool node_matches_ = false;
 };
@@ -62,9 +62,9 @@ class TagMatcher {
     std::size_t last_seen = 0;  // the value of `services_` when a service last had the tag
   };
   std::map<std::string, Condition> conditions_;
-  std::size_t required_ = 0, services_ = 0;
+  std::size_t required_count_ = 0, service_count_ = 0;
 };
 
-bool HasAll(const Pairs& meta, const Pairs& wanted);
+bool ContainsAll(const Pairs& meta, const Pairs& wanted);
 
 }  // namespace quorate::coord::consul

@@ -9,7 +9,7 @@ namespace quorate::coord::consul {
 void VisitLocks(const Store& store, std::string_view from, const std::function<bool(std::string)>& visit) {
   from = std::max(from, kLockPrefix);
   if (!from.starts_with(kLockPrefix)) return;
-  for (const Entry& entry : store.Linked<Entry>(By::kOrder, {}, from.substr(kLockPrefix.size()))) {
+  for (const Entry& entry : store.Lookup<Entry>(By::kOrder, {}, from.substr(kLockPrefix.size()))) {
     if (!visit(std::string(kLockPrefix) + entry.key)) return;
   }
 }
@@ -26,8 +26,8 @@ void AddHolder(const Store& store, std::uint64_t now_ns, LockInfo* lock) {
   holder.owner = "session " + session->id + " on " + session->node;
   if (!session->name.empty() && session->name.size() <= kLockTextBytesMax) holder.owner += " (" + session->name + ")";
   holder.ttl_ms = 2 * session->ttl_ns / kMs;
-  const Timer* end = store.Find<Timer>(TimerOf(Timed::kSession, KeyOf(*session)));
-  if (end != nullptr && end->due_ns > now_ns) holder.ttl_left_ms = (end->due_ns - now_ns) / kMs;
+  const Timer* expiry = store.Find<Timer>(TimerName(TimerKind::kSession, KeyOf(*session)));
+  if (expiry != nullptr && expiry->due_ns > now_ns) holder.ttl_left_ms = (expiry->due_ns - now_ns) / kMs;
 }
 
 }  // namespace quorate::coord::consul

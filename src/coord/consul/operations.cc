@@ -5,19 +5,19 @@
 namespace quorate::coord {
 
 template <>
-inline constexpr auto kFields<consul::Packed> = std::tuple(&consul::Packed::kind, &consul::Packed::bytes);
+inline constexpr auto kFields<consul::PackedRecord> = std::tuple(&consul::PackedRecord::kind, &consul::PackedRecord::bytes);
 template <>
 inline constexpr auto kFields<consul::Operation> = std::tuple(&consul::Operation::verb, &consul::Operation::record);
 template <>
 inline constexpr auto kFields<consul::Failure> =
-    std::tuple(&consul::Failure::operation, &consul::Failure::text, &consul::Failure::declined);
+    std::tuple(&consul::Failure::operation, &consul::Failure::message, &consul::Failure::declined);
 template <>
 inline constexpr auto kFields<consul::Outcome> = std::tuple(&consul::Outcome::results, &consul::Outcome::failures);
 
 namespace consul {
 
 // Over the quota, locks are still released and checks still report.
-ChangeConsul CommandOf(const Operations& operations) {
+ChangeConsul EncodeOperations(const Operations& operations) {
   ChangeConsul command{EncodeFieldsRow(operations)};
   for (const auto& [verb, record] : operations) {
     const bool adds = verb <= Verb::kAdd || verb == Verb::kImport || verb == Verb::kLock || verb == Verb::kRedefine;
@@ -26,29 +26,29 @@ ChangeConsul CommandOf(const Operations& operations) {
   return command;
 }
 
-std::optional<Operations> OperationsOf(const ChangeConsul& command) {
+std::optional<Operations> DecodeOperations(const ChangeConsul& command) {
   return DecodeFieldsRow<Operations>(command.operations);
 }
 
-ConsulChanged ResponseOf(const Outcome& outcome) {
+ConsulChanged EncodeOutcome(const Outcome& outcome) {
   return {EncodeFieldsRow(outcome)};
 }
 
-Outcome OutcomeOf(const ConsulChanged& response) {
+Outcome DecodeOutcome(const ConsulChanged& response) {
   return DecodeFieldsRow<Outcome>(response.outcome).value_or(Outcome());
 }
 
 std::string Quote(std::string_view text) {
-  constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt", kDigits = "0123456789abcdef";
+  constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt", kDigits = "0123456789abcdef";
   std::string quoted = "\"";
-  for (const char letter : text) {
-    const auto byte = static_cast<unsigned char>(letter);
-    if (const std::size_t at = kEscaped.find(letter); at != std::string_view::npos) {
-      quoted += {'\\', kLetters[at]};
+  for (const char ch : text) {
+    const auto byte = static_cast<unsigned char>(ch);
+    if (const std::size_t at = kEscaped.find(ch); at != std::string_view::npos) {
+      quoted += {'\\', kEscapeLetters[at]};
     } else if (byte < ' ' || byte == 0x7f) {
       quoted += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
     } else {
-      quoted += letter;
+      quoted += ch;
     }
   }
   return quoted + '"';

@@ -27,7 +27,7 @@ enum class Verb : std::uint8_t {
   kDeleteCas = 5,
   // As they are given, with their indexes (0: this command's), and nothing follows. TTLs run from now.
   kImport = 6,
-  kForget = 7,
+  kErase = 7,
   // Of entries.
   kDeleteTree = 8,
   kLock = 9,
@@ -38,7 +38,7 @@ enum class Verb : std::uint8_t {
   kRenew = 13,     // of sessions too. A session is its result, if it is there
   kExpire = 14,    // of a Timer: nothing, unless it is due
   // Of a Mark.
-  kLift = 15,   // no index but that of an entry is below its `index` from now on, nor the group's revision
+  kRaiseIndex = 15,   // no index but that of an entry is below its `index` from now on, nor the group's revision
   kClear = 16,  // forgets all that clients made
   // These only read: the first entries, nodes, services and checks; the others entries.
   kGet = 32,
@@ -48,13 +48,13 @@ enum class Verb : std::uint8_t {
   kCheckSession = 36,
   kCheckNotExists = 37,
 };
-inline bool Reads(Verb verb) {
+inline bool IsReadOnly(Verb verb) {
   return verb >= Verb::kGet;
 }
 
 struct Operation {
   Verb verb = Verb::kGet;
-  Packed record;
+  PackedRecord record;
 };
 using Operations = std::vector<Operation>;
 
@@ -65,18 +65,18 @@ Operation Op(Verb verb, const Record& record) {
 
 struct Failure {
   std::uint32_t operation = 0;
-  std::string text;       // Consul's
+  std::string message;       // Consul's
   bool declined = false;  // a stale index or another's lock: outside a transaction that is "false", not an error
 };
 struct Outcome {
-  std::vector<Packed> results;    // what was set or read; an entry has its value only where that was asked for
+  std::vector<PackedRecord> results;    // what was set or read; an entry has its value only where that was asked for
   std::vector<Failure> failures;  // if there is any, nothing was done
 };
 
-ChangeConsul CommandOf(const Operations& operations);
-std::optional<Operations> OperationsOf(const ChangeConsul& command);
-ConsulChanged ResponseOf(const Outcome& outcome);
-Outcome OutcomeOf(const ConsulChanged& response);
+ChangeConsul EncodeOperations(const Operations& operations);
+std::optional<Operations> DecodeOperations(const ChangeConsul& command);
+ConsulChanged EncodeOutcome(const Outcome& outcome);
+Outcome DecodeOutcome(const ConsulChanged& response);
 
 // Without the log, of operations that only read.
 Outcome Read(const Store& store, const Operations& operations);

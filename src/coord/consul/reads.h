@@ -14,29 +14,29 @@ namespace quorate::coord::consul {
 inline constexpr std::uint64_t kResultBytesMax = 64 << 20;
 inline constexpr std::uint64_t kResultOverheadBytes = 100;
 
-inline Status Declined(std::string text) {
-  return {StatusCode::kAborted, std::move(text)};
+inline Status Declined(std::string message) {
+  return {StatusCode::kAborted, std::move(message)};
 }
 inline Status NoSuchOperation() {
   return Status::InvalidArgument("quorate: there is no such operation");
 }
 
 // As failures name it: `service "a" on node "b"`.
-std::string Title(const Entry& entry);
-std::string Title(const Node& node);
-std::string Title(const Service& service);
-std::string Title(const Check& check);
+std::string Describe(const Entry& entry);
+std::string Describe(const Node& node);
+std::string Describe(const Service& service);
+std::string Describe(const Check& check);
 
-class Results {
+class ResultCollector {
  public:
-  void Add(Packed record);
+  void Add(PackedRecord record);
   template <class Record>
   void AddRecord(const Record& record) {
     Add(Pack(record));
   }
   void AddRecord(const Entry& entry);  // without its value
   Status Read(const Store& store, const Operation& operation);
-  void End(const Status& status);  // of one operation
+  void FinishOperation(const Status& status);  // of one operation
   bool full() const;               // the list has failed by that, and goes no further
   Outcome Take() &&;
 
@@ -46,7 +46,7 @@ class Results {
   Status Get(const Record& request, const Record* found);
 
   Outcome outcome_;
-  std::uint32_t ended_ = 0;
+  std::uint32_t operation_index_ = 0;
   std::uint64_t bytes_ = 0, failure_bytes_ = 0;
 };
 

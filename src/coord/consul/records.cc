@@ -16,7 +16,7 @@ inline constexpr auto kFields<consul::Entry> =
 template <>
 inline constexpr auto kFields<consul::Session> =
     std::tuple(&consul::Session::id, &consul::Session::name, &consul::Session::node, &consul::Session::lock_delay_ns,
-               &consul::Session::deletes, &consul::Session::ttl, &consul::Session::ttl_ns,
+               &consul::Session::deletes_keys, &consul::Session::ttl, &consul::Session::ttl_ns,
                &consul::Session::node_checks, &consul::Session::service_checks, &consul::Session::checks,
                &consul::Session::create_index, &consul::Session::modify_index);
 template <>
@@ -33,19 +33,19 @@ inline constexpr auto kFields<consul::Service> =
                &consul::Service::meta, &consul::Service::weight_passing, &consul::Service::weight_warning,
                &consul::Service::tag_override, &consul::Service::create_index, &consul::Service::modify_index);
 template <>
-inline constexpr auto kFields<consul::Definition> = std::tuple(
-    &consul::Definition::http, &consul::Definition::method, &consul::Definition::body, &consul::Definition::header,
-    &consul::Definition::tls_skip_verify, &consul::Definition::tcp, &consul::Definition::grpc,
-    &consul::Definition::grpc_tls, &consul::Definition::alias_node, &consul::Definition::alias_service,
-    &consul::Definition::interval_ns, &consul::Definition::timeout_ns, &consul::Definition::ttl_ns,
-    &consul::Definition::deregister_after_ns, &consul::Definition::success_before, &consul::Definition::failures_before,
-    &consul::Definition::output_max);
+inline constexpr auto kFields<consul::CheckDefinition> = std::tuple(
+    &consul::CheckDefinition::http, &consul::CheckDefinition::method, &consul::CheckDefinition::body, &consul::CheckDefinition::header,
+    &consul::CheckDefinition::tls_skip_verify, &consul::CheckDefinition::tcp, &consul::CheckDefinition::grpc,
+    &consul::CheckDefinition::grpc_tls, &consul::CheckDefinition::alias_node, &consul::CheckDefinition::alias_service,
+    &consul::CheckDefinition::interval_ns, &consul::CheckDefinition::timeout_ns, &consul::CheckDefinition::ttl_ns,
+    &consul::CheckDefinition::deregister_after_ns, &consul::CheckDefinition::successes_before_passing, &consul::CheckDefinition::failures_before_critical,
+    &consul::CheckDefinition::output_max);
 template <>
 inline constexpr auto kFields<consul::Check> =
     std::tuple(&consul::Check::node, &consul::Check::id, &consul::Check::name, &consul::Check::status,
                &consul::Check::notes, &consul::Check::output, &consul::Check::service_id, &consul::Check::service_name,
-               &consul::Check::service_tags, &consul::Check::type, &consul::Check::definition, &consul::Check::hidden,
-               &consul::Check::by_agent, &consul::Check::create_index, &consul::Check::modify_index);
+               &consul::Check::service_tags, &consul::Check::type, &consul::Check::definition, &consul::Check::definition_hidden,
+               &consul::Check::run_by_agent, &consul::Check::create_index, &consul::Check::modify_index);
 template <>
 inline constexpr auto kFields<consul::Event> =
     std::tuple(&consul::Event::id, &consul::Event::name, &consul::Event::payload, &consul::Event::node_filter,
@@ -65,7 +65,7 @@ inline constexpr auto kFields<consul::Policy> =
     std::tuple(&consul::Policy::id, &consul::Policy::name, &consul::Policy::description, &consul::Policy::rules,
                &consul::Policy::datacenters, &consul::Policy::create_index, &consul::Policy::modify_index);
 template <>
-inline constexpr auto kFields<consul::Persona> = std::tuple(&consul::Persona::name, &consul::Persona::datacenters);
+inline constexpr auto kFields<consul::AclIdentity> = std::tuple(&consul::AclIdentity::name, &consul::AclIdentity::datacenters);
 template <>
 inline constexpr auto kFields<consul::Grants> =
     std::tuple(&consul::Grants::policies, &consul::Grants::services, &consul::Grants::nodes);
@@ -84,21 +84,21 @@ inline constexpr auto kFields<consul::Note> =
 template <>
 inline constexpr auto kFields<consul::Timer> = std::tuple(&consul::Timer::name, &consul::Timer::due_ns);
 template <>
-inline constexpr auto kFields<consul::Mark> = std::tuple(&consul::Mark::topic, &consul::Mark::index);
+inline constexpr auto kFields<consul::TopicMark> = std::tuple(&consul::TopicMark::topic, &consul::TopicMark::index);
 template <>
 inline constexpr auto kFields<consul::Tombstone> = std::tuple(&consul::Tombstone::topic, &consul::Tombstone::index);
 template <>
-inline constexpr auto kFields<consul::Gap> = std::tuple(&consul::Gap::first, &consul::Gap::last, &consul::Gap::index);
+inline constexpr auto kFields<consul::TombstoneRange> = std::tuple(&consul::TombstoneRange::first, &consul::TombstoneRange::last, &consul::TombstoneRange::index);
 
 namespace consul {
 
 template <class Record>
-Packed Pack(const Record& record) {
+PackedRecord Pack(const Record& record) {
   return {Record::kKind, EncodeFieldsRow(record)};
 }
 
 template <class Record>
-std::optional<Record> Unpack(const Packed& packed) {
+std::optional<Record> Unpack(const PackedRecord& packed) {
   return packed.kind == Record::kKind ? DecodeFieldsRow<Record>(packed.bytes) : std::nullopt;
 }
 
@@ -109,12 +109,12 @@ std::string KeyOf(const Record& record) {
   } else if constexpr (std::is_same_v<Record, Node>) {
     return Lower(record.name);
   } else if constexpr (std::is_same_v<Record, Service> || std::is_same_v<Record, Check>) {
-    return OnNode(record.node, record.id);
+    return NodeScopedKey(record.node, record.id);
   } else if constexpr (std::is_same_v<Record, Event>) {
     return OrderedNumber(record.create_index);
   } else if constexpr (std::is_same_v<Record, Timer>) {
     return record.name;
-  } else if constexpr (std::is_same_v<Record, Gap>) {
+  } else if constexpr (std::is_same_v<Record, TombstoneRange>) {
     return record.last;
   } else if constexpr (requires { record.topic; }) {
     return record.topic;
@@ -124,21 +124,21 @@ std::string KeyOf(const Record& record) {
 }
 
 #define QUORATE_INSTANTIATE(Record)                     \
-  template Packed Pack(const Record&);                  \
-  template std::optional<Record> Unpack(const Packed&); \
+  template PackedRecord Pack(const Record&);                  \
+  template std::optional<Record> Unpack(const PackedRecord&); \
   template std::string KeyOf(const Record&);
 QUORATE_CONSUL_RECORDS(QUORATE_INSTANTIATE)
 #undef QUORATE_INSTANTIATE
 
 std::string Lower(std::string_view text) {
   std::string lower(text);
-  for (char& letter : lower) {
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  for (char& ch : lower) {
+    if (ch >= 'A' && ch <= 'Z') ch = static_cast<char>(ch - 'A' + 'a');
   }
   return lower;
 }
 
-std::string OnNode(std::string_view node, std::string_view id) {
+std::string NodeScopedKey(std::string_view node, std::string_view id) {
   return Lower(node) + '\0' + Lower(id);
 }
 

@@ -15,19 +15,19 @@
 namespace quorate::coord::consul {
 
 using Index = std::uint64_t;  // a revision of the group
-using Texts = std::vector<std::string>;
+using Strings = std::vector<std::string>;
 
 inline constexpr char kPassing[] = "passing";
 inline constexpr char kWarning[] = "warning";
 inline constexpr char kCritical[] = "critical";
 inline constexpr char kSerfHealth[] = "serfHealth";       // the check that says that a node is there
-inline constexpr char kCoordinateNote[] = "coordinate/";  // and a node's name: it goes with the node
+inline constexpr char kCoordinateNotePrefix[] = "coordinate/";  // and a node's name: it goes with the node
 
 // The first byte of a row's key. On disk: never reused.
 enum class RecordKind : std::uint8_t {
-  kMark = 1,
+  kTopicMark = 1,
   kTombstone = 2,
-  kGap = 3,
+  kTombstoneRange = 3,
   kTimer = 4,
   kNode = 5,
   kService = 6,
@@ -62,10 +62,10 @@ struct Session {
   static constexpr RecordKind kKind = RecordKind::kSession;
   std::string id = {}, name = {}, node = {};
   std::uint64_t lock_delay_ns = 0;
-  bool deletes = false;                                      // its keys when it ends; else they are released
+  bool deletes_keys = false;                                      // its keys when it ends; else they are released
   std::string ttl = {};                                      // as it was written
   std::uint64_t ttl_ns = 0;                                  // it ends twice this after its last renewal; 0: never
-  Texts node_checks = {}, service_checks = {}, checks = {};  // all mean the same: it ends when one is critical or gone
+  Strings node_checks = {}, service_checks = {}, checks = {};  // all mean the same: it ends when one is critical or gone
   Index create_index = 0, modify_index = 0;
 };
 
@@ -85,7 +85,7 @@ struct TaggedAddress {
 struct Service {
   static constexpr RecordKind kKind = RecordKind::kService;
   std::string node = {}, id = {}, name = {};
-  TextList tags = {};
+  PackedStrings tags = {};
   std::string address = {};
   std::int64_t port = 0;
   std::vector<TaggedAddress> tagged_addresses = {};  // sorted by tag
@@ -96,7 +96,7 @@ struct Service {
 };
 
 // How a check finds its status.
-struct Definition {
+struct CheckDefinition {
   std::string http = {}, method = {}, body = {};
   Pairs header = {};  // a name may come several times
   bool tls_skip_verify = false;
@@ -104,8 +104,8 @@ struct Definition {
   bool grpc_tls = false;
   std::string alias_node = {}, alias_service = {};
   std::uint64_t interval_ns = 0, timeout_ns = 0, ttl_ns = 0, deregister_after_ns = 0;
-  std::int64_t success_before = 0, failures_before = 0, output_max = 0;
-  friend bool operator==(const Definition&, const Definition&) = default;
+  std::int64_t successes_before_passing = 0, failures_before_critical = 0, output_max = 0;
+  friend bool operator==(const CheckDefinition&, const CheckDefinition&) = default;
 };
 
 struct Check {
@@ -113,11 +113,11 @@ struct Check {
   std::string node = {}, id = {}, name = {}, status = {}, notes = {}, output = {};
   std::string service_id = {};    // empty: it is of the whole node
   std::string service_name = {};  // this and the tags are copied when the check is written
-  TextList service_tags = {};     // read them with TagsOf (check_tags.h)
+  PackedStrings service_tags = {};     // read them with TagsOf (check_tags.h)
   std::string type = {};
-  Definition definition = {};
-  bool hidden = false;    // its definition came by /v1/agent, and is shown to nobody
-  bool by_agent = false;  // `quorate agent` runs it, no member does
+  CheckDefinition definition = {};
+  bool definition_hidden = false;    // its definition came by /v1/agent, and is shown to nobody
+  bool run_by_agent = false;  // `quorate agent` runs it, no member does
   Index create_index = 0, modify_index = 0;
 };
 
@@ -134,10 +134,10 @@ struct PreparedQuery {
   bool remove_empty_tags = false;
   std::string service = {}, near = {};
   bool only_passing = false;
-  Texts tags = {}, ignored_checks = {};
+  Strings tags = {}, ignored_checks = {};
   Pairs node_meta = {}, service_meta = {};
   std::int64_t nearest_n = 0;
-  Texts datacenters = {};
+  Strings datacenters = {};
   std::string dns_ttl = {};
   Index create_index = 0, modify_index = 0;
 };
@@ -145,19 +145,19 @@ struct PreparedQuery {
 struct Policy {
   static constexpr RecordKind kKind = RecordKind::kPolicy;
   std::string id = {}, name = {}, description = {}, rules = {};
-  Texts datacenters = {};
+  Strings datacenters = {};
   Index create_index = 0, modify_index = 0;
 };
 
 // The rights that a service or a node of this name usually needs.
-struct Persona {
+struct AclIdentity {
   std::string name = {};
-  Texts datacenters = {};  // empty: all
+  Strings datacenters = {};  // empty: all
 };
 
 struct Grants {
-  Texts policies = {};  // ids
-  std::vector<Persona> services = {}, nodes = {};
+  Strings policies = {};  // ids
+  std::vector<AclIdentity> services = {}, nodes = {};
 };
 
 struct Role {
@@ -171,7 +171,7 @@ struct Token {
   static constexpr RecordKind kKind = RecordKind::kToken;
   std::string id = {}, secret = {}, description = {};  // the id is its accessor
   Grants grants = {};
-  Texts roles = {};                                 // ids
+  Strings roles = {};                                 // ids
   std::string legacy_type = {}, legacy_rules = {};  // "client" or "management", of one made by /v1/acl/create
   bool local = false;
   std::int64_t created_ns = 0, expires_ns = 0;  // by the calendar; 0: never
@@ -195,8 +195,8 @@ struct Timer {
 };
 
 // When a topic (indexes.h) changed last.
-struct Mark {
-  static constexpr RecordKind kKind = RecordKind::kMark;
+struct TopicMark {
+  static constexpr RecordKind kKind = RecordKind::kTopicMark;
   std::string topic = {};
   Index index = 0;
 };
@@ -209,35 +209,35 @@ struct Tombstone {
 };
 
 // Old tombstones with nothing alive between them, and the newest of their indexes.
-struct Gap {
-  static constexpr RecordKind kKind = RecordKind::kGap;
+struct TombstoneRange {
+  static constexpr RecordKind kKind = RecordKind::kTombstoneRange;
   std::string first = {}, last = {};
   Index index = 0;
 };
 
 #define QUORATE_CONSUL_CLIENT_RECORDS(X) \
   X(Node) X(Service) X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note)
-#define QUORATE_CONSUL_RECORDS(X) X(Mark) X(Tombstone) X(Gap) X(Timer) QUORATE_CONSUL_CLIENT_RECORDS(X)
+#define QUORATE_CONSUL_RECORDS(X) X(TopicMark) X(Tombstone) X(TombstoneRange) X(Timer) QUORATE_CONSUL_CLIENT_RECORDS(X)
 
 // A record of any kind. `bytes` is its row's value.
-struct Packed {
+struct PackedRecord {
   RecordKind kind = RecordKind::kEntry;
   std::string bytes;
 };
 template <class Record>
-Packed Pack(const Record& record);
+PackedRecord Pack(const Record& record);
 template <class Record>
-std::optional<Record> Unpack(const Packed& packed);  // nothing: it is damaged, or of another kind
+std::optional<Record> Unpack(const PackedRecord& packed);  // nothing: it is damaged, or of another kind
 
 // What it is found by: Lower of its name or id, OnNode for services and checks, an entry's key as it is.
 template <class Record>
 std::string KeyOf(const Record& record);
 std::string Lower(std::string_view text);  // of ASCII letters
-std::string OnNode(std::string_view node, std::string_view id);
+std::string NodeScopedKey(std::string_view node, std::string_view id);
 
-enum class Timed : char { kSession = 's', kCheck = 'c', kCriticalService = 'r', kLockDelay = 'l', kToken = 't' };
-inline std::string TimerOf(Timed what, std::string_view key) {
-  return std::string(1, static_cast<char>(what)).append(key);
+enum class TimerKind : char { kSession = 's', kCheck = 'c', kCriticalService = 'r', kLockDelay = 'l', kToken = 't' };
+inline std::string TimerName(TimerKind kind, std::string_view key) {
+  return std::string(1, static_cast<char>(kind)).append(key);
 }
 
 }  // namespace quorate::coord::consul

@@ -13,9 +13,9 @@ namespace quorate::coord::consul {
 // and its keys count as written at `revision`.
 inline constexpr std::string_view kFloorKey = "\x01";
 std::string FloorRow(Revision revision);
-std::string LiftedRow(std::string_view key, std::string_view row, Revision revision);
+std::string RowWithRevision(std::string_view key, std::string_view row, Revision revision);
 
 // For a cluster whose time begins anew, where it was `now_ns`: a timer keeps what it had left.
-std::string RowFromTimeZero(std::string_view key, std::string_view row, std::uint64_t now_ns);
+std::string RowWithRebasedTimer(std::string_view key, std::string_view row, std::uint64_t now_ns);
 
 }  // namespace quorate::coord::consul

@@ -14,82 +14,82 @@ namespace {
 
 constexpr std::uint64_t kRowOverheadBytes = 200;
 
-struct Link {
+struct SecondaryKey {
   By by;
   std::string owner;
   std::string rank = {};  // orders them before their keys do
 };
-using Links = std::vector<Link>;
+using SecondaryKeys = std::vector<SecondaryKey>;
 
-Links LinksOf(const Entry& entry) {
-  return entry.session.empty() ? Links() : Links{{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
+SecondaryKeys SecondaryKeysOf(const Entry& entry) {
+  return entry.session.empty() ? SecondaryKeys() : SecondaryKeys{{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
 }
-Links LinksOf(const Session& session) {
-  Links links{{By::kNode, Lower(session.node)}};
+SecondaryKeys SecondaryKeysOf(const Session& session) {
+  SecondaryKeys secondary_keys{{By::kNode, Lower(session.node)}};
   std::set<std::string_view> ids;
-  for (const Texts* checks : {&session.node_checks, &session.service_checks, &session.checks})
+  for (const Strings* checks : {&session.node_checks, &session.service_checks, &session.checks})
     ids.insert(checks->begin(), checks->end());
-  for (const std::string_view id : ids) links.push_back({By::kCheck, OnNode(session.node, id)});
-  return links;
+  for (const std::string_view id : ids) secondary_keys.push_back({By::kCheck, NodeScopedKey(session.node, id)});
+  return secondary_keys;
 }
-Links LinksOf(const Node& node) {
-  return node.id.empty() ? Links() : Links{{By::kName, Lower(node.id)}};
+SecondaryKeys SecondaryKeysOf(const Node& node) {
+  return node.id.empty() ? SecondaryKeys() : SecondaryKeys{{By::kName, Lower(node.id)}};
 }
-Links LinksOf(const Service& service) {
+SecondaryKeys SecondaryKeysOf(const Service& service) {
   return {{By::kName, Lower(service.name)}, {By::kNode, Lower(service.node)}};
 }
-Links LinksOf(const Check& check) {
-  Links links{{By::kName, Lower(check.service_name)},
+SecondaryKeys SecondaryKeysOf(const Check& check) {
+  SecondaryKeys secondary_keys{{By::kName, Lower(check.service_name)},
               {By::kNode, Lower(check.node)},
-              {By::kInstance, OnNode(check.node, check.service_id)}};
-  if (HasLinkedTags(check)) links.push_back({By::kTags, OnNode(check.node, check.service_id)});
-  return links;
+              {By::kInstance, NodeScopedKey(check.node, check.service_id)}};
+  if (HasLinkedTags(check)) secondary_keys.push_back({By::kTags, NodeScopedKey(check.node, check.service_id)});
+  return secondary_keys;
 }
-Links LinksOf(const PreparedQuery& query) {
-  Links links{{By::kSession, Lower(query.session)}};
-  if (!query.template_type.empty() || !query.name.empty()) links.push_back({By::kName, Lower(query.name)});
-  return links;
+SecondaryKeys SecondaryKeysOf(const PreparedQuery& query) {
+  SecondaryKeys secondary_keys{{By::kSession, Lower(query.session)}};
+  if (!query.template_type.empty() || !query.name.empty()) secondary_keys.push_back({By::kName, Lower(query.name)});
+  return secondary_keys;
 }
-Links LinksOf(const Policy& policy) {
+SecondaryKeys SecondaryKeysOf(const Policy& policy) {
   return {{By::kName, Lower(policy.name)}};
 }
-Links LinksOf(const Role& role) {
+SecondaryKeys SecondaryKeysOf(const Role& role) {
   return {{By::kName, Lower(role.name)}};
 }
-Links LinksOf(const Token& token) {
+SecondaryKeys SecondaryKeysOf(const Token& token) {
   return {{By::kName, token.secret}};
 }
-Links LinksOf(const Timer& timer) {
+SecondaryKeys SecondaryKeysOf(const Timer& timer) {
   return {{By::kOrder, "", OrderedNumber(timer.due_ns)}};
 }
-Links LinksOf(const Tombstone& tombstone) {
+SecondaryKeys SecondaryKeysOf(const Tombstone& tombstone) {
   return {{By::kOrder, "", OrderedNumber(tombstone.index)}};
 }
 template <class Other>
-Links LinksOf(const Other&) {
+SecondaryKeys SecondaryKeysOf(const Other&) {
   return {};
 }
 
 // What the store does with a record whose type it has forgotten.
-struct Handling {
+struct RecordOps {
   std::string (*encode)(const void* record);
   std::shared_ptr<const void> (*decode)(std::string_view key, std::string_view row);  // null: damaged
-  Links (*links)(const void* record);
+  SecondaryKeys (*secondary_keys)(const void* record);
 };
 template <class Record>
-constexpr Handling kHandling{
+constexpr RecordOps kRecordOps{
     [](const void* record) { return Pack(*static_cast<const Record*>(record)).bytes; },
     [](std::string_view key, std::string_view row) -> std::shared_ptr<const void> {
       std::optional<Record> record = Unpack<Record>({Record::kKind, std::string(row)});
       return record && KeyOf(*record) == key ? std::make_shared<const Record>(*std::move(record)) : nullptr;
     },
-    [](const void* record) { return record == nullptr ? Links() : LinksOf(*static_cast<const Record*>(record)); }};
+    [](const void* record) { return record == nullptr ? SecondaryKeys() : SecondaryKeysOf(*static_cast<const Record*>(record)); }};
 
-const Handling* HandlingOf(RecordKind kind) {
+const RecordOps* RecordOpsOf(RecordKind kind) {
   switch (kind) {
 #define QUORATE_CASE(Record) \
   case Record::kKind:        \
-    return &kHandling<Record>;
+    return &kRecordOps<Record>;
     QUORATE_CONSUL_RECORDS(QUORATE_CASE)
 #undef QUORATE_CASE
   }
@@ -105,44 +105,44 @@ std::uint64_t BytesOfRow(std::string_view key, std::string_view row) {
 Store::Store(Tables& tables) : tables_(tables) {
   tables_.Scan(store::Table::kConsul, [this](std::string_view key, std::string_view row) {
     const auto kind = static_cast<RecordKind>(key.empty() ? 0 : key[0]);
-    const Handling* handling = HandlingOf(kind);
-    const RecordPtr record = handling == nullptr ? nullptr : handling->decode(key.substr(1), row);
+    const RecordOps* ops = RecordOpsOf(kind);
+    const RecordPtr record = ops == nullptr ? nullptr : ops->decode(key.substr(1), row);
     if (record == nullptr) return tables_.Damaged("the table of Consul's port");
     if (QUORATE_BUG(consul_lock_delay_lost_in_snapshot) && kind == RecordKind::kTimer &&
-        key.substr(1).starts_with(static_cast<char>(Timed::kLockDelay)))
+        key.substr(1).starts_with(static_cast<char>(TimerKind::kLockDelay)))
       return;
-    Place(kind, std::string(key.substr(1)), record);
+    SetRow(kind, std::string(key.substr(1)), record);
     bytes_ += BytesOfRow(key, row);
   });
 }
 
 Store::~Store() {
   const auto orphans = std::make_shared<const AllRows>(std::move(rows_));
-  for (const std::weak_ptr<Pinned>& weak : pins_) {
+  for (const std::weak_ptr<PinState>& weak : pins_) {
     if (const auto pin = weak.lock()) pin->orphans = orphans;
   }
 }
 
 std::shared_ptr<const void> Store::Pin() const {
-  std::erase_if(pins_, [](const std::weak_ptr<Pinned>& pin) { return pin.expired(); });
-  auto pin = std::make_shared<Pinned>();
+  std::erase_if(pins_, [](const std::weak_ptr<PinState>& pin) { return pin.expired(); });
+  auto pin = std::make_shared<PinState>();
   pins_.push_back(pin);
   return pin;
 }
 
 // A pin holds only the first version of each row, so it never holds more than the state that it pinned.
 void Store::KeepPinnedRecords() {
-  for (const std::weak_ptr<Pinned>& weak : pins_) {
+  for (const std::weak_ptr<PinState>& weak : pins_) {
     const auto pin = weak.lock();
     if (pin == nullptr) continue;
-    for (const Step& step : journal_) {
-      const auto original = pin->originals.try_emplace(static_cast<char>(step.kind) + step.key, step.before).first;
-      if (original->second == nullptr && step.after == nullptr) pin->originals.erase(original);
+    for (const JournalEntry& change : journal_) {
+      const auto original = pin->originals.try_emplace(static_cast<char>(change.kind) + change.key, change.before).first;
+      if (original->second == nullptr && change.after == nullptr) pin->originals.erase(original);
     }
   }
 }
 
-std::pair<Store::Rows::const_iterator, Store::Rows::const_iterator> Store::Within(const Rows& rows,
+std::pair<Store::Rows::const_iterator, Store::Rows::const_iterator> Store::PrefixRange(const Rows& rows,
                                                                                   std::string_view prefix,
                                                                                   std::string_view from) {
   const auto first = rows.lower_bound(std::max(prefix, from));
@@ -151,12 +151,12 @@ std::pair<Store::Rows::const_iterator, Store::Rows::const_iterator> Store::Withi
   return {first, end == std::string_view("\0", 1) ? rows.end() : rows.lower_bound(end)};
 }
 
-std::string Store::LinkOf(RecordKind kind, By by, std::string_view owner) {
-  Writer link;
-  link.Put8(static_cast<std::uint8_t>(kind));
-  link.Put8(static_cast<std::uint8_t>(by));
-  link.PutBytes(owner);
-  return std::move(link).Take();
+std::string Store::SecondaryPrefix(RecordKind kind, By by, std::string_view owner) {
+  Writer secondary;
+  secondary.Put8(static_cast<std::uint8_t>(kind));
+  secondary.Put8(static_cast<std::uint8_t>(by));
+  secondary.PutBytes(owner);
+  return std::move(secondary).Take();
 }
 
 const void* Store::Find(RecordKind kind, std::string_view key) const {
@@ -164,32 +164,32 @@ const void* Store::Find(RecordKind kind, std::string_view key) const {
   return found == rows(kind).end() ? nullptr : found->second.get();
 }
 
-Store::RecordPtr Store::Place(RecordKind kind, const std::string& key, const RecordPtr& record) {
-  Rows& all = rows_[static_cast<std::size_t>(kind)];
-  const auto at = all.try_emplace(key).first;
-  RecordPtr before = std::exchange(at->second, record);
-  if (record == nullptr) all.erase(at);
-  const auto name = [&](const Link& link) { return LinkOf(kind, link.by, link.owner).append(link.rank).append(key); };
-  for (const Link& link : HandlingOf(kind)->links(before.get())) links_.erase(name(link));
-  for (const Link& link : HandlingOf(kind)->links(record.get())) links_[name(link)] = record;
+Store::RecordPtr Store::SetRow(RecordKind kind, const std::string& key, const RecordPtr& record) {
+  Rows& table = rows_[static_cast<std::size_t>(kind)];
+  const auto it = table.try_emplace(key).first;
+  RecordPtr before = std::exchange(it->second, record);
+  if (record == nullptr) table.erase(it);
+  const auto index_key = [&](const SecondaryKey& secondary) { return SecondaryPrefix(kind, secondary.by, secondary.owner).append(secondary.rank).append(key); };
+  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(before.get())) secondary_index_.erase(index_key(secondary));
+  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(record.get())) secondary_index_[index_key(secondary)] = record;
   return before;
 }
 
-void Store::Change(RecordKind kind, std::string key, RecordPtr record) {
-  RecordPtr before = Place(kind, key, record);
+void Store::SetAndJournal(RecordKind kind, std::string key, RecordPtr record) {
+  RecordPtr before = SetRow(kind, key, record);
   if (before != record) journal_.push_back({kind, std::move(key), std::move(before), std::move(record)});
 }
 
-void Store::Commit(Texts topics) {
-  news_ = std::move(topics);
+void Store::Commit(Strings topics) {
+  changed_topics_ = std::move(topics);
   KeepPinnedRecords();
-  for (const Step& step : std::exchange(journal_, {})) {
-    const auto row = [&step](const RecordPtr& record) {
-      return record ? HandlingOf(step.kind)->encode(record.get()) : std::string();
+  for (const JournalEntry& change : std::exchange(journal_, {})) {
+    const auto row = [&change](const RecordPtr& record) {
+      return record ? RecordOpsOf(change.kind)->encode(record.get()) : std::string();
     };
-    std::string key = static_cast<char>(step.kind) + step.key;
-    const std::string before = row(step.before);
-    std::string after = row(step.after);
+    std::string key = static_cast<char>(change.kind) + change.key;
+    const std::string before = row(change.before);
+    std::string after = row(change.after);
     bytes_ += BytesOfRow(key, after) - BytesOfRow(key, before);
     if (before.empty()) {
       tables_.Insert(store::Table::kConsul, std::move(key), Bytes(std::move(after)));
@@ -202,8 +202,8 @@ void Store::Commit(Texts topics) {
 }
 
 void Store::Rollback() {
-  const std::vector<Step> steps = std::exchange(journal_, {});
-  for (auto step = steps.rbegin(); step != steps.rend(); ++step) Place(step->kind, step->key, step->before);
+  const std::vector<JournalEntry> changes = std::exchange(journal_, {});
+  for (auto change = changes.rbegin(); change != changes.rend(); ++change) SetRow(change->kind, change->key, change->before);
 }
 
 }  // namespace quorate::coord::consul

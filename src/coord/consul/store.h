@@ -42,9 +42,9 @@ class Store {
   template <class Record>
   struct Range {
     struct Iterator {
-      Rows::const_iterator at;
-      const Record& operator*() const { return *static_cast<const Record*>(at->second.get()); }
-      void operator++() { ++at; }
+      Rows::const_iterator it;
+      const Record& operator*() const { return *static_cast<const Record*>(it->second.get()); }
+      void operator++() { ++it; }
       bool operator==(const Iterator&) const = default;
     };
     Iterator begin() const { return {bounds.first}; }
@@ -73,17 +73,17 @@ class Store {
   // Those whose keys begin with `prefix` and are not below `from`, in the order of their keys.
   template <class Record>
   Range<Record> All(std::string_view prefix = {}, std::string_view from = {}) const {
-    return {Within(rows(Record::kKind), prefix, from)};
+    return {PrefixRange(rows(Record::kKind), prefix, from)};
   }
   template <class Record>
-  Range<Record> Linked(By by, std::string_view owner = {}, std::string_view from = {}) const {
-    const std::string prefix = LinkOf(Record::kKind, by, owner);
-    return {Within(links_, prefix, from.empty() ? std::string() : prefix + std::string(from))};
+  Range<Record> Lookup(By by, std::string_view owner = {}, std::string_view from = {}) const {
+    const std::string prefix = SecondaryPrefix(Record::kKind, by, owner);
+    return {PrefixRange(secondary_index_, prefix, from.empty() ? std::string() : prefix + std::string(from))};
   }
   template <class Record>
-  const Record* Before(std::string_view key) const {
-    auto at = rows(Record::kKind).lower_bound(key);
-    return at == rows(Record::kKind).begin() ? nullptr : static_cast<const Record*>((--at)->second.get());
+  const Record* FindBefore(std::string_view key) const {
+    auto it = rows(Record::kKind).lower_bound(key);
+    return it == rows(Record::kKind).begin() ? nullptr : static_cast<const Record*>((--it)->second.get());
   }
   template <class Record>
   std::size_t count() const {
@@ -95,45 +95,45 @@ class Store {
   template <class Record>
   const Record& Put(Record record) {
     auto stored = std::make_shared<const Record>(std::move(record));
-    Change(Record::kKind, KeyOf(*stored), stored);
+    SetAndJournal(Record::kKind, KeyOf(*stored), stored);
     return *stored;
   }
   template <class Record>
   void Erase(std::string key) {  // NOLINT(performance-unnecessary-value-param): the check misses the move
-    Change(Record::kKind, std::move(key), nullptr);
+    SetAndJournal(Record::kKind, std::move(key), nullptr);
   }
-  void Commit(Texts topics);  // to the table
+  void Commit(Strings topics);  // to the table
   void Rollback();
-  Texts TakeChangedTopics() { return std::exchange(news_, {}); }  // the topics of the last Commit
+  Strings TakeChangedTopics() { return std::exchange(changed_topics_, {}); }  // the topics of the last Commit
 
  private:
   using RecordPtr = std::shared_ptr<const void>;
-  struct Step {
+  struct JournalEntry {
     RecordKind kind;
     std::string key;
     RecordPtr before, after;
   };
   using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1>;
-  struct Pinned {
+  struct PinState {
     Rows originals;  // by row key, what each changed row held when it was pinned; null: the row did not exist
     std::shared_ptr<const AllRows> orphans;  // the rows of a store that was destroyed
   };
 
-  static std::pair<Rows::const_iterator, Rows::const_iterator> Within(const Rows& rows, std::string_view prefix,
+  static std::pair<Rows::const_iterator, Rows::const_iterator> PrefixRange(const Rows& rows, std::string_view prefix,
                                                                       std::string_view from);
-  static std::string LinkOf(RecordKind kind, By by, std::string_view owner);
+  static std::string SecondaryPrefix(RecordKind kind, By by, std::string_view owner);
   const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
   const void* Find(RecordKind kind, std::string_view key) const;
-  void Change(RecordKind kind, std::string key, RecordPtr record);
-  RecordPtr Place(RecordKind kind, const std::string& key, const RecordPtr& record);  // returns what was there
+  void SetAndJournal(RecordKind kind, std::string key, RecordPtr record);
+  RecordPtr SetRow(RecordKind kind, const std::string& key, const RecordPtr& record);  // returns what was there
   void KeepPinnedRecords();
 
   Tables& tables_;
   AllRows rows_;
-  Rows links_;
-  std::vector<Step> journal_;
-  mutable std::vector<std::weak_ptr<Pinned>> pins_;
-  Texts news_;
+  Rows secondary_index_;
+  std::vector<JournalEntry> journal_;
+  mutable std::vector<std::weak_ptr<PinState>> pins_;
+  Strings changed_topics_;
   std::uint64_t bytes_ = 0;
 };
 

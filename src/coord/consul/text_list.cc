@@ -4,23 +4,23 @@
 
 namespace quorate::coord::consul {
 
-TextList::TextList(const std::vector<std::string>& texts) : count_(texts.size()) {
+PackedStrings::PackedStrings(const std::vector<std::string>& strings) : count_(strings.size()) {
   Writer out;
-  for (const std::string& text : texts) out.PutBytes(text);
+  for (const std::string& text : strings) out.PutBytes(text);
   if (count_ != 0) encoded_ = Bytes::Copy(out.str());
 }
 
-void EncodeField(const TextList& list, Writer* out) {
+void EncodeField(const PackedStrings& list, Writer* out) {
   out->PutVarint(list.count_);
   out->PutRaw(list.encoded_.view());
 }
 
 // The strings are encoded again rather than copied as a block. An import can bring a length prefix that is longer than
 // necessary, and all versions must store the shortest form.
-void DecodeField(Reader* in, TextList* list) {
+void DecodeField(Reader* in, PackedStrings* list) {
   list->count_ = in->GetCount();
   Writer out;
-  for (std::size_t at = 0; at < list->count_ && in->ok(); ++at) out.PutBytes(in->GetBytes());
+  for (std::size_t i = 0; i < list->count_ && in->ok(); ++i) out.PutBytes(in->GetBytes());
   list->encoded_ = list->count_ == 0 ? Bytes() : Bytes::Copy(out.str());
 }
 

@@ -16,34 +16,34 @@
 
 namespace quorate::coord::consul {
 
-class TextList {
+class PackedStrings {
  public:
   class Iterator {
    public:
     explicit Iterator(std::string_view encoded) : rest_(encoded) { ++*this; }
-    std::string_view operator*() const { return text_; }
-    void operator++() { text_ = rest_.GetBytes(); }
+    std::string_view operator*() const { return current_; }
+    void operator++() { current_ = rest_.GetBytes(); }
     bool operator==(std::default_sentinel_t) const { return !rest_.ok(); }
 
    private:
     Reader rest_;
-    std::string_view text_;
+    std::string_view current_;
   };
 
-  TextList() = default;
-  TextList(const std::vector<std::string>& texts);  // NOLINT(google-explicit-constructor)
-  TextList(std::initializer_list<std::string> texts) : TextList(std::vector(texts)) {}
+  PackedStrings() = default;
+  PackedStrings(const std::vector<std::string>& strings);  // NOLINT(google-explicit-constructor)
+  PackedStrings(std::initializer_list<std::string> strings) : PackedStrings(std::vector(strings)) {}
 
   Iterator begin() const { return Iterator(encoded_.view()); }
   std::default_sentinel_t end() const { return {}; }
   bool empty() const { return count_ == 0; }
   // Returns the size of the strings together with their length prefixes.
   std::size_t bytes() const { return encoded_.size(); }
-  friend bool operator==(const TextList&, const TextList&) = default;
+  friend bool operator==(const PackedStrings&, const PackedStrings&) = default;
 
   // The encoding is that of std::vector<std::string> in coord/fields.h.
-  friend void EncodeField(const TextList& list, Writer* out);
-  friend void DecodeField(Reader* in, TextList* list);
+  friend void EncodeField(const PackedStrings& list, Writer* out);
+  friend void DecodeField(Reader* in, PackedStrings* list);
 
  private:
   std::size_t count_ = 0;

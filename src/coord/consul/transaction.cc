@@ -13,19 +13,19 @@ constexpr Index kImportedIndexMax = Index{1} << 62;
 constexpr std::uint64_t kTimerNsMax = std::uint64_t{1} << 62;
 
 template <class Record>
-Status Stale(const std::string& deed, const Record& record) {
-  std::string title = "it";
-  if constexpr (requires { Title(record); }) title = Title(record);
-  return Declined("failed to " + deed + " " + title + ", index is stale");
+Status StaleIndexError(const std::string& action, const Record& record) {
+  std::string description = "it";
+  if constexpr (requires { Describe(record); }) description = Describe(record);
+  return Declined("failed to " + action + " " + description + ", index is stale");
 }
 
 template <class Record>
-bool AreAlike(const Record& one, const Record& other) {
-  return Pack(one).bytes == Pack(other).bytes;
+bool HaveSameContent(const Record& lhs, const Record& rhs) {
+  return Pack(lhs).bytes == Pack(rhs).bytes;
 }
-bool AreAlike(const Entry& one, const Entry& other) {
-  return one.value == other.value && one.flags == other.flags && one.session == other.session &&
-         one.lock_index == other.lock_index;
+bool HaveSameContent(const Entry& lhs, const Entry& rhs) {
+  return lhs.value == rhs.value && lhs.flags == rhs.flags && lhs.session == rhs.session &&
+         lhs.lock_index == rhs.lock_index;
 }
 
 }  // namespace
@@ -33,43 +33,43 @@ bool AreAlike(const Entry& one, const Entry& other) {
 template <class Record>
 void Transaction::Touch(const Record& record) {
   if constexpr (std::is_same_v<Record, Entry>) {
-    Touch(About::kKey, record.key);
+    Touch(TopicKind::kKey, record.key);
   } else if constexpr (std::is_same_v<Record, Session>) {
-    Touch(About::kSessions);
-    Touch(About::kSession, record.id);
+    Touch(TopicKind::kSessions);
+    Touch(TopicKind::kSession, record.id);
   } else if constexpr (std::is_same_v<Record, Node>) {
-    Touch(About::kNodes);
-    Touch(About::kNode, record.name);
-    Touch(About::kNodeChecks, record.name);
+    Touch(TopicKind::kNodes);
+    Touch(TopicKind::kNode, record.name);
+    Touch(TopicKind::kNodeChecks, record.name);
     TouchServicesOn(record.name);
   } else if constexpr (std::is_same_v<Record, Service>) {
-    Touch(About::kServices);
-    Touch(About::kService, record.name);
-    Touch(About::kNode, record.node);
-    if (level_ >= kLinkedTagsLevel && !store_.Linked<Check>(By::kTags, KeyOf(record)).empty()) {
-      Touch(About::kChecks);
-      Touch(About::kNodeChecks, record.node);
+    Touch(TopicKind::kServices);
+    Touch(TopicKind::kService, record.name);
+    Touch(TopicKind::kNode, record.node);
+    if (level_ >= kLinkedTagsLevel && !store_.Lookup<Check>(By::kTags, KeyOf(record)).empty()) {
+      Touch(TopicKind::kChecks);
+      Touch(TopicKind::kNodeChecks, record.node);
     }
   } else if constexpr (std::is_same_v<Record, Check>) {
-    Touch(About::kChecks);
-    Touch(About::kNodeChecks, record.node);
+    Touch(TopicKind::kChecks);
+    Touch(TopicKind::kNodeChecks, record.node);
     if (record.service_id.empty()) TouchServicesOn(record.node);
-    if (!record.service_name.empty()) Touch(About::kService, record.service_name);
-    const Service* service = store_.Find<Service>(OnNode(record.node, record.service_id));
-    if (service != nullptr) Touch(About::kService, service->name);  // it may have been renamed since
+    if (!record.service_name.empty()) Touch(TopicKind::kService, record.service_name);
+    const Service* service = store_.Find<Service>(NodeScopedKey(record.node, record.service_id));
+    if (service != nullptr) Touch(TopicKind::kService, service->name);  // it may have been renamed since
   } else if constexpr (std::is_same_v<Record, Event>) {
-    Touch(About::kEvents);
+    Touch(TopicKind::kEvents);
   } else if constexpr (std::is_same_v<Record, PreparedQuery>) {
-    Touch(About::kQueries);
+    Touch(TopicKind::kQueries);
   } else {
-    Touch(std::is_same_v<Record, Note> ? About::kNotes : About::kAcls);
+    Touch(std::is_same_v<Record, Note> ? TopicKind::kNotes : TopicKind::kAcls);
   }
 }
 
 // Once for each node is enough: a service that this command writes later touches its own topic.
 void Transaction::TouchServicesOn(std::string_view node) {
   if (QUORATE_BUG(consul_node_moves_no_service) || !nodes_with_touched_services_.insert(Lower(node)).second) return;
-  for (const Service& service : store_.Linked<Service>(By::kNode, Lower(node))) Touch(About::kService, service.name);
+  for (const Service& service : store_.Lookup<Service>(By::kNode, Lower(node))) Touch(TopicKind::kService, service.name);
 }
 
 template <class Record>
@@ -78,7 +78,7 @@ const Record& Transaction::Upsert(Record record) {
   if (const Record* old = store_.Find<Record>(KeyOf(record))) {
     record.create_index = old->create_index;
     record.modify_index = old->modify_index;
-    if (AreAlike(record, *old)) return *old;
+    if (HaveSameContent(record, *old)) return *old;
     Touch(*old);
   }
   record.modify_index = index_;
@@ -87,13 +87,13 @@ const Record& Transaction::Upsert(Record record) {
 }
 
 template <class Record>
-void Transaction::Drop(const Record& record) {
+void Transaction::Remove(const Record& record) {
   const std::string key = KeyOf(record);
-  if (std::is_same_v<Record, Session>) Arm(Timed::kSession, key, 0);
-  if (std::is_same_v<Record, Token>) Arm(Timed::kToken, key, 0);
+  if (std::is_same_v<Record, Session>) SetTimer(TimerKind::kSession, key, 0);
+  if (std::is_same_v<Record, Token>) SetTimer(TimerKind::kToken, key, 0);
   if (std::is_same_v<Record, Check>) {
-    Arm(Timed::kCheck, key, 0);
-    Arm(Timed::kCriticalService, key, 0);
+    SetTimer(TimerKind::kCheck, key, 0);
+    SetTimer(TimerKind::kCriticalService, key, 0);
   }
   Touch(record);
   store_.Erase<Record>(key);
@@ -101,16 +101,16 @@ void Transaction::Drop(const Record& record) {
 
 #define QUORATE_INSTANTIATE(Record)                 \
   template const Record& Transaction::Upsert(Record); \
-  template void Transaction::Drop(const Record&);
+  template void Transaction::Remove(const Record&);
 QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_INSTANTIATE)
 #undef QUORATE_INSTANTIATE
 
-void Transaction::Arm(Timed what, std::string_view key, std::uint64_t after_ns) {
-  if (after_ns == 0) return store_.Erase<Timer>(TimerOf(what, key));
-  store_.Put(Timer{TimerOf(what, key), now_ns_ + std::min(after_ns, kTimerNsMax)});
+void Transaction::SetTimer(TimerKind kind, std::string_view key, std::uint64_t after_ns) {
+  if (after_ns == 0) return store_.Erase<Timer>(TimerName(kind, key));
+  store_.Put(Timer{TimerName(kind, key), now_ns_ + std::min(after_ns, kTimerNsMax)});
 }
 
-Status Transaction::Reach(Index index) {
+Status Transaction::RaiseIndex(Index index) {
   if (index > kImportedIndexMax) return Status::InvalidArgument("quorate: an imported index is at most 2^62");
   index_ = std::max(index_, index);
   return {};
@@ -118,10 +118,10 @@ Status Transaction::Reach(Index index) {
 
 template <class Record>
 Status Transaction::Import(Record record) {
-  RETURN_IF_ERROR(Reach(std::max(record.create_index, record.modify_index)));
+  RETURN_IF_ERROR(RaiseIndex(std::max(record.create_index, record.modify_index)));
   if (record.create_index == 0) record.create_index = index_;
   if (record.modify_index == 0) record.modify_index = index_;
-  if constexpr (requires { Wind(record); }) Wind(record);
+  if constexpr (requires { RestartTimers(record); }) RestartTimers(record);
   if (const Record* old = store_.Find<Record>(KeyOf(record))) {
     if (Pack(*old).bytes == Pack(record).bytes) return {};
     Touch(*old);
@@ -135,26 +135,26 @@ template <class Record>
 Status Transaction::Run(Verb verb, Record record) {
   if (verb == Verb::kSet) return Set(std::move(record));
   const Record* old = store_.Find<Record>(KeyOf(record));
-  const bool current = record.modify_index == (old == nullptr ? 0 : old->modify_index);
+  const bool index_matches = record.modify_index == (old == nullptr ? 0 : old->modify_index);
   switch (verb) {
     case Verb::kCas:
-      if (!current) return Stale("set", record);
+      if (!index_matches) return StaleIndexError("set", record);
       return Set(std::move(record));
     case Verb::kAdd:
       return old != nullptr ? Status() : Set(std::move(record));
     case Verb::kDeleteCas:  // a key that is not there counts as deleted, nothing else does
-      if (old == nullptr ? !std::is_same_v<Record, Entry> : !current) return Stale("delete", record);
+      if (old == nullptr ? !std::is_same_v<Record, Entry> : !index_matches) return StaleIndexError("delete", record);
       [[fallthrough]];
     case Verb::kDelete:
       if (old != nullptr) Delete(*old);
       return {};
     case Verb::kImport:
       return Import(std::move(record));
-    case Verb::kForget:
-      if (old != nullptr) Drop(*old);
+    case Verb::kErase:
+      if (old != nullptr) Remove(*old);
       return {};
     default:
-      if constexpr (requires { RunOwn(verb, record); }) return RunOwn(verb, std::move(record));
+      if constexpr (requires { RunSpecificVerb(verb, record); }) return RunSpecificVerb(verb, std::move(record));
       return NoSuchOperation();
   }
 }
@@ -166,36 +166,36 @@ Status Transaction::Run(Verb verb, const Timer& timer) {
   if (running == nullptr || (running->due_ns > now_ns_ && !QUORATE_BUG(consul_expiry_overtakes_renewal))) return {};
   store_.Erase<Timer>(timer.name);
   const std::string key = timer.name.substr(1);
-  switch (const auto what = static_cast<Timed>(timer.name[0])) {
-    case Timed::kSession:
+  switch (const auto kind = static_cast<TimerKind>(timer.name[0])) {
+    case TimerKind::kSession:
       return Run(Verb::kDelete, Session{key});
-    case Timed::kToken:
+    case TimerKind::kToken:
       return Run(Verb::kDelete, Token{key});
-    case Timed::kCheck:
-    case Timed::kCriticalService:
-      if (const Check* check = store_.Find<Check>(key)) ExpireCheck(what, *check);
+    case TimerKind::kCheck:
+    case TimerKind::kCriticalService:
+      if (const Check* check = store_.Find<Check>(key)) ExpireCheck(kind, *check);
       break;
-    case Timed::kLockDelay:
+    case TimerKind::kLockDelay:
       break;
   }
   return {};
 }
 
-Status Transaction::Run(Verb verb, const Mark& mark) {
-  if (verb == Verb::kLift) {
+Status Transaction::Run(Verb verb, const TopicMark& mark) {
+  if (verb == Verb::kRaiseIndex) {
     touched_.emplace();
-    return Reach(mark.index);
+    return RaiseIndex(mark.index);
   }
   if (verb != Verb::kClear) return NoSuchOperation();
 #define QUORATE_DROP_ALL(Record) \
-  for (const Record* record : Listed(store_.All<Record>())) Drop(*record);
+  for (const Record* record : ToVector(store_.All<Record>())) Remove(*record);
   QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_DROP_ALL)
 #undef QUORATE_DROP_ALL
   return {};
 }
 
 Status Transaction::Run(const Operation& operation) {
-  if (Reads(operation.verb)) return results_.Read(store_, operation);
+  if (IsReadOnly(operation.verb)) return results_.Read(store_, operation);
   const auto run = [&](auto record) { return record ? Run(operation.verb, *std::move(record)) : NoSuchOperation(); };
   switch (operation.record.kind) {
 #define QUORATE_CASE(Record) \
@@ -203,7 +203,7 @@ Status Transaction::Run(const Operation& operation) {
     return run(Unpack<Record>(operation.record));
     QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_CASE)
     QUORATE_CASE(Timer)
-    QUORATE_CASE(Mark)
+    QUORATE_CASE(TopicMark)
 #undef QUORATE_CASE
     default:
       return NoSuchOperation();
@@ -211,16 +211,16 @@ Status Transaction::Run(const Operation& operation) {
 }
 
 Outcome Transaction::Run(const Operations& operations) {
-  if (Outcome delayed = Delayed(operations); !delayed.failures.empty()) return delayed;
+  if (Outcome delayed = CheckLockDelays(operations); !delayed.failures.empty()) return delayed;
   for (const Operation& operation : operations) {
-    if (!results_.full()) results_.End(Run(operation));
+    if (!results_.full()) results_.FinishOperation(Run(operation));
   }
   Outcome outcome = std::move(results_).Take();
   if (!outcome.failures.empty()) {
     store_.Rollback();
     return outcome;
   }
-  Texts topics(touched_.begin(), touched_.end());
+  Strings topics(touched_.begin(), touched_.end());
   if (!topics.empty()) used_index_ = index_;
   MarkChanged(store_, topics, index_);
   store_.Commit(std::move(topics));

@@ -31,16 +31,16 @@ class Transaction {
   template <class Record>
   Status Run(Verb verb, Record record);
   Status Run(Verb verb, const Timer& timer);
-  Status Run(Verb verb, const Mark& mark);
+  Status Run(Verb verb, const TopicMark& mark);
   template <class Record>
   Status Import(Record record);
-  Status Reach(Index index);
-  Outcome Delayed(const Operations& operations) const;
+  Status RaiseIndex(Index index);
+  Outcome CheckLockDelays(const Operations& operations) const;
 
   // The verbs that only one kind of record has.
-  Status RunOwn(Verb verb, Entry entry);
-  Status RunOwn(Verb verb, const Session& session);
-  Status RunOwn(Verb verb, Check check);
+  Status RunSpecificVerb(Verb verb, Entry entry);
+  Status RunSpecificVerb(Verb verb, const Session& session);
+  Status RunSpecificVerb(Verb verb, Check check);
 
   Status Set(Entry entry);
   Status Set(Session session);
@@ -55,7 +55,7 @@ class Transaction {
   Status Set(Note note);
   Status Lock(Entry entry);
   const Check& StoreCheck(Check check);
-  void ExpireCheck(Timed what, const Check& check);
+  void ExpireCheck(TimerKind kind, const Check& check);
 
   // With what hangs on it.
   void Delete(const Session& session);
@@ -64,20 +64,20 @@ class Transaction {
   void Delete(const Check& check);
   template <class Record>
   void Delete(const Record& record) {
-    Drop(record);
+    Remove(record);
   }
   template <class Record>
   void DeleteAll(Store::Range<Record> range) {
-    for (const Record* record : Listed(range)) Delete(*record);
+    for (const Record* record : ToVector(range)) Delete(*record);
   }
 
   // Their timers begin anew.
-  void Wind(const Session& session);
-  void Wind(const Check& check);
-  void Wind(const Token& token);
-  void Arm(Timed what, std::string_view key, std::uint64_t after_ns);  // 0: it does not run
+  void RestartTimers(const Session& session);
+  void RestartTimers(const Check& check);
+  void RestartTimers(const Token& token);
+  void SetTimer(TimerKind kind, std::string_view key, std::uint64_t after_ns);  // 0: it does not run
 
-  void Touch(About about, std::string_view name = {}) { touched_.insert(TopicOf(about, name)); }
+  void Touch(TopicKind kind, std::string_view name = {}) { touched_.insert(TopicOf(kind, name)); }
   void TouchServicesOn(std::string_view node);
   template <class Record>
   void Touch(const Record& record);
@@ -85,7 +85,7 @@ class Transaction {
   template <class Record>
   const Record& Upsert(Record record);
   template <class Record>
-  void Drop(const Record& record);
+  void Remove(const Record& record);
   template <class Record>
   Status UpsertAndReturn(Record record) {
     results_.AddRecord(Upsert(std::move(record)));
@@ -93,7 +93,7 @@ class Transaction {
   }
   // To walk while the store changes.
   template <class Record>
-  static std::vector<const Record*> Listed(Store::Range<Record> range) {
+  static std::vector<const Record*> ToVector(Store::Range<Record> range) {
     std::vector<const Record*> list;
     for (const Record& record : range) list.push_back(&record);
     return list;
@@ -106,7 +106,7 @@ class Transaction {
   const std::uint32_t level_;  // the feature level
   std::set<std::string> touched_;
   std::set<std::string> nodes_with_touched_services_;
-  Results results_;
+  ResultCollector results_;
 };
 
 }  // namespace quorate::coord::consul

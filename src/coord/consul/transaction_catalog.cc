@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::size_t kEventsMax = 256;
 
-Status NeedNode(const Store& store, std::string_view name) {
+Status RequireNode(const Store& store, std::string_view name) {
   return store.Find<Node>(Lower(name)) != nullptr ? Status() : Status::NotFound("Missing node registration");
 }
 
@@ -15,16 +15,16 @@ Status NeedNode(const Store& store, std::string_view name) {
 Status CheckNameIsFree(const Store& store, const Node& node, bool renamed) {
   const Node* other = store.Find<Node>(KeyOf(node));
   if (other == nullptr || Lower(other->id) == Lower(node.id) || (other->id.empty() && !renamed)) return {};
-  const Check* alive = store.Find<Check>(OnNode(node.name, kSerfHealth));
-  if (alive == nullptr || alive->status == kCritical) return {};
+  const Check* serf_check = store.Find<Check>(NodeScopedKey(node.name, kSerfHealth));
+  if (serf_check == nullptr || serf_check->status == kCritical) return {};
   return Status::FailedPrecondition(
       "Error while renaming Node ID: " + Quote(node.id) + (renamed ? " (" + node.address + ")" : "") + ": Node name " +
       node.name + " is reserved by node " + other->id + " with name " + other->name + " (" + other->address + ")");
 }
 
 template <class Record>
-bool AnotherHas(const Store& store, const Record& record, const std::string& name) {
-  const Record* other = store.Linked<Record>(By::kName, name).first();
+bool IsNameTaken(const Store& store, const Record& record, const std::string& name) {
+  const Record* other = store.Lookup<Record>(By::kName, name).first();
   return other != nullptr && KeyOf(*other) != KeyOf(record);
 }
 
@@ -33,40 +33,40 @@ bool AnotherHas(const Store& store, const Record& record, const std::string& nam
 Status Transaction::Set(Node node) {
   if (node.name.find('\0') != std::string::npos) return Status::InvalidArgument("a node's name has no zero byte");
   if (!node.id.empty()) {
-    const Node* same = store_.Linked<Node>(By::kName, Lower(node.id)).first();
-    RETURN_IF_ERROR(CheckNameIsFree(store_, node, same != nullptr));
-    if (same != nullptr && KeyOf(*same) != KeyOf(node)) {  // it keeps its age, and nothing else
-      Delete(*same);
-      store_.Put(Node{.name = node.name, .create_index = same->create_index});
+    const Node* same_id_node = store_.Lookup<Node>(By::kName, Lower(node.id)).first();
+    RETURN_IF_ERROR(CheckNameIsFree(store_, node, same_id_node != nullptr));
+    if (same_id_node != nullptr && KeyOf(*same_id_node) != KeyOf(node)) {  // it keeps its age, and nothing else
+      Delete(*same_id_node);
+      store_.Put(Node{.name = node.name, .create_index = same_id_node->create_index});
     }
   }
   return UpsertAndReturn(std::move(node));
 }
 
 void Transaction::Delete(const Node& node) {
-  DeleteAll(store_.Linked<Service>(By::kNode, KeyOf(node)));
-  DeleteAll(store_.Linked<Check>(By::kNode, KeyOf(node)));
-  DeleteAll(store_.Linked<Session>(By::kNode, KeyOf(node)));
-  if (const Note* coordinate = store_.Find<Note>(kCoordinateNote + KeyOf(node))) Drop(*coordinate);
-  Drop(node);
+  DeleteAll(store_.Lookup<Service>(By::kNode, KeyOf(node)));
+  DeleteAll(store_.Lookup<Check>(By::kNode, KeyOf(node)));
+  DeleteAll(store_.Lookup<Session>(By::kNode, KeyOf(node)));
+  if (const Note* coordinate = store_.Find<Note>(kCoordinateNotePrefix + KeyOf(node))) Remove(*coordinate);
+  Remove(node);
 }
 
 Status Transaction::Set(Service service) {
-  RETURN_IF_ERROR(NeedNode(store_, service.node));
+  RETURN_IF_ERROR(RequireNode(store_, service.node));
   if (service.id.empty()) return Status::InvalidArgument("failed inserting service: object missing primary index");
   return UpsertAndReturn(std::move(service));
 }
 
 void Transaction::Delete(const Service& service) {
-  DeleteAll(store_.Linked<Check>(By::kInstance, KeyOf(service)));
-  Drop(service);
+  DeleteAll(store_.Lookup<Check>(By::kInstance, KeyOf(service)));
+  Remove(service);
 }
 
 Status Transaction::Set(Check check) {
-  RETURN_IF_ERROR(NeedNode(store_, check.node));
+  RETURN_IF_ERROR(RequireNode(store_, check.node));
   if (check.status.empty()) check.status = kCritical;
   if (!check.service_id.empty()) {
-    const Service* service = store_.Find<Service>(OnNode(check.node, check.service_id));
+    const Service* service = store_.Find<Service>(NodeScopedKey(check.node, check.service_id));
     if (service == nullptr) return Status::NotFound("Missing service registration");
     check.service_name = service->name;
     check.service_tags = TagsToStore(*service, level_);
@@ -77,21 +77,21 @@ Status Transaction::Set(Check check) {
 }
 
 const Check& Transaction::StoreCheck(Check check) {
-  if (check.status == kCritical) DeleteAll(store_.Linked<Session>(By::kCheck, KeyOf(check)));
-  Wind(check);
+  if (check.status == kCritical) DeleteAll(store_.Lookup<Session>(By::kCheck, KeyOf(check)));
+  RestartTimers(check);
   return Upsert(std::move(check));
 }
 
-void Transaction::Wind(const Check& check) {
+void Transaction::RestartTimers(const Check& check) {
   const std::string key = KeyOf(check);
-  Arm(Timed::kCheck, key, check.definition.ttl_ns);
+  SetTimer(TimerKind::kCheck, key, check.definition.ttl_ns);
   const bool failing = check.status == kCritical && !check.service_id.empty();
   const std::uint64_t deregister_after_ns = failing ? check.definition.deregister_after_ns : 0;
-  const bool runs = store_.Find<Timer>(TimerOf(Timed::kCriticalService, key)) != nullptr;
-  if (runs != (deregister_after_ns != 0)) Arm(Timed::kCriticalService, key, deregister_after_ns);
+  const bool timer_running = store_.Find<Timer>(TimerName(TimerKind::kCriticalService, key)) != nullptr;
+  if (timer_running != (deregister_after_ns != 0)) SetTimer(TimerKind::kCriticalService, key, deregister_after_ns);
 }
 
-Status Transaction::RunOwn(Verb verb, Check check) {
+Status Transaction::RunSpecificVerb(Verb verb, Check check) {
   const std::string key = KeyOf(check);
   const Check* old = store_.Find<Check>(key);
   switch (verb) {
@@ -110,16 +110,16 @@ Status Transaction::RunOwn(Verb verb, Check check) {
       }
       return {};
     case Verb::kRenew:
-      if (old != nullptr && store_.Find<Timer>(TimerOf(Timed::kCheck, key)) != nullptr) Wind(*old);
+      if (old != nullptr && store_.Find<Timer>(TimerName(TimerKind::kCheck, key)) != nullptr) RestartTimers(*old);
       return {};
     default:
       return NoSuchOperation();
   }
 }
 
-void Transaction::ExpireCheck(Timed what, const Check& check) {
-  if (what == Timed::kCriticalService) {
-    if (const Service* service = store_.Find<Service>(OnNode(check.node, check.service_id))) Delete(*service);
+void Transaction::ExpireCheck(TimerKind kind, const Check& check) {
+  if (kind == TimerKind::kCriticalService) {
+    if (const Service* service = store_.Find<Service>(NodeScopedKey(check.node, check.service_id))) Delete(*service);
     return;
   }
   Check expired = check;
@@ -128,21 +128,21 @@ void Transaction::ExpireCheck(Timed what, const Check& check) {
     expired.output =
         check.output.empty() ? "TTL expired" : "TTL expired (last output before timeout follows): " + check.output;
   }
-  Arm(Timed::kCheck, KeyOf(StoreCheck(std::move(expired))), 0);
+  SetTimer(TimerKind::kCheck, KeyOf(StoreCheck(std::move(expired))), 0);
 }
 
 void Transaction::Delete(const Check& check) {
-  DeleteAll(store_.Linked<Session>(By::kCheck, KeyOf(check)));
-  Drop(check);
+  DeleteAll(store_.Lookup<Session>(By::kCheck, KeyOf(check)));
+  Remove(check);
 }
 
 Status Transaction::Set(Event event) {
-  if (store_.count<Event>() >= kEventsMax) Drop(*store_.All<Event>().begin());
+  if (store_.count<Event>() >= kEventsMax) Remove(*store_.All<Event>().begin());
   return UpsertAndReturn(std::move(event));
 }
 
 Status Transaction::Set(PreparedQuery query) {
-  if ((!query.name.empty() || !query.template_type.empty()) && AnotherHas(store_, query, Lower(query.name))) {
+  if ((!query.name.empty() || !query.template_type.empty()) && IsNameTaken(store_, query, Lower(query.name))) {
     return Status::InvalidArgument(query.name.empty() ? "a query template with an empty name already exists"
                                                       : "name '" + query.name + "' aliases an existing query name");
   }
@@ -156,30 +156,30 @@ Status Transaction::Set(PreparedQuery query) {
 }
 
 Status Transaction::Set(Policy policy) {
-  if (AnotherHas(store_, policy, Lower(policy.name))) {
+  if (IsNameTaken(store_, policy, Lower(policy.name))) {
     return Status::InvalidArgument("Invalid Policy: A Policy with Name " + Quote(policy.name) + " already exists");
   }
   return UpsertAndReturn(std::move(policy));
 }
 
 Status Transaction::Set(Role role) {
-  if (AnotherHas(store_, role, Lower(role.name))) {
+  if (IsNameTaken(store_, role, Lower(role.name))) {
     return Status::InvalidArgument("Invalid Role: A Role with Name " + Quote(role.name) + " already exists");
   }
   return UpsertAndReturn(std::move(role));
 }
 
 Status Transaction::Set(Token token) {
-  if (AnotherHas(store_, token, token.secret))
+  if (IsNameTaken(store_, token, token.secret))
     return Status::InvalidArgument("Invalid Token: SecretID is already in use");
-  Wind(token);
+  RestartTimers(token);
   return UpsertAndReturn(std::move(token));
 }
 
 // The port refuses it by the calendar; this only tidies up, and never earlier.
-void Transaction::Wind(const Token& token) {
+void Transaction::RestartTimers(const Token& token) {
   const auto ttl_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
-  Arm(Timed::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : ttl_ns);
+  SetTimer(TimerKind::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : ttl_ns);
 }
 
 Status Transaction::Set(Note note) {

@@ -19,7 +19,7 @@ Status Transaction::Set(Entry entry) {
   return UpsertAndReturn(std::move(entry));
 }
 
-Status Transaction::RunOwn(Verb verb, Entry entry) {
+Status Transaction::RunSpecificVerb(Verb verb, Entry entry) {
   if (verb == Verb::kDeleteTree) {
     DeleteAll(store_.All<Entry>(entry.key));
     return {};
@@ -29,7 +29,7 @@ Status Transaction::RunOwn(Verb verb, Entry entry) {
   if (verb == Verb::kLock) return Lock(std::move(entry));
   const Entry* old = store_.Find<Entry>(entry.key);
   if (old == nullptr || (old->session != entry.session && !QUORATE_BUG(consul_anybody_releases))) {
-    return Declined("failed to unlock " + Title(entry) + ", lock isn't held, or is held by another session");
+    return Declined("failed to unlock " + Describe(entry) + ", lock isn't held, or is held by another session");
   }
   entry.session.clear();
   entry.lock_index = old->lock_index;
@@ -43,67 +43,67 @@ Status Transaction::Lock(Entry entry) {
   entry.lock_index = 1;
   if (const Entry* old = store_.Find<Entry>(entry.key)) {
     const bool already_held = old->session == entry.session;
-    if (!already_held && !old->session.empty()) return Declined("failed to lock " + Title(entry) + ", lock is already held");
+    if (!already_held && !old->session.empty()) return Declined("failed to lock " + Describe(entry) + ", lock is already held");
     entry.lock_index = old->lock_index + (already_held ? 0 : 1);
   }
   return UpsertAndReturn(std::move(entry));
 }
 
 // As in Consul, these failures come before all others.
-Outcome Transaction::Delayed(const Operations& operations) const {
+Outcome Transaction::CheckLockDelays(const Operations& operations) const {
   Outcome outcome;
-  for (std::uint32_t at = 0; at < operations.size(); ++at) {
-    if (operations[at].verb != Verb::kLock) continue;
-    const Entry entry = Unpack<Entry>(operations[at].record).value_or(Entry());
-    const Timer* delay = store_.Find<Timer>(TimerOf(Timed::kLockDelay, entry.key));
+  for (std::uint32_t i = 0; i < operations.size(); ++i) {
+    if (operations[i].verb != Verb::kLock) continue;
+    const Entry entry = Unpack<Entry>(operations[i].record).value_or(Entry());
+    const Timer* delay = store_.Find<Timer>(TimerName(TimerKind::kLockDelay, entry.key));
     if (delay == nullptr || delay->due_ns <= now_ns_) continue;
-    outcome.failures.push_back({at, "failed to lock " + Title(entry) + " due to lock delay", true});
+    outcome.failures.push_back({i, "failed to lock " + Describe(entry) + " due to lock delay", true});
   }
   return outcome;
 }
 
 Status Transaction::Set(Session session) {
   if (store_.Find<Node>(Lower(session.node)) == nullptr) return Status::NotFound("Missing node registration");
-  std::set<std::string_view> seen;
-  for (const Texts* checks : {&session.checks, &session.node_checks, &session.service_checks}) {
+  std::set<std::string_view> seen_ids;
+  for (const Strings* checks : {&session.checks, &session.node_checks, &session.service_checks}) {
     for (const std::string& id : *checks) {
-      if (!seen.insert(id).second) continue;
-      const Check* check = store_.Find<Check>(OnNode(session.node, id));
+      if (!seen_ids.insert(id).second) continue;
+      const Check* check = store_.Find<Check>(NodeScopedKey(session.node, id));
       if (check == nullptr) return Status::NotFound("Missing check '" + id + "' registration");
       if (check->status == kCritical) return Status::FailedPrecondition("Check '" + id + "' is in critical state");
     }
   }
-  Wind(session);
+  RestartTimers(session);
   return UpsertAndReturn(std::move(session));
 }
 
-Status Transaction::RunOwn(Verb verb, const Session& session) {
+Status Transaction::RunSpecificVerb(Verb verb, const Session& session) {
   if (verb != Verb::kRenew) return NoSuchOperation();
   if (const Session* found = store_.Find<Session>(KeyOf(session))) {
-    Wind(*found);
+    RestartTimers(*found);
     results_.AddRecord(*found);
   }
   return {};
 }
 
 // Clients count on the factor: they ask for half of what they want.
-void Transaction::Wind(const Session& session) {
-  Arm(Timed::kSession, KeyOf(session), session.ttl_ns * (QUORATE_BUG(consul_session_ends_at_its_ttl) ? 1 : 2));
+void Transaction::RestartTimers(const Session& session) {
+  SetTimer(TimerKind::kSession, KeyOf(session), session.ttl_ns * (QUORATE_BUG(consul_session_ends_at_its_ttl) ? 1 : 2));
 }
 
 void Transaction::Delete(const Session& session) {
-  Drop(session);
-  for (const Entry* locked : Listed(store_.Linked<Entry>(By::kSession, KeyOf(session)))) {
-    if (!session.deletes || !QUORATE_BUG(consul_deleted_key_has_no_delay)) {
-      Arm(Timed::kLockDelay, locked->key, std::min(session.lock_delay_ns, kLockDelayMaxNs));
+  Remove(session);
+  for (const Entry* locked : ToVector(store_.Lookup<Entry>(By::kSession, KeyOf(session)))) {
+    if (!session.deletes_keys || !QUORATE_BUG(consul_deleted_key_has_no_delay)) {
+      SetTimer(TimerKind::kLockDelay, locked->key, std::min(session.lock_delay_ns, kLockDelayMaxNs));
     }
-    if (session.deletes) {
-      Drop(*locked);
+    if (session.deletes_keys) {
+      Remove(*locked);
     } else {
       Upsert(Entry{locked->key, locked->value, locked->flags, {}, locked->lock_index});
     }
   }
-  DeleteAll(store_.Linked<PreparedQuery>(By::kSession, KeyOf(session)));
+  DeleteAll(store_.Lookup<PreparedQuery>(By::kSession, KeyOf(session)));
 }
 
 }  // namespace quorate::coord::consul

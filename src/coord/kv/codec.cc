@@ -56,7 +56,7 @@ void EncodeOp(const std::shared_ptr<const TxnRequest>& nested, Writer* out) {
 }
 void EncodeOps(const std::vector<RequestOp>& ops, Writer* out) {
   out->PutVarint(ops.size());
-  for (const RequestOp& op : ops) std::visit([out](const auto& one) { EncodeOp(one, out); }, op);
+  for (const RequestOp& op : ops) std::visit([out](const auto& request) { EncodeOp(request, out); }, op);
 }
 
 // Sort options and compare operators are the client's bytes: kept as they are, and judged by CheckTxn and when

@@ -26,17 +26,17 @@ std::uint64_t AddsBytes(const std::vector<RequestOp>& ops) {
   return bytes;
 }
 
-void AddTouches(const RangeRequest& range, Touches* touches) {
-  touches->Reads(range.key, range.end);
+void AddKeyAccesses(const RangeRequest& range, KeyAccesses* accesses) {
+  accesses->Reads(range.key, range.end);
 }
-void AddTouches(const std::shared_ptr<const TxnRequest>& nested, Touches* touches) {
-  if (nested != nullptr) coord::AddTouches(*nested, touches);
+void AddKeyAccesses(const std::shared_ptr<const TxnRequest>& nested, KeyAccesses* accesses) {
+  if (nested != nullptr) coord::AddKeyAccesses(*nested, accesses);
 }
 
 template <class Request>
 auto ExecuteOnKeys(const Request& request, const Execution& run) {
   auto response = run.state.kv.Execute(request, run);
-  if (response.ok() || (QUORATE_BUG(coord_txn_partial_apply) && run.state.timeline->wrote())) run.CommitKeys();
+  if (response.ok() || (QUORATE_BUG(coord_txn_partial_apply) && run.state.timeline->has_writes())) run.CommitKeys();
   return response;
 }
 
@@ -45,19 +45,19 @@ auto ExecuteOnKeys(const Request& request, const Execution& run) {
 // ---- plans
 
 // Who attaches a key to a lease has a say in the other keys' lives.
-void AddTouches(const PutRequest& put, Touches* touches) {
-  touches->Writes(put.key, {});
-  if (put.lease != 0) touches->KeepsKeysOf(put.lease);
-  if (put.prev_kv) touches->Reads(put.key, {});
+void AddKeyAccesses(const PutRequest& put, KeyAccesses* accesses) {
+  accesses->Writes(put.key, {});
+  if (put.lease != 0) accesses->KeepsSessionKeys(put.lease);
+  if (put.prev_kv) accesses->Reads(put.key, {});
 }
-void AddTouches(const DeleteRangeRequest& erase, Touches* touches) {
-  touches->Writes(erase.key, erase.end);
-  if (erase.prev_kv) touches->Reads(erase.key, erase.end);
+void AddKeyAccesses(const DeleteRangeRequest& erase, KeyAccesses* accesses) {
+  accesses->Writes(erase.key, erase.end);
+  if (erase.prev_kv) accesses->Reads(erase.key, erase.end);
 }
-void AddTouches(const TxnRequest& txn, Touches* touches) {
-  for (const Compare& compare : txn.compares) touches->Compares(compare.key, compare.end);
+void AddKeyAccesses(const TxnRequest& txn, KeyAccesses* accesses) {
+  for (const Compare& compare : txn.compares) accesses->Compares(compare.key, compare.end);
   for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const RequestOp& op : *branch) std::visit([touches](const auto& one) { AddTouches(one, touches); }, op);
+    for (const RequestOp& op : *branch) std::visit([accesses](const auto& request) { AddKeyAccesses(request, accesses); }, op);
   }
 }
 
@@ -85,7 +85,7 @@ void Need(const DeleteRangeRequest& erase, const State& state, store::ReadSet* r
   state.kv.Need(erase, reads);
 }
 void Need(const TxnRequest& txn, const State& state, store::ReadSet* reads) {
-  reads->keeps = true;
+  reads->retain_cache_hits = true;
   state.kv.Need(txn, reads);
 }
 

@@ -21,15 +21,15 @@ namespace quorate::coord {
 class BodyReader;
 struct Execution;
 struct State;
-class Touches;
+class KeyAccesses;
 
 using KvKinds = Kinds<
-    Kind<PutRequest, PutResponse, KindRules{.number = 1, .caller = Caller::kToucher, .needs_agreeing_members = true}>,
+    Kind<PutRequest, PutResponse, KindRules{.number = 1, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
     Kind<DeleteRangeRequest, DeleteRangeResponse,
-         KindRules{.number = 2, .caller = Caller::kToucher, .needs_agreeing_members = true}>,
-    Kind<TxnRequest, TxnResponse, KindRules{.number = 3, .caller = Caller::kUser, .needs_agreeing_members = true}>,
+         KindRules{.number = 2, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
+    Kind<TxnRequest, TxnResponse, KindRules{.number = 3, .auth_rule = AuthRule::kAuthenticated, .blocked_by_corrupt_alarm = true}>,
     Kind<CompactRequest, CompactResponse,
-         KindRules{.number = 4, .caller = Caller::kAdmin, .needs_agreeing_members = true}>>;
+         KindRules{.number = 4, .auth_rule = AuthRule::kAdmin, .blocked_by_corrupt_alarm = true}>>;
 
 template <>
 inline constexpr auto kFields<CompactRequest> = std::tuple(&CompactRequest::revision);
@@ -42,9 +42,9 @@ void DecodeBody(BodyReader* in, DeleteRangeRequest* erase);
 void DecodeBody(BodyReader* in, TxnRequest* txn);
 std::string_view KeyOfPutBody(Reader* in);
 
-void AddTouches(const PutRequest& put, Touches* touches);
-void AddTouches(const DeleteRangeRequest& erase, Touches* touches);
-void AddTouches(const TxnRequest& txn, Touches* touches);
+void AddKeyAccesses(const PutRequest& put, KeyAccesses* accesses);
+void AddKeyAccesses(const DeleteRangeRequest& erase, KeyAccesses* accesses);
+void AddKeyAccesses(const TxnRequest& txn, KeyAccesses* accesses);
 
 bool MayReadValues(const PutRequest& put);
 bool MayReadValues(const DeleteRangeRequest& erase);

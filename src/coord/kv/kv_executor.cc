@@ -36,7 +36,7 @@ Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Executi
   RETURN_IF_ERROR(CheckPut(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
   RETURN_IF_ERROR(Validate(request, run.state));
-  if (fencing_.Concerns(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, {}));
+  if (fencing_.AppliesTo(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, {}));
   timeline_.Begin();
   return Run(request);
 }
@@ -44,7 +44,7 @@ Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Executi
 Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckDeleteRange(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
-  if (fencing_.Concerns(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, request.end));
+  if (fencing_.AppliesTo(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, request.end));
   timeline_.Begin();
   return Run(request);
 }
@@ -59,8 +59,8 @@ Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request, const Executi
     if (QUORATE_BUG(coord_txn_partial_apply)) RunFirstOp(Branch(request, path.front()), run.state);
     return valid;
   }
-  if (fencing_.Concerns(run.envelope)) {
-    Writes writes;
+  if (fencing_.AppliesTo(run.envelope)) {
+    WriteSet writes;
     at = 0;
     GatherWrites(request, path, &at, &writes);
     RETURN_IF_ERROR(fencing_.Admit(run.envelope, std::move(writes)));
@@ -101,7 +101,7 @@ Status KvExecutor::Validate(const TxnRequest& request, const Path& path, std::si
   return {};
 }
 
-void KvExecutor::GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const {
+void KvExecutor::GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, WriteSet* writes) const {
   for (const Compare& compare : request.compares) {
     if (std::optional<Fence> shown = fencing_.FenceOf(compare)) writes->fences.push_back(*std::move(shown));
   }

@@ -24,7 +24,7 @@ struct Execution;
 class Fencing;
 class KeyRanges;
 struct State;
-struct Writes;
+struct WriteSet;
 
 class KvExecutor {
  public:
@@ -54,7 +54,7 @@ class KvExecutor {
             store::ReadBudget* budget) const;
   Status Validate(const PutRequest& request, const State& state) const;
   Status Validate(const TxnRequest& request, const Path& path, std::size_t* at, const State& state) const;
-  void GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const;
+  void GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, WriteSet* writes) const;
   Status AdmitWrite(const Envelope& envelope, std::string_view key, std::string_view end);
 
   PutResponse Run(const PutRequest& request);

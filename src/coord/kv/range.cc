@@ -157,7 +157,7 @@ RangeResponse ShapeRange(const RangeRequest& request, store::RangeResult range) 
 bool ComparesHold(const store::Keyspace& keys, const Fencing& fencing, const std::vector<Compare>& compares,
                   store::ReadSet* reads) {
   return std::all_of(compares.begin(), compares.end(), [&](const Compare& compare) {
-    const std::optional<std::string_view> lock = fencing.LockOf(compare.key, compare.end);
+    const std::optional<std::string_view> lock = fencing.LockNameOf(compare.key, compare.end);
     if (!lock) return Holds(keys, compare, reads);
     const std::optional<KeyValue> held = fencing.VirtualKey(*lock, compare);
     return held ? Holds(compare, *held) : MissingHolds(compare);

@@ -16,7 +16,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::size_t kVisitsCountedAtOnce = 32;
+constexpr std::size_t kVisitCountBatch = 32;
 constexpr std::uint64_t kBytesPerVisit = 2048;    // A large record counts as several keys.
 constexpr std::uint64_t kResponseBytesPerKey = 80;  // besides the key and the value
 
@@ -29,7 +29,7 @@ struct FlatTxn {
   void Add(const TxnRequest& txn) {
     for (const Compare& compare : txn.compares) AddScan(compare.key, compare.end);
     for (const auto* branch : {&txn.success, &txn.failure}) {
-      for (const RequestOp& op : *branch) std::visit([this](const auto& one) { Add(one); }, op);
+      for (const RequestOp& op : *branch) std::visit([this](const auto& request) { Add(request); }, op);
     }
   }
   void Add(const std::shared_ptr<const TxnRequest>& nested) {
@@ -84,24 +84,24 @@ class OwnPuts {
 };
 
 // StopOf is used because it also counts deleted keys, which a range has to skip until they are compacted.
-std::uint64_t StoredVisits(const Machine& machine, const FlatTxn::Scan& scan) {
+std::uint64_t CountStoredKeyVisits(const Machine& machine, const FlatTxn::Scan& scan) {
   RangeRequest rest{.key = std::string(scan.key), .end = std::string(scan.end)};
   std::uint64_t visits = machine.ReadBytes(rest) / kBytesPerVisit;
-  while (!(rest.key = machine.StopOf(rest, kVisitsCountedAtOnce, std::numeric_limits<std::uint64_t>::max())).empty()) {
-    visits += kVisitsCountedAtOnce;
+  while (!(rest.key = machine.StopOf(rest, kVisitCountBatch, std::numeric_limits<std::uint64_t>::max())).empty()) {
+    visits += kVisitCountBatch;
   }
   return visits;
 }
 
 Status CheckVisits(const Machine& machine, const FlatTxn& txn, std::size_t spare_visits) {
   if (txn.scans.size() <= kKeyspacePassesMax) return {};
-  const std::uint64_t pass = machine.stats().keyspace.keys + machine.size_bytes() / kBytesPerVisit + txn.puts.size();
-  const std::uint64_t allowed = kKeyspacePassesMax * pass + spare_visits;
-  if (txn.scans.size() * pass <= allowed) return {};
-  const OwnPuts own(txn);
+  const std::uint64_t visits_per_pass = machine.stats().keyspace.keys + machine.size_bytes() / kBytesPerVisit + txn.puts.size();
+  const std::uint64_t allowed = kKeyspacePassesMax * visits_per_pass + spare_visits;
+  if (txn.scans.size() * visits_per_pass <= allowed) return {};
+  const OwnPuts own_puts(txn);
   std::uint64_t visits = 0;
   for (const FlatTxn::Scan& scan : txn.scans) {
-    visits += StoredVisits(machine, scan) + own.Within(scan.key, scan.end).count;
+    visits += CountStoredKeyVisits(machine, scan) + own_puts.Within(scan.key, scan.end).count;
     if (visits <= allowed) continue;
     return errors::Make(
         Reason::kTooManyOps, StatusCode::kResourceExhausted,
@@ -123,17 +123,17 @@ Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& 
   return bytes;
 }
 
-Status CheckUnweighedBytes(const Machine& machine, const FlatTxn& txn) {
+Status CheckExtraReadBytes(const Machine& machine, const FlatTxn& txn) {
   std::uint64_t bytes = 0;
   if (txn.ranges.size() > kKeyspacePassesMax) {
-    const OwnPuts own(txn);
-    for (const RangeRequest* range : txn.ranges) bytes += own.Within(range->key, range->end).bytes;
+    const OwnPuts own_puts(txn);
+    for (const RangeRequest* range : txn.ranges) bytes += own_puts.Within(range->key, range->end).bytes;
   }
   for (const RangeRequest* range : txn.ranges) {
     if (!range->keys_only || bytes > kReadBytesMax) continue;
-    const Result<std::uint64_t> more = KeysOnlyBytes(machine, *range);
-    if (!more.ok()) return more.status();
-    bytes += *more;
+    const Result<std::uint64_t> range_bytes = KeysOnlyBytes(machine, *range);
+    if (!range_bytes.ok()) return range_bytes.status();
+    bytes += *range_bytes;
   }
   return bytes > kReadBytesMax ? errors::ReadsTooMuch() : Status();
 }
@@ -144,7 +144,7 @@ Status CheckTxnCost(const Machine& machine, const TxnRequest& txn, std::size_t s
   FlatTxn flat;
   flat.Add(txn);
   RETURN_IF_ERROR(CheckVisits(machine, flat, spare_visits));
-  return IsReadOnly(txn) ? Status() : CheckUnweighedBytes(machine, flat);  // A read has a budget of its own.
+  return IsReadOnly(txn) ? Status() : CheckExtraReadBytes(machine, flat);  // A read has a budget of its own.
 }
 
 }  // namespace quorate::coord

@@ -16,19 +16,19 @@ namespace quorate::coord {
 
 class LockPeriodicTasks {
  public:
-  static constexpr std::uint64_t kSearchEveryNs = 250'000'000;
+  static constexpr std::uint64_t kSearchIntervalNs = 250'000'000;
   static constexpr std::uint64_t kPausePerTicketNs = 20'000;  // so that searching takes a few per cent at most
 
   // `now_ns` is cluster time.
   void AddDue(const Locks& locks, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due) {
-    if (locks.WaitIsOver(now_ns)) due->push_back({Envelope{}, EndWaits{}});
+    if (locks.HasExpiredWait(now_ns)) due->push_back({Envelope{}, ExpireLockWaits{}});
     if (monotonic_ns < next_search_ns_) return;
     next_search_ns_ = monotonic_ns + (locks.holding().size() + locks.waiting().size()) * kPausePerTicketNs;
     std::vector<TicketId> cycle = FindDeadlock(locks);
     if (cycle.empty()) {
-      next_search_ns_ += kSearchEveryNs;
+      next_search_ns_ += kSearchIntervalNs;
     } else {
-      due->push_back({Envelope{}, EndDeadlock{std::move(cycle)}});
+      due->push_back({Envelope{}, ResolveDeadlock{std::move(cycle)}});
     }
   }
 

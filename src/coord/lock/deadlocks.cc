@@ -22,40 +22,40 @@ class WaitGraph {
   }
 
   void Reduce() {
-    std::vector<std::string_view> open;
-    open.reserve(queues_.size());
-    for (const auto& [name, queue] : queues_) open.push_back(name);
-    while (!open.empty()) {
-      Queue& queue = queues_[open.back()];
-      Advance(*locks_.FindLock(open.back()), &queue);
-      open.pop_back();
-      while (!queue.waits.empty() && *queue.waits.begin() < queue.first_stuck) {
+    std::vector<std::string_view> pending_locks;
+    pending_locks.reserve(queues_.size());
+    for (const auto& [name, queue] : queues_) pending_locks.push_back(name);
+    while (!pending_locks.empty()) {
+      Queue& queue = queues_[pending_locks.back()];
+      Advance(*locks_.FindLock(pending_locks.back()), &queue);
+      pending_locks.pop_back();
+      while (!queue.waits.empty() && *queue.waits.begin() < queue.first_blocked) {
         const TicketId served = queue.waits.extract(queue.waits.begin()).value();
         Tickets& thread = ThreadOf(served);
         thread.waits.erase(served);
         if (!thread.waits.empty()) continue;
         for (const TicketId held : thread.holds) {
           QueueOf(held).holds.erase(held);
-          open.push_back(locks_.ticket(held).lock);
+          pending_locks.push_back(locks_.ticket(held).lock);
         }
       }
     }
   }
 
   // After the reduction every waiter has a holder before it, and every holder waits: any walk comes round.
-  std::vector<TicketId> Cycle() {
-    const auto stuck =
-        std::find_if(threads_.begin(), threads_.end(), [](const auto& one) { return !one.second.waits.empty(); });
-    if (stuck == threads_.end()) return {};
-    const auto holder_before = [this](TicketId waiter) { return *QueueOf(waiter).holds.begin(); };
-    const auto next = [&](TicketId waiter) { return *ThreadOf(holder_before(waiter)).waits.rbegin(); };
-    TicketId within = *stuck->second.waits.rbegin();
-    for (std::set<TicketId> seen; seen.insert(within).second;) within = next(within);
-    TicketId youngest = within;
-    for (TicketId waiter = next(within); waiter != within; waiter = next(waiter)) youngest = std::max(youngest, waiter);
+  std::vector<TicketId> FindCycle() {
+    const auto blocked =
+        std::find_if(threads_.begin(), threads_.end(), [](const auto& entry) { return !entry.second.waits.empty(); });
+    if (blocked == threads_.end()) return {};
+    const auto blocking_holder = [this](TicketId waiter) { return *QueueOf(waiter).holds.begin(); };
+    const auto next = [&](TicketId waiter) { return *ThreadOf(blocking_holder(waiter)).waits.rbegin(); };
+    TicketId in_cycle = *blocked->second.waits.rbegin();
+    for (std::set<TicketId> visited; visited.insert(in_cycle).second;) in_cycle = next(in_cycle);
+    TicketId youngest = in_cycle;
+    for (TicketId waiter = next(in_cycle); waiter != in_cycle; waiter = next(waiter)) youngest = std::max(youngest, waiter);
     std::vector<TicketId> cycle;
     for (TicketId waiter = youngest; cycle.empty() || waiter != youngest; waiter = next(waiter)) {
-      cycle.insert(cycle.end(), {waiter, holder_before(waiter)});
+      cycle.insert(cycle.end(), {waiter, blocking_holder(waiter)});
     }
     return cycle;
   }
@@ -66,7 +66,7 @@ class WaitGraph {
     std::set<TicketId> holds, waits;
   };
   struct Queue : Tickets {
-    TicketId first_stuck = 0;  // who is before it in the lock's queue can be served
+    TicketId first_blocked = 0;  // who is before it in the lock's queue can be served
   };
 
   Tickets& ThreadOf(TicketId id) { return threads_[Locks::ThreadOf(locks_.ticket(id))]; }
@@ -86,12 +86,12 @@ class WaitGraph {
   }
 
   void Advance(const Locks::Lock& lock, Queue* queue) const {
-    auto waiter = queue->holds.empty() ? lock.waiters.end() : lock.waiters.lower_bound(queue->first_stuck);
+    auto waiter = queue->holds.empty() ? lock.waiters.end() : lock.waiters.lower_bound(queue->first_blocked);
     while (waiter != lock.waiters.end() &&
-           FitsBeside(locks_.ticket(*waiter), locks_.ticket(*queue->holds.begin()), queue->holds.size())) {
+           IsCompatible(locks_.ticket(*waiter), locks_.ticket(*queue->holds.begin()), queue->holds.size())) {
       ++waiter;
     }
-    queue->first_stuck = waiter == lock.waiters.end() ? std::numeric_limits<TicketId>::max() : *waiter;
+    queue->first_blocked = waiter == lock.waiters.end() ? std::numeric_limits<TicketId>::max() : *waiter;
   }
 
   const Locks& locks_;
@@ -105,7 +105,7 @@ std::vector<TicketId> FindDeadlock(const Locks& locks) {
   if (locks.waiting().size() < 2) return {};
   WaitGraph graph(locks);
   graph.Reduce();
-  return graph.Cycle();
+  return graph.FindCycle();
 }
 
 }  // namespace quorate::coord

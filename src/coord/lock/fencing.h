@@ -29,10 +29,10 @@ namespace quorate::coord {
 // A compare on this and a lock's name looks at the lock.
 inline constexpr std::string_view kFenceKeyPrefix("\0quorate/fence/", 15);
 
-struct Writes {
+struct WriteSet {
   std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest
   std::vector<Fence> fences = {};                                      // besides the envelope's; they need not hold
-  bool of_consul = false;                                             // coord/consul/locks.h
+  bool is_consul = false;                                             // coord/consul/locks.h
 };
 
 class Fencing {
@@ -50,17 +50,17 @@ class Fencing {
       : locks_(locks), guards_(guards), incidents_(incidents), level_(level) {}
 
   // False: Admit would, whatever is written. Every put passes here.
-  bool Concerns(const Envelope& command) const {
-    return (!guards_.empty() || !command.fences.empty()) && level_.now() >= kLocksLevel;
+  bool AppliesTo(const Envelope& envelope) const {
+    return (!guards_.empty() || !envelope.fences.empty()) && level_.now() >= kLocksLevel;
   }
   // Ok: the command must now run.
-  Status Admit(const Envelope& command, Writes writes);
+  Status Admit(const Envelope& envelope, WriteSet writes);
   // Rule 2, by the guards of subtrees, which in turn say nothing about keys.
   bool AdmitsZnode(std::string_view path, ZnodeWriter* writer) const;
-  void OnKeysExpire(const Envelope& command, std::int64_t session, const std::vector<std::string_view>& keys);
+  void OnKeysExpire(const Envelope& envelope, std::int64_t session, const std::vector<std::string_view>& keys);
 
   // The lock that a compare on [key, end) looks at, if it does at one.
-  std::optional<std::string_view> LockOf(std::string_view key, std::string_view end) const;
+  std::optional<std::string_view> LockNameOf(std::string_view key, std::string_view end) const;
   std::optional<Fence> FenceOf(const Compare& compare) const;
   // What such a compare finds: a key whose revisions, version and value are the token. Of several holders it is the one
   // that is asked for, else the newest. Nothing: the lock is free.
@@ -70,7 +70,7 @@ class Fencing {
   const Ticket* HolderOf(const Fence& fence) const;
   Revision CurrentToken(std::string_view lock) const;
   bool MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const;
-  Status WhyFenced(const Guards::Met& guard, const std::vector<Fence>& fences) const;
+  Status FencedError(const Guards::Match& guard, const std::vector<Fence>& fences) const;
 
   const Locks& locks_;
   const Guards& guards_;

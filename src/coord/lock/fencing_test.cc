@@ -11,9 +11,9 @@ namespace {
 
 class FencingTest : public LockFixture {
  protected:
-  FencingTest() { Do(AddGuard{"l", "g/"}); }
+  FencingTest() { Apply(AddGuard{"l", "g/"}); }
 
-  static Envelope Showing(Revision token, std::string lock = "l") {
+  static Envelope WithToken(Revision token, std::string lock = "l") {
     Envelope envelope;
     envelope.fences = {{0, std::move(lock), token}};
     return envelope;
@@ -47,27 +47,27 @@ TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
   ExpectOnAllWritePaths({}, Reason::kFenced);
   const Ticket paused = Acquire("l", 1);
   ExpectOnAllWritePaths({}, Reason::kFenced);
-  ExpectOnAllWritePaths(Showing(paused.token), Reason::kNone);
-  ExpectOnAllWritePaths(Showing(paused.token, ""), Reason::kNone);
-  ExpectOnAllWritePaths(Showing(Acquire("other", 1).token, ""), Reason::kFenced);
+  ExpectOnAllWritePaths(WithToken(paused.token), Reason::kNone);
+  ExpectOnAllWritePaths(WithToken(paused.token, ""), Reason::kNone);
+  ExpectOnAllWritePaths(WithToken(Acquire("other", 1).token, ""), Reason::kFenced);
   Release(paused);
   m_.Reopen();
-  ExpectOnAllWritePaths(Showing(paused.token), Reason::kFenced);
+  ExpectOnAllWritePaths(WithToken(paused.token), Reason::kFenced);
   const Ticket reader = Acquire("l", 2, LockMode::kShared);
-  ExpectOnAllWritePaths(Showing(reader.token), Reason::kFenced);
+  ExpectOnAllWritePaths(WithToken(reader.token), Reason::kFenced);
   Release(reader);
   const Ticket place = Acquire("l", 2, LockMode::kSemaphore);
-  ExpectOnAllWritePaths(Showing(place.token), Reason::kNone);
-  EXPECT_EQ(Do(Write(), Showing(paused.token)).status.message(),
+  ExpectOnAllWritePaths(WithToken(place.token), Reason::kNone);
+  EXPECT_EQ(Apply(Write(), WithToken(paused.token)).status.message(),
             Numbered("quorate: fenced: lock \"l\" guards \"g/\": token given 3, token current ", place.token));
-  Do(RemoveGuard{"l", "g/", "", ""});
+  Apply(RemoveGuard{"l", "g/", "", ""});
   ExpectOnAllWritePaths({}, Reason::kNone);
-  ExpectOnAllWritePaths(Showing(paused.token), Reason::kFenced);
+  ExpectOnAllWritePaths(WithToken(paused.token), Reason::kFenced);
 }
 
 TEST_F(FencingTest, ACompareShowsAToken) {
   const Ticket a = Acquire("l", 1, LockMode::kSemaphore), b = Acquire("l", 2, LockMode::kSemaphore);
-  const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Do(txn).body).succeeded; };
+  const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Apply(txn).body).succeeded; };
   for (const auto target :
        {Compare::Target::kMod, Compare::Target::kCreate, Compare::Target::kVersion, Compare::Target::kValue}) {
     EXPECT_TRUE(succeeds(IfHolds(a.token, target)));
@@ -91,23 +91,23 @@ TEST_F(FencingTest, AnOlderClusterSeesAKeyLikeAnyOther) {
 
 TEST_F(FencingTest, WhoEndsALeaseByACallWrites) {
   const Ticket first = Acquire("l", 1);
-  for (const std::int64_t lease : {1, 2, 3, 4}) Do(Write(Numbered("g/", lease), lease), Showing(first.token));
+  for (const std::int64_t lease : {1, 2, 3, 4}) Apply(Write(Numbered("g/", lease), lease), WithToken(first.token));
   Release(first);
   const Ticket next = Acquire("l", 2);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kFenced);
-  EXPECT_EQ(Refusal(LeaseRevokeRequest{1}, Showing(first.token)), Reason::kFenced);
-  EXPECT_TRUE(Do(LeaseRevokeRequest{3}, Showing(next.token)).status.ok());
-  EXPECT_TRUE(Do(LeaseRevokeRequest{2}).status.ok()) << "it holds the lock itself";
-  Do(ExpireRequest{{1}});
+  EXPECT_EQ(Refusal(LeaseRevokeRequest{1}, WithToken(first.token)), Reason::kFenced);
+  EXPECT_TRUE(Apply(LeaseRevokeRequest{3}, WithToken(next.token)).status.ok());
+  EXPECT_TRUE(Apply(LeaseRevokeRequest{2}).status.ok()) << "it holds the lock itself";
+  Apply(ExpireRequest{{1}});
   EXPECT_TRUE(List().incidents.empty());
-  EXPECT_TRUE(Do(LeaseRevokeRequest{4}, Forced()).status.ok());
+  EXPECT_TRUE(Apply(LeaseRevokeRequest{4}, Forced()).status.ok());
   m_.time_ns = 10 * kSecond;
-  Do(ExpireRequest{{1}});
+  Apply(ExpireRequest{{1}});
   EXPECT_EQ(m_.Value("g/1"), "(none)");
   const std::vector<LockIncident> recorded = List("l").incidents;
   ASSERT_EQ(recorded.size(), 2u);
-  EXPECT_EQ(recorded[0].who + recorded[0].why + recorded[0].what, "annrepairkey \"g/4\"");
-  EXPECT_EQ(recorded[1].what, "key \"g/1\" of lease 1");
+  EXPECT_EQ(recorded[0].actor + recorded[0].reason + recorded[0].description, "annrepairkey \"g/4\"");
+  EXPECT_EQ(recorded[1].description, "key \"g/1\" of lease 1");
 }
 
 // All ranges over a small alphabet, against guards that lie in and beside each other.
@@ -116,50 +116,50 @@ TEST_F(FencingTest, ARangeNeedsTheTokenOfEachGuardThatItMeets) {
   std::vector<std::string> keys{""};
   for (std::size_t i = 0; keys[i].size() < 3; ++i) keys.insert(keys.end(), {keys[i] + 'a', keys[i] + 'b'});
   keys.erase(keys.begin());
-  const Envelope of_others = Showing(Acquire("l", 1).token);
-  for (const char* prefix : {"a", "aab", "ab", "bab"}) Do(AddGuard{"l", prefix});
+  const Envelope other_lock_token = WithToken(Acquire("l", 1).token);
+  for (const char* prefix : {"a", "aab", "ab", "bab"}) Apply(AddGuard{"l", prefix});
   for (const std::string& prefix : keys) {
-    Do(AddGuard{"m", prefix});
+    Apply(AddGuard{"m", prefix});
     for (const std::string& key : keys) {
-      EXPECT_EQ(Do(Write(key), of_others).status.ok(), !key.starts_with(prefix)) << prefix << " " << key;
+      EXPECT_EQ(Apply(Write(key), other_lock_token).status.ok(), !key.starts_with(prefix)) << prefix << " " << key;
       for (const std::string& end : keys) {
         const auto in_both = [&](const std::string& one) { return one >= key && one < end && one.starts_with(prefix); };
-        EXPECT_EQ(Do(DeleteRangeRequest{key, end}, of_others).status.ok(),
+        EXPECT_EQ(Apply(DeleteRangeRequest{key, end}, other_lock_token).status.ok(),
                   std::none_of(keys.begin(), keys.end(), in_both))
             << prefix << " " << key << " " << end;
       }
     }
-    Do(RemoveGuard{"m", prefix, "", ""});
+    Apply(RemoveGuard{"m", prefix, "", ""});
   }
 }
 
 TEST_F(FencingTest, WithAuthLocksFollowThePermissionsOnKeys) {
-  Do(AddRole{"r"});
-  Do(GrantPermission{"r", {Permission::Type::kWrite, "l", ""}});
-  Do(GrantPermission{"r", {Permission::Type::kWrite, "g/", "g0"}});
+  Apply(AddRole{"r"});
+  Apply(GrantPermission{"r", {Permission::Type::kWrite, "l", ""}});
+  Apply(GrantPermission{"r", {Permission::Type::kWrite, "g/", "g0"}});
   for (const std::string name : {"root", "ann", "bob"}) {
-    Do(AddUser{name, "hash", false});
-    Do(GrantRole{name, name == "root" ? name : "r"});
+    Apply(AddUser{name, "hash", false});
+    Apply(GrantRole{name, name == "root" ? name : "r"});
   }
   Acquire("secret", 3);
-  Do(AuthEnable{});
+  Apply(AuthEnable{});
   user_ = "ann";
-  const Ticket anns = Acquire("l", 1);
-  EXPECT_TRUE(Do(IfHolds(anns.token)).status.ok());
-  EXPECT_TRUE(Do(AddGuard{"l", "g/sub"}).status.ok());
-  for (const CommandBody& body : std::vector<CommandBody>{Wish("m", 1), AddGuard{"l", "g"}, AddGuard{"l", "l"},
+  const Ticket ann_ticket = Acquire("l", 1);
+  EXPECT_TRUE(Apply(IfHolds(ann_ticket.token)).status.ok());
+  EXPECT_TRUE(Apply(AddGuard{"l", "g/sub"}).status.ok());
+  for (const CommandBody& body : std::vector<CommandBody>{MakeAcquire("m", 1), AddGuard{"l", "g"}, AddGuard{"l", "l"},
                                                           AddGuard{"m", "g/"}, BreakLock{"l", 0, "", "why"}}) {
     EXPECT_EQ(Refusal(body), Reason::kPermissionDenied) << body.index();
   }
   EXPECT_EQ(Refusal(Write(), Forced()), Reason::kPermissionDenied);
   EXPECT_EQ(m_->locks().List({"ann", m_->auth().revision()}, {"", "", "", 9, 9})->locks.size(), 1u);
   user_ = "bob";
-  EXPECT_EQ(Refusal(ReleaseLock{NameOf(anns)}), Reason::kTicketOfAnother);
+  EXPECT_EQ(Refusal(ReleaseLock{RefOf(ann_ticket)}), Reason::kTicketOfAnother);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kTicketOfAnother);
   user_ = "root";
   ExpectOnAllWritePaths(Forced(), Reason::kNone);
   EXPECT_EQ(List().incidents.at(0).user, "root");
-  EXPECT_TRUE(Release(anns));
+  EXPECT_TRUE(Release(ann_ticket));
 }
 
 }  // namespace

@@ -15,13 +15,13 @@ Guards::Guards(Tables& tables, const LockLimits& limits) : limit_(limits.guards)
 }
 
 bool Guards::Has(const Guard& guard) const {
-  const auto found = locks_.find(guard.prefix);
-  return found != locks_.end() && found->second.contains(guard.lock);
+  const auto found = locks_by_prefix_.find(guard.prefix);
+  return found != locks_by_prefix_.end() && found->second.contains(guard.lock);
 }
 
 void Guards::Insert(const Guard& guard) {
-  locks_[guard.prefix].insert(guard.lock);
-  prefixes_[guard.lock].insert(guard.prefix);
+  locks_by_prefix_[guard.prefix].insert(guard.lock);
+  prefixes_by_lock_[guard.lock].insert(guard.prefix);
   ++count_;
 }
 
@@ -40,31 +40,31 @@ bool Guards::Remove(const Guard& guard) {
     index[key].erase(value);
     if (index[key].empty()) index.erase(key);
   };
-  erase(locks_, guard.prefix, guard.lock);
-  erase(prefixes_, guard.lock, guard.prefix);
+  erase(locks_by_prefix_, guard.prefix, guard.lock);
+  erase(prefixes_by_lock_, guard.lock, guard.prefix);
   --count_;
   return true;
 }
 
-std::vector<const Guards::Index::value_type*> Guards::Meeting(std::string_view key, std::string_view end) const {
-  std::vector<const Index::value_type*> met;
-  const bool open = end == std::string_view("\0", 1);
-  if (!end.empty() && !open && end <= key) return met;
+std::vector<const Guards::Index::value_type*> Guards::FindOverlapping(std::string_view key, std::string_view end) const {
+  std::vector<const Index::value_type*> matches;
+  const bool open_ended = end == std::string_view("\0", 1);
+  if (!end.empty() && !open_ended && end <= key) return matches;
   // The prefixes of the first key, longest first: none is longer than what the key shares with the guard before it.
   for (std::string_view rest = key; !rest.empty();) {
-    auto before = locks_.upper_bound(rest);
-    if (before == locks_.begin()) break;
+    auto before = locks_by_prefix_.upper_bound(rest);
+    if (before == locks_by_prefix_.begin()) break;
     const std::string& prefix = (--before)->first;
     if (rest.starts_with(prefix)) {
-      met.push_back(&*before);
+      matches.push_back(&*before);
       rest = rest.substr(0, prefix.size() - 1);
     } else {
       rest = {rest.begin(), std::mismatch(rest.begin(), rest.end(), prefix.begin(), prefix.end()).first};
     }
   }
-  if (end.empty() || QUORATE_BUG(lock_range_deletion_unchecked)) return met;
-  for (auto it = locks_.upper_bound(key); it != locks_.end() && (open || it->first < end); ++it) met.push_back(&*it);
-  return met;
+  if (end.empty() || QUORATE_BUG(lock_range_deletion_unchecked)) return matches;
+  for (auto it = locks_by_prefix_.upper_bound(key); it != locks_by_prefix_.end() && (open_ended || it->first < end); ++it) matches.push_back(&*it);
+  return matches;
 }
 
 }  // namespace quorate::coord

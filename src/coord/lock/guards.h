@@ -19,7 +19,7 @@ namespace quorate::coord {
 class Guards {
  public:
   using Index = std::map<std::string, std::set<std::string>, std::less<>>;
-  struct Met {
+  struct Match {
     std::string_view prefix, lock;
   };
 
@@ -32,8 +32,8 @@ class Guards {
   bool empty() const { return count_ == 0; }
   // Those that cover a key of [key, end), as in RangeRequest, whether or not that key exists.
   // Each element is a prefix with its locks. The prefixes of `key` come first, from the longest to the shortest.
-  std::vector<const Index::value_type*> Meeting(std::string_view key, std::string_view end) const;
-  const Index& prefixes_by_lock() const { return prefixes_; }
+  std::vector<const Index::value_type*> FindOverlapping(std::string_view key, std::string_view end) const;
+  const Index& prefixes_by_lock() const { return prefixes_by_lock_; }
 
  private:
   bool Has(const Guard& guard) const;
@@ -41,8 +41,8 @@ class Guards {
 
   const std::size_t limit_;
   LockRows<LockRow::kGuard, Guard> rows_;
-  Index locks_;     // by prefix
-  Index prefixes_;  // by lock
+  Index locks_by_prefix_;     // by prefix
+  Index prefixes_by_lock_;  // by lock
   std::size_t count_ = 0;
 };
 

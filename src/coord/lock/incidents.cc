@@ -8,18 +8,18 @@ Incidents::Incidents(Tables& tables, const LockLimits& limits) : limit_(limits.i
   rows_.Load([this](std::string_view key, LockIncident incident) {
     const auto number = static_cast<std::int64_t>(Reader(key).GetOrdered64());
     by_kind_[incident.kind].push_back(static_cast<std::uint64_t>(number));
-    return number > 0 && all_.emplace(number, std::move(incident)).second;
+    return number > 0 && incidents_.emplace(number, std::move(incident)).second;
   });
 }
 
-void Incidents::Record(LockIncident::Kind kind, std::string_view lock, std::string what, const Envelope& command,
-                       const Force& by) {
-  const std::uint64_t number = all_.empty() ? 1 : all_.rbegin()->first + 1;
-  all_[number] = {kind, std::string(lock), std::move(what), by.who, by.why, command.principal, command.wall_time_ns};
-  rows_.Put(OrderedNumber(number), nullptr, all_[number]);
-  std::deque<std::uint64_t>& alike = by_kind_[kind];
-  for (alike.push_back(number); alike.size() > limit_; alike.pop_front()) {
-    rows_.Erase(OrderedNumber(alike.front()), all_.extract(alike.front()).mapped());
+void Incidents::Record(LockIncident::Kind kind, std::string_view lock, std::string description, const Envelope& envelope,
+                       const Force& force) {
+  const std::uint64_t number = incidents_.empty() ? 1 : incidents_.rbegin()->first + 1;
+  incidents_[number] = {kind, std::string(lock), std::move(description), force.who, force.why, envelope.principal, envelope.wall_time_ns};
+  rows_.Put(OrderedNumber(number), nullptr, incidents_[number]);
+  std::deque<std::uint64_t>& same_kind = by_kind_[kind];
+  for (same_kind.push_back(number); same_kind.size() > limit_; same_kind.pop_front()) {
+    rows_.Erase(OrderedNumber(same_kind.front()), incidents_.extract(same_kind.front()).mapped());
   }
 }
 

@@ -21,14 +21,14 @@ class Incidents {
   Incidents(Tables& tables, const LockLimits& limits);
 
   // User and time are those of `command`.
-  void Record(LockIncident::Kind kind, std::string_view lock, std::string what, const Envelope& command,
-              const Force& by = {});
-  const std::map<std::uint64_t, LockIncident>& all() const { return all_; }  // the oldest first
+  void Record(LockIncident::Kind kind, std::string_view lock, std::string description, const Envelope& envelope,
+              const Force& force = {});
+  const std::map<std::uint64_t, LockIncident>& all() const { return incidents_; }  // the oldest first
 
  private:
   const std::size_t limit_;
   LockRows<LockRow::kIncident, LockIncident> rows_;
-  std::map<std::uint64_t, LockIncident> all_;
+  std::map<std::uint64_t, LockIncident> incidents_;
   std::map<LockIncident::Kind, std::deque<std::uint64_t>> by_kind_;
 };
 

@@ -11,14 +11,14 @@ namespace {
 
 constexpr std::uint64_t kMillisecondNs = 1'000'000;
 constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years; more would not fit into cluster time
-constexpr std::size_t kEndedWaitsMax = 500;              // by one command
+constexpr std::size_t kExpiredWaitsMax = 500;              // by one command
 
 Ticket MakeTicket(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
   return {.lock = request.lock,
           .owner = request.owner,
           .user = user,
           .session = request.session,
-          .own_session = request.ttl_ms != 0,
+          .owns_session = request.ttl_ms != 0,
           .call = request.call,
           .thread = request.thread,
           .mode = request.mode,
@@ -32,7 +32,7 @@ SessionId AsSession(std::int64_t id) {
 
 }  // namespace
 
-bool FitsBeside(const Ticket& ticket, const Ticket& holder, std::size_t holders) {
+bool IsCompatible(const Ticket& ticket, const Ticket& holder, std::size_t holders) {
   if (ticket.mode != holder.mode || ticket.mode == LockMode::kExclusive) return false;
   return ticket.mode == LockMode::kShared || holders < ticket.places + (QUORATE_BUG(lock_one_place_more) ? 1 : 0);
 }
@@ -41,7 +41,7 @@ Locks::Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, cons
     : timeline_(timeline),
       sessions_(sessions),
       limits_(limits),
-      forgotten_row_(tables),
+      max_evicted_token_row_(tables),
       lock_rows_(tables),
       call_rows_(tables),
       ticket_rows_(tables) {
@@ -49,29 +49,29 @@ Locks::Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, cons
 }
 
 void Locks::Load() {
-  forgotten_row_.Load([this](std::string_view, Revision token) {
-    forgotten_ = token;
+  max_evicted_token_row_.Load([this](std::string_view, Revision token) {
+    max_evicted_token_ = token;
     return token > 0;
   });
   lock_rows_.Load([this](std::string_view name, Revision newest) {
     const auto lock = locks_.try_emplace(std::string(name)).first;
-    lock->second.newest = newest;
-    return newest > 0 && newest <= timeline_.revision() && free_.emplace(newest, lock).second;
+    lock->second.newest_token = newest;
+    return newest > 0 && newest <= timeline_.revision() && free_locks_.emplace(newest, lock).second;
   });
   call_rows_.Load([this](std::string_view session, UsedCalls used) {
     return calls_.emplace(static_cast<std::int64_t>(Reader(session).GetOrdered64()), std::move(used)).second;
   });
-  ticket_rows_.Load([this](std::string_view id, Ticket read) {
-    read.id = Reader(id).GetOrdered64();
-    const Lock* lock = FindLock(read.lock);
-    if (lock == nullptr || !sessions_.Exists(read.session) || std::cmp_greater(read.id, timeline_.revision()))
+  ticket_rows_.Load([this](std::string_view id, Ticket loaded) {
+    loaded.id = Reader(id).GetOrdered64();
+    const Lock* lock = FindLock(loaded.lock);
+    if (lock == nullptr || !sessions_.Exists(loaded.session) || std::cmp_greater(loaded.id, timeline_.revision()))
       return false;
-    if (read.token == 0 ? lock->holders.empty() : !Fits(read, *lock)) return false;
-    if (QUORATE_BUG(lock_granted_again_after_snapshot)) locks_.at(read.lock).waiters.insert(read.id);
-    free_.erase(lock->newest);
-    const auto [stored, fresh] = tickets_.emplace(read.id, read);
-    if (fresh) Index(stored->second);
-    return fresh;
+    if (loaded.token == 0 ? lock->holders.empty() : !CanGrant(loaded, *lock)) return false;
+    if (QUORATE_BUG(lock_granted_again_after_snapshot)) locks_.at(loaded.lock).waiters.insert(loaded.id);
+    free_locks_.erase(lock->newest_token);
+    const auto [stored, inserted] = tickets_.emplace(loaded.id, loaded);
+    if (inserted) Index(stored->second);
+    return inserted;
   });
 }
 
@@ -81,18 +81,18 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   Ticket new_ticket = MakeTicket(request, user, now_ns);
   const Lock* lock = FindLock(new_ticket.lock);
   const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && new_ticket.mode == LockMode::kShared;
-  const bool at_once = lock == nullptr || ((lock->waiters.empty() || overtakes) && Fits(new_ticket, *lock));
-  if (!new_ticket.own_session && !sessions_.Exists(new_ticket.session)) return errors::SessionNotFound(AsSession(new_ticket.session));
+  const bool grant_now = lock == nullptr || ((lock->waiters.empty() || overtakes) && CanGrant(new_ticket, *lock));
+  if (!new_ticket.owns_session && !sessions_.Exists(new_ticket.session)) return errors::SessionNotFound(AsSession(new_ticket.session));
   RETURN_IF_ERROR(CheckCapacity(new_ticket, lock));
-  if (!at_once && request.no_wait) {
-    UseCall(new_ticket.session, new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
+  if (!grant_now && request.no_wait) {
+    MarkCallUsed(new_ticket.session, new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
     return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
   }
-  if (new_ticket.own_session) RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
-  UseCall(new_ticket.session, new_ticket.call);
+  if (new_ticket.owns_session) RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
+  MarkCallUsed(new_ticket.session, new_ticket.call);
   // A revision, so that a restore raises it; and not the token's, or who mixes the two up would get by until it waits.
   const TicketId id = new_ticket.id = static_cast<TicketId>(timeline_.AllocateRevision());
-  if (at_once) {
+  if (grant_now) {
     new_ticket.token = NextToken(new_ticket.lock);
   } else if (request.wait_ms != 0) {
     new_ticket.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecondNs;
@@ -114,66 +114,66 @@ Status Locks::CheckCapacity(const Ticket& new_ticket, const Lock* lock) const {
                                  std::to_string(lock->places) + " places, not " + std::to_string(new_ticket.places));
 }
 
-bool Locks::Fits(const Ticket& candidate, const Lock& lock) const {
-  return lock.holders.empty() || FitsBeside(candidate, ticket(*lock.holders.begin()), lock.holders.size());
+bool Locks::CanGrant(const Ticket& candidate, const Lock& lock) const {
+  return lock.holders.empty() || IsCompatible(candidate, ticket(*lock.holders.begin()), lock.holders.size());
 }
 
-void Locks::End(TicketId id, Status why) {
+void Locks::End(TicketId id, Status reason) {
   const auto node = tickets_.extract(id);
   const Ticket& ended = node.mapped();
   Unindex(ended);
   ticket_rows_.Erase(OrderedNumber(id), ended);
-  unsettled_.insert(ended.lock);
-  notices_.push_back({id, ended.lock, std::move(why)});
+  locks_to_grant_.insert(ended.lock);
+  notices_.push_back({id, ended.lock, std::move(reason)});
   // One that its client has put to other uses lives out its TTL.
-  const bool idle = ended.own_session && sessions_.KeyCount(ended.session) == 0 && OfSession(ended.session).empty();
+  const bool idle = ended.owns_session && sessions_.KeyCount(ended.session) == 0 && TicketsOfSession(ended.session).empty();
   if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
 }
 
-std::size_t Locks::EndLateWaits(std::uint64_t now_ns) {
+std::size_t Locks::ExpireWaits(std::uint64_t now_ns) {
   std::size_t ended = 0;
-  for (; ended < kEndedWaitsMax && WaitIsOver(now_ns); ++ended) {
-    const Ticket& waiter = ticket(limited_.begin()->second);
+  for (; ended < kExpiredWaitsMax && HasExpiredWait(now_ns); ++ended) {
+    const Ticket& waiter = ticket(wait_deadlines_.begin()->second);
     End(waiter.id, errors::WaitTimedOut(waiter));
   }
   return ended;
 }
 
 void Locks::OnSessionEnded(std::int64_t session) {
-  for (const Ticket* one : OfSession(session)) {
-    if (QUORATE_BUG(lock_waiter_outlives_session) && one->token == 0 && !one->own_session) continue;
-    End(one->id, errors::TicketEnded(one->lock, "its session is over"));
+  for (const Ticket* held : TicketsOfSession(session)) {
+    if (QUORATE_BUG(lock_waiter_outlives_session) && held->token == 0 && !held->owns_session) continue;
+    End(held->id, errors::TicketEnded(held->lock, "its session is over"));
   }
   if (const auto used = calls_.extract(session))
     call_rows_.Erase(OrderedNumber(AsSession(session).value), used.mapped());
 }
 
-void Locks::UseCall(std::int64_t session, std::uint64_t call) {
-  if (call == 0 || !sessions_.Exists(session) || IsUsed(session, call)) return;
-  const auto [used, fresh] = calls_.try_emplace(session);
+void Locks::MarkCallUsed(std::int64_t session, std::uint64_t call) {
+  if (call == 0 || !sessions_.Exists(session) || IsCallUsed(session, call)) return;
+  const auto [used, inserted] = calls_.try_emplace(session);
   const UsedCalls before = used->second;
   used->second.Add(call);
-  call_rows_.Put(OrderedNumber(AsSession(session).value), fresh ? nullptr : &before, used->second);
+  call_rows_.Put(OrderedNumber(AsSession(session).value), inserted ? nullptr : &before, used->second);
 }
 
-std::vector<LockNotice> Locks::Grant(std::uint64_t now_ns) {
-  while (!unsettled_.empty()) {
-    const auto lock = locks_.find(*unsettled_.begin());
+std::vector<LockNotice> Locks::GrantPending(std::uint64_t now_ns) {
+  while (!locks_to_grant_.empty()) {
+    const auto lock = locks_.find(*locks_to_grant_.begin());
     GrantWaiters(lock->first, now_ns);
-    if (lock->second.holders.empty()) free_.emplace(lock->second.newest, lock);
-    unsettled_.erase(lock->first);
+    if (lock->second.holders.empty()) free_locks_.emplace(lock->second.newest_token, lock);
+    locks_to_grant_.erase(lock->first);
   }
-  ForgetFreeLocks();
+  EvictFreeLocks();
   return std::exchange(notices_, {});
 }
 
 void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
   const Lock& lock = locks_.at(name);
-  Revision token = QUORATE_BUG(lock_token_used_twice) ? lock.newest : 0;
-  while (!lock.waiters.empty() && Fits(ticket(*lock.waiters.begin()), lock)) {
+  Revision token = QUORATE_BUG(lock_token_used_twice) ? lock.newest_token : 0;
+  while (!lock.waiters.empty() && CanGrant(ticket(*lock.waiters.begin()), lock)) {
     Ticket& next = tickets_.at(*lock.waiters.begin());
-    if (Status late = WhyNotToGrant(next, now_ns); !late.ok()) {
-      End(next.id, std::move(late));
+    if (Status expired = CheckWaiterNotExpired(next, now_ns); !expired.ok()) {
+      End(next.id, std::move(expired));
       continue;
     }
     // Places share no token: that of one which has ended would go on writing.
@@ -185,13 +185,13 @@ void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
     next.wait_until_ns = 0;
     Index(next);
     ticket_rows_.Put(OrderedNumber(next.id), &before, next);
-    if (next.own_session) sessions_.Prolong(next.session, now_ns);
+    if (next.owns_session) sessions_.Prolong(next.session, now_ns);
     notices_.push_back({next.id, name, {}});
   }
 }
 
 // The leader's timer comes up to a tick later.
-Status Locks::WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const {
+Status Locks::CheckWaiterNotExpired(const Ticket& waiter, std::uint64_t now_ns) const {
   if (waiter.wait_until_ns != 0 && waiter.wait_until_ns <= now_ns) return errors::WaitTimedOut(waiter);
   return sessions_.IsOverdue(waiter.session, now_ns) ? errors::TicketEnded(waiter.lock, "its session is over")
                                                      : Status();
@@ -199,10 +199,10 @@ Status Locks::WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const {
 
 Revision Locks::NextToken(const std::string& name) {
   Lock& lock = locks_[name];
-  const Revision before = std::exchange(lock.newest, timeline_.AllocateRevision());
-  lock_rows_.Put(name, before == 0 ? nullptr : &before, lock.newest);
-  free_.erase(before);
-  return lock.newest;
+  const Revision before = std::exchange(lock.newest_token, timeline_.AllocateRevision());
+  lock_rows_.Put(name, before == 0 ? nullptr : &before, lock.newest_token);
+  free_locks_.erase(before);
+  return lock.newest_token;
 }
 
 void Locks::Index(const Ticket& ticket) {
@@ -219,7 +219,7 @@ void Locks::Index(const Ticket& ticket) {
   }
   lock.waiters.insert(ticket.id);
   waiting_.insert({ThreadOf(ticket), ticket.id});
-  if (ticket.wait_until_ns != 0) limited_.insert({ticket.wait_until_ns, ticket.id});
+  if (ticket.wait_until_ns != 0) wait_deadlines_.insert({ticket.wait_until_ns, ticket.id});
 }
 
 void Locks::Unindex(const Ticket& ticket) {
@@ -230,23 +230,23 @@ void Locks::Unindex(const Ticket& ticket) {
   holding_.erase({ticket.token, ticket.id});
   lock.waiters.erase(ticket.id);
   waiting_.erase({ThreadOf(ticket), ticket.id});
-  limited_.erase({ticket.wait_until_ns, ticket.id});
+  wait_deadlines_.erase({ticket.wait_until_ns, ticket.id});
 }
 
-void Locks::ForgetFreeLocks() {
-  for (; free_.size() > limits_.free_locks; free_.erase(free_.begin())) {
-    const auto [newest, lock] = *free_.begin();
+void Locks::EvictFreeLocks() {
+  for (; free_locks_.size() > limits_.free_locks; free_locks_.erase(free_locks_.begin())) {
+    const auto [newest, lock] = *free_locks_.begin();
     lock_rows_.Erase(lock->first, newest);
     locks_.erase(lock);
-    if (newest < forgotten_) continue;
-    forgotten_row_.Put({}, forgotten_ == 0 ? nullptr : &forgotten_, newest);
-    forgotten_ = newest;
+    if (newest < max_evicted_token_) continue;
+    max_evicted_token_row_.Put({}, max_evicted_token_ == 0 ? nullptr : &max_evicted_token_, newest);
+    max_evicted_token_ = newest;
   }
 }
 
 // ---- reads
 
-bool Locks::IsUsed(std::int64_t session, std::uint64_t call) const {
+bool Locks::IsCallUsed(std::int64_t session, std::uint64_t call) const {
   const auto used = calls_.find(session);
   return used != calls_.end() && used->second.Has(call);
 }
@@ -259,8 +259,8 @@ const Ticket* Locks::Find(TicketId id) const {
 const Ticket* Locks::FindCall(std::int64_t session, std::uint64_t call) const {
   const auto found = by_session_.lower_bound({session, call, 0});
   if (call == 0 || found == by_session_.end()) return nullptr;
-  const auto& [its_session, its_call, id] = *found;
-  return its_session == session && its_call == call ? &ticket(id) : nullptr;
+  const auto& [found_session, found_call, id] = *found;
+  return found_session == session && found_call == call ? &ticket(id) : nullptr;
 }
 
 const Ticket* Locks::FindHolder(Revision token) const {
@@ -280,10 +280,10 @@ const Ticket* Locks::NewestHolder(std::string_view name) const {
 
 Revision Locks::NewestToken(std::string_view name) const {
   const Lock* lock = FindLock(name);
-  return lock == nullptr ? forgotten_ : lock->newest;
+  return lock == nullptr ? max_evicted_token_ : lock->newest_token;
 }
 
-std::vector<const Ticket*> Locks::OfSession(std::int64_t session) const {
+std::vector<const Ticket*> Locks::TicketsOfSession(std::int64_t session) const {
   std::vector<const Ticket*> found;
   for (auto it = by_session_.lower_bound({session, 0, 0}); it != by_session_.end() && std::get<0>(*it) == session;
        ++it) {

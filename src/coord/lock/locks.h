@@ -30,12 +30,12 @@
 namespace quorate::coord {
 
 // Whether `ticket` may hold beside so many holders, which are all like `holder`.
-bool FitsBeside(const Ticket& ticket, const Ticket& holder, std::size_t holders);
+bool IsCompatible(const Ticket& ticket, const Ticket& holder, std::size_t holders);
 
 class Locks {
  public:
   struct Lock {
-    Revision newest = 0;  // token
+    Revision newest_token = 0;  // token
     absl::btree_set<TicketId> holders, waiters;
     std::size_t semaphore_tickets = 0;
     std::uint32_t places = 0;  // that those name
@@ -48,14 +48,14 @@ class Locks {
   // ---- changes. A command first ends all that it ends, then calls Grant: nobody is granted who is about to end.
   // REQUIRES a call that is not used.
   Result<TicketState> Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns);
-  void End(TicketId id, Status why);
-  std::size_t EndLateWaits(std::uint64_t now_ns);  // a bounded number of those that are over
+  void End(TicketId id, Status reason);
+  std::size_t ExpireWaits(std::uint64_t now_ns);  // a bounded number of those that are over
   void OnSessionEnded(std::int64_t session);
-  void UseCall(std::int64_t session, std::uint64_t call);
-  std::vector<LockNotice> Grant(std::uint64_t now_ns);
+  void MarkCallUsed(std::int64_t session, std::uint64_t call);
+  std::vector<LockNotice> GrantPending(std::uint64_t now_ns);
 
   // ---- reads; pointers hold until the next change, null: there is none
-  bool IsUsed(std::int64_t session, std::uint64_t call) const;
+  bool IsCallUsed(std::int64_t session, std::uint64_t call) const;
   const Ticket& ticket(TicketId id) const { return tickets_.at(id); }
   const Ticket* Find(TicketId id) const;
   const Ticket* FindCall(std::int64_t session, std::uint64_t call) const;
@@ -63,10 +63,10 @@ class Locks {
   const Lock* FindLock(std::string_view name) const;
   const Ticket* NewestHolder(std::string_view name) const;
   Revision NewestToken(std::string_view name) const;  // of a forgotten lock, an upper bound
-  std::vector<const Ticket*> OfSession(std::int64_t session) const;
+  std::vector<const Ticket*> TicketsOfSession(std::int64_t session) const;
   TicketInfo Info(const Ticket& ticket, std::uint64_t now_ns) const;
   const ByName& all() const { return locks_; }  // free ones, too
-  bool WaitIsOver(std::uint64_t now_ns) const { return !limited_.empty() && limited_.begin()->first <= now_ns; }
+  bool HasExpiredWait(std::uint64_t now_ns) const { return !wait_deadlines_.empty() && wait_deadlines_.begin()->first <= now_ns; }
 
   static Thread ThreadOf(const Ticket& ticket) { return {ticket.thread, ticket.thread == 0 ? ticket.session : 0}; }
   const absl::btree_set<std::pair<Revision, TicketId>>& holding() const { return holding_; }
@@ -75,23 +75,23 @@ class Locks {
  private:
   void Load();
   Status CheckCapacity(const Ticket& new_ticket, const Lock* lock) const;
-  bool Fits(const Ticket& candidate, const Lock& lock) const;
-  Status WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const;
+  bool CanGrant(const Ticket& candidate, const Lock& lock) const;
+  Status CheckWaiterNotExpired(const Ticket& waiter, std::uint64_t now_ns) const;
   void GrantWaiters(const std::string& name, std::uint64_t now_ns);
   Revision NextToken(const std::string& name);
   void Index(const Ticket& ticket);
   void Unindex(const Ticket& ticket);
-  void ForgetFreeLocks();
+  void EvictFreeLocks();
 
   store::Timeline& timeline_;
   Sessions& sessions_;
   const LockLimits limits_;
-  LockRows<LockRow::kForgotten, Revision> forgotten_row_;
+  LockRows<LockRow::kMaxEvictedToken, Revision> max_evicted_token_row_;
   LockRows<LockRow::kLock, Revision> lock_rows_;
   LockRows<LockRow::kCalls, UsedCalls> call_rows_;
   LockRows<LockRow::kTicket, Ticket> ticket_rows_;
 
-  Revision forgotten_ = 0;
+  Revision max_evicted_token_ = 0;
   ByName locks_;
   absl::btree_map<std::int64_t, UsedCalls> calls_;
   std::map<TicketId, Ticket> tickets_;
@@ -99,11 +99,11 @@ class Locks {
   absl::btree_set<std::tuple<std::int64_t, std::uint64_t, TicketId>> by_session_;  // and call
   absl::btree_set<std::pair<Revision, TicketId>> holding_;                         // by token
   absl::btree_set<std::pair<Thread, TicketId>> waiting_;
-  absl::btree_set<std::pair<std::uint64_t, TicketId>> limited_;  // waiters, by the end of their wait
-  absl::btree_map<Revision, ByName::iterator> free_;             // by newest token
+  absl::btree_set<std::pair<std::uint64_t, TicketId>> wait_deadlines_;  // waiters, by the end of their wait
+  absl::btree_map<Revision, ByName::iterator> free_locks_;             // by newest token
 
   // Of the command that runs.
-  absl::btree_set<std::string> unsettled_;  // locks that a ticket has left
+  absl::btree_set<std::string> locks_to_grant_;  // locks that a ticket has left
   std::vector<LockNotice> notices_;
 };
 

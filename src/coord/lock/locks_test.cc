@@ -16,28 +16,28 @@ class LocksTest : public LockFixture {};
 TEST_F(LocksTest, ReadersAndWritersStandInOneQueue) {
   const Ticket writer = Acquire("l", 1), a = Acquire("l", 2, LockMode::kShared), b = Acquire("l", 3, LockMode::kShared);
   const Ticket second = Acquire("l", 4);
-  EXPECT_EQ(Line("l"), "1|234");
+  EXPECT_EQ(QueueString("l"), "1|234");
   Release(writer);
   const Ticket late = Acquire("l", 5, LockMode::kShared);
   m_.Reopen();
-  EXPECT_EQ(Line("l"), "23|45") << "a reader does not pass a writer";
-  EXPECT_GT(NewsOf(a).ticket.token, writer.token);
-  EXPECT_EQ(NewsOf(a).ticket.token, NewsOf(b).ticket.token);
+  EXPECT_EQ(QueueString("l"), "23|45") << "a reader does not pass a writer";
+  EXPECT_GT(PollTicket(a).ticket.token, writer.token);
+  EXPECT_EQ(PollTicket(a).ticket.token, PollTicket(b).ticket.token);
   Release(second);
-  EXPECT_EQ(Line("l"), "235|") << "unless that gives up";
-  EXPECT_GT(NewsOf(late).ticket.token, NewsOf(a).ticket.token);
+  EXPECT_EQ(QueueString("l"), "235|") << "unless that gives up";
+  EXPECT_GT(PollTicket(late).ticket.token, PollTicket(a).ticket.token);
 }
 
 TEST_F(LocksTest, EachPlaceOfASemaphoreHasItsOwnToken) {
   const Ticket all = Acquire("l", 1), a = Acquire("l", 2, LockMode::kSemaphore), b = Acquire("l", 3, LockMode::kSemaphore);
   Acquire("l", 4, LockMode::kSemaphore);
   Release(all);
-  EXPECT_EQ(Line("l"), "23|4");
-  EXPECT_LT(NewsOf(a).ticket.token, NewsOf(b).ticket.token);
-  AcquireLock wider = Wish("l", 5, LockMode::kSemaphore);
+  EXPECT_EQ(QueueString("l"), "23|4");
+  EXPECT_LT(PollTicket(a).ticket.token, PollTicket(b).ticket.token);
+  AcquireLock wider = MakeAcquire("l", 5, LockMode::kSemaphore);
   wider.places = 3;
-  EXPECT_EQ(TryAcquire(wider).ended.message(), "quorate: semaphore \"l\" is in use with 2 places, not 3");
-  for (const std::int64_t lease : {2, 3, 4}) Do(LeaseRevokeRequest{lease});
+  EXPECT_EQ(TryAcquire(wider).end_status.message(), "quorate: semaphore \"l\" is in use with 2 places, not 3");
+  for (const std::int64_t lease : {2, 3, 4}) Apply(LeaseRevokeRequest{lease});
   EXPECT_NE(TryAcquire(wider).ticket.token, 0);
 }
 
@@ -46,75 +46,75 @@ TEST_F(LocksTest, TokensAreOrderedWithWritesOverCompactionAndRestart) {
   const Ticket first = Acquire("l", 1);
   EXPECT_GT(first.token, before);
   Release(first);
-  EXPECT_TRUE(Do(CompactRequest{before}).status.ok());
+  EXPECT_TRUE(Apply(CompactRequest{before}).status.ok());
   m_.Reopen();
   EXPECT_EQ(m_.Put("k", "w"), first.token + 1);
-  const TokenInfo old = *m_->locks().Check({}, {"l", first.token});
+  const TokenInfo old = *m_->locks().CheckToken({}, {"l", first.token});
   EXPECT_FALSE(old.holds);
-  EXPECT_EQ(old.newest, first.token);
-  EXPECT_FALSE(m_->locks().Check({}, {"l", Acquire("other", 1).token})->holds);
+  EXPECT_EQ(old.newest_token, first.token);
+  EXPECT_FALSE(m_->locks().CheckToken({}, {"l", Acquire("other", 1).token})->holds);
 }
 
 TEST_F(LocksTest, ARepeatGetsItsFirstTicketOrNone) {
-  AcquireLock second = Wish("l", 1), first = second;
+  AcquireLock second = MakeAcquire("l", 1), first = second;
   second.call = 2;
   first.call = 1;
   const Ticket held = TryAcquire(second).ticket, overtaken = TryAcquire(first).ticket;
   m_.Reopen();
   EXPECT_EQ(TryAcquire(second).ticket.token, held.token);
   EXPECT_EQ(TryAcquire(first).ticket.id, overtaken.id);
-  EXPECT_EQ(Line("l"), "1|1") << "two threads with one owner's text exclude each other";
+  EXPECT_EQ(QueueString("l"), "1|1") << "two threads with one owner's text exclude each other";
   EXPECT_TRUE(Release(held));
   EXPECT_FALSE(Release(held));
   m_.Reopen();
-  EXPECT_EQ(ReasonOf(TryAcquire(second).ended), Reason::kTicketEnded);
-  EXPECT_EQ(Refusal(RenewLock{NameOf(held)}), Reason::kTicketEnded);
-  EXPECT_EQ(Line("l"), "1|");
+  EXPECT_EQ(ReasonOf(TryAcquire(second).end_status), Reason::kTicketEnded);
+  EXPECT_EQ(Refusal(RenewLock{RefOf(held)}), Reason::kTicketEnded);
+  EXPECT_EQ(QueueString("l"), "1|");
   first.lock = "other";
-  EXPECT_EQ(TryAcquire(first).ended.code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(TryAcquire(first).end_status.code(), StatusCode::kInvalidArgument);
 }
 
 TEST_F(LocksTest, WhatWasTriedInVainOrGivenUpIsNotGrantedLater) {
   const Ticket held = Acquire("l", 1);
-  AcquireLock attempt = Wish("l", 2);
+  AcquireLock attempt = MakeAcquire("l", 2);
   attempt.no_wait = true;
   attempt.call = 1;
-  EXPECT_EQ(TryAcquire(attempt).ended.message(), "quorate: lock \"l\" is held by ticket 2 of \"o1\"");
+  EXPECT_EQ(TryAcquire(attempt).end_status.message(), "quorate: lock \"l\" is held by ticket 2 of \"o1\"");
   Release(held);
-  EXPECT_EQ(ReasonOf(TryAcquire(attempt).ended), Reason::kTicketEnded);
-  Do(ReleaseLock{{"l", 2, 0, ++attempt.call}});
-  EXPECT_EQ(ReasonOf(TryAcquire(attempt).ended), Reason::kTicketEnded);
-  EXPECT_EQ(Line("l"), "|");
+  EXPECT_EQ(ReasonOf(TryAcquire(attempt).end_status), Reason::kTicketEnded);
+  Apply(ReleaseLock{{"l", 2, 0, ++attempt.call}});
+  EXPECT_EQ(ReasonOf(TryAcquire(attempt).end_status), Reason::kTicketEnded);
+  EXPECT_EQ(QueueString("l"), "|");
 }
 
 TEST_F(LocksTest, NobodyIsGrantedWhoseTimeIsOver) {
   const Ticket held = Acquire("l", 1), dead = Acquire("l", 2);
-  AcquireLock impatient = Wish("l", 3);
-  impatient.wait_ms = 1'000;
-  const Ticket soon = TryAcquire(impatient).ticket;
-  impatient.wait_ms = 10'000;
-  const Ticket later = TryAcquire(impatient).ticket;
-  impatient.wait_ms = UINT64_MAX;
-  TryAcquire(impatient);
-  Lead();
-  EXPECT_EQ(ReasonOf(NewsOf(soon).ended), Reason::kLockBusy);
-  EXPECT_EQ(Line("l"), "1|233");
-  Do(RenewLock{NameOf(later)});
+  AcquireLock with_timeout = MakeAcquire("l", 3);
+  with_timeout.wait_ms = 1'000;
+  const Ticket soon = TryAcquire(with_timeout).ticket;
+  with_timeout.wait_ms = 10'000;
+  const Ticket later = TryAcquire(with_timeout).ticket;
+  with_timeout.wait_ms = UINT64_MAX;
+  TryAcquire(with_timeout);
+  RunLeaderTick();
+  EXPECT_EQ(ReasonOf(PollTicket(soon).end_status), Reason::kLockBusy);
+  EXPECT_EQ(QueueString("l"), "1|233");
+  Apply(RenewLock{RefOf(later)});
   m_.time_ns = 10 * kSecond;
   Release(held);  // before the leader's timer has come
-  EXPECT_THAT(NewsOf(dead).ended.message(), testing::EndsWith("its session is over"));
-  EXPECT_EQ(ReasonOf(NewsOf(later).ended), Reason::kLockBusy);
-  EXPECT_EQ(Line("l"), "3|");
+  EXPECT_THAT(PollTicket(dead).end_status.message(), testing::EndsWith("its session is over"));
+  EXPECT_EQ(ReasonOf(PollTicket(later).end_status), Reason::kLockBusy);
+  EXPECT_EQ(QueueString("l"), "3|");
 }
 
 TEST_F(LocksTest, ASessionOfItsOwnLivesFromTheGrantAndEndsWithTheTicket) {
   const Ticket held = Acquire("l", 1);
-  AcquireLock own = Wish("l", 20);
+  AcquireLock own = MakeAcquire("l", 20);
   own.ttl_ms = 3'000;
   const Ticket waiter = TryAcquire(own).ticket;
   m_.time_ns = 2 * kSecond;
   Release(held);
-  EXPECT_EQ(NewsOf(waiter).ticket.ttl_left_ms, 3'000u);
+  EXPECT_EQ(PollTicket(waiter).ticket.ttl_left_ms, 3'000u);
   Release(waiter);
   EXPECT_FALSE(m_->LastSequence(SessionId(20)).has_value());
   const Ticket again = TryAcquire(own).ticket;
@@ -128,35 +128,35 @@ TEST_F(LocksTest, AnothersTicketIsEndedByBreakingAlone) {
   Acquire("l", 2);
   EXPECT_EQ(Refusal(ReleaseLock{{"l", 2, held.id}}), Reason::kTicketOfAnother);
   EXPECT_EQ(Refusal(RenewLock{{"m", 1, held.id}}), Reason::kTicketOfAnother);
-  EXPECT_EQ(Do(BreakLock{"l", 0, "ann", ""}).status.code(), StatusCode::kInvalidArgument);
-  for (int again = 0; again < 2; ++again) Do(BreakLock{"l", held.id, "ann", "it\nhangs"});
-  EXPECT_EQ(Line("l"), "2|");
-  EXPECT_THAT(NewsOf(held).ended.message(), testing::EndsWith(R"(broken by "ann": "it\x0ahangs")"));
+  EXPECT_EQ(Apply(BreakLock{"l", 0, "ann", ""}).status.code(), StatusCode::kInvalidArgument);
+  for (int again = 0; again < 2; ++again) Apply(BreakLock{"l", held.id, "ann", "it\nhangs"});
+  EXPECT_EQ(QueueString("l"), "2|");
+  EXPECT_THAT(PollTicket(held).end_status.message(), testing::EndsWith(R"(broken by "ann": "it\x0ahangs")"));
   m_.Reopen();
   ASSERT_EQ(List().incidents.size(), 1u);
-  EXPECT_EQ(List().incidents[0].who, "ann");
+  EXPECT_EQ(List().incidents[0].actor, "ann");
 }
 
 TEST_F(LocksTest, WhoAwaitsAtAMemberThatInstallsASnapshotIsTold) {
   MachineHarness behind;
-  const auto teach = [&] {
+  const auto install_snapshot = [&] {
     EXPECT_TRUE(behind.Install(m_.Rows(*m_->OpenSnapshot()), m_->applied(), m_->StateHash()).ok());
   };
   const Ticket held = Acquire("l", 1), waiter = Acquire("l", 2);
-  teach();
+  install_snapshot();
   std::vector<Revision> tokens;
-  behind->locks().Await({}, {"l", waiter.id, true}, [&tokens](const auto& news) { tokens.push_back(news->ticket.token); });
+  behind->locks().Await({}, {"l", waiter.id, true}, [&tokens](const auto& update) { tokens.push_back(update->ticket.token); });
   Release(held);
-  teach();
+  install_snapshot();
   behind->locks().Pump();
-  EXPECT_THAT(tokens, testing::ElementsAre(NewsOf(waiter).ticket.token));
+  EXPECT_THAT(tokens, testing::ElementsAre(PollTicket(waiter).ticket.token));
 }
 
 TEST_F(LocksTest, ListsComeInPages) {
   Acquire("a", 1);
   Acquire("b1", 1);
   Release(Acquire("b2", 1));
-  Do(AddGuard{"b3", "p"});
+  Apply(AddGuard{"b3", "p"});
   Acquire("b4", 1);
   Acquire("c", 1);
   LocksQuery query{"", "b", "", 1, 1};
@@ -176,12 +176,12 @@ TEST_F(LocksTest, AHundredThousandWaitAndAReleaseWakesOne) {
   for (std::size_t i = 0; i < LockLimits().waiters; ++i) {
     m_->locks().Await({}, {"l", Acquire("l", 2).id, true}, [&woken](const auto&) { ++woken; });
   }
-  EXPECT_EQ(TryAcquire(Wish("l", 3)).ended.message(), "quorate: there are 100000 waiters for lock \"l\", which is the limit");
+  EXPECT_EQ(TryAcquire(MakeAcquire("l", 3)).end_status.message(), "quorate: there are 100000 waiters for lock \"l\", which is the limit");
   Release(held);
   EXPECT_EQ(woken, 1u);
-  Do(LeaseRevokeRequest{2});
+  Apply(LeaseRevokeRequest{2});
   EXPECT_EQ(woken, LockLimits().waiters);
-  EXPECT_EQ(Line("l"), "|");
+  EXPECT_EQ(QueueString("l"), "|");
 }
 
 class SmallLockLimitsTest : public LockFixture {
@@ -191,30 +191,30 @@ class SmallLockLimitsTest : public LockFixture {
 
 TEST_F(SmallLockLimitsTest, NothingGrowsWithoutBound) {
   const Ticket a = Acquire("a", 1), b = Acquire("b", 1);
-  EXPECT_EQ(Refusal(Wish("c", 1)), Reason::kLockLimit);
-  Do(BreakLock{"b", 0, "", "first"});
+  EXPECT_EQ(Refusal(MakeAcquire("c", 1)), Reason::kLockLimit);
+  Apply(BreakLock{"b", 0, "", "first"});
   const Ticket c = Acquire("c", 1);
   Release(c);
   Release(a);
   for (const char* why : {"second", "third"}) {
     m_.Reopen();
-    EXPECT_TRUE(Do(AddGuard{"a", "p"}).status.ok());
+    EXPECT_TRUE(Apply(AddGuard{"a", "p"}).status.ok());
     EXPECT_EQ(Refusal(AddGuard{"a", "q"}), Reason::kLockLimit);
-    Do(RemoveGuard{"a", "p", "", why});
+    Apply(RemoveGuard{"a", "p", "", why});
   }
-  EXPECT_EQ(List("c").locks[0].newest, c.token);
-  EXPECT_EQ(List("a").locks[0].newest, b.token) << "of a lock that is forgotten, a bound";
+  EXPECT_EQ(List("c").locks[0].newest_token, c.token);
+  EXPECT_EQ(List("a").locks[0].newest_token, b.token) << "of a lock that is forgotten, a bound";
   ASSERT_EQ(List().incidents.size(), 2u);
-  EXPECT_EQ(List().incidents[0].why + List().incidents[1].why, "firstthird");
+  EXPECT_EQ(List().incidents[0].reason + List().incidents[1].reason, "firstthird");
 }
 
 // A change here is a change of the format on disk.
 TEST_F(SmallLockLimitsTest, GoldenBytesOfTheRows) {
   Release(Acquire("a", 1));
   Acquire("b", 1);
-  Do(BreakLock{"b", 0, "w", "y"});
-  Do(AddGuard{"l", "p"});
-  Do(AcquireLock{"l", "o", 1, 0, 3, 4, LockMode::kSemaphore, 5});
+  Apply(BreakLock{"b", 0, "w", "y"});
+  Apply(AddGuard{"l", "p"});
+  Apply(AcquireLock{"l", "o", 1, 0, 3, 4, LockMode::kSemaphore, 5});
   std::vector<std::string> rows;
   for (const replica::SnapshotRow& row : m_.Rows(*m_->OpenSnapshot())) {
     if (row.table == 7) rows.push_back(row.key[0] + Hex(row.key.substr(1)) + " " + Hex(row.value.view()));
@@ -228,14 +228,14 @@ TEST_F(SmallLockLimitsTest, GoldenBytesOfTheRows) {
 TEST(UsedCallsTest, IsASetThatForgetsOnlyItsOldestGaps) {
   EXPECT_TRUE(rc::check([](const std::vector<std::uint8_t>& calls) {
     UsedCalls used;
-    std::set<std::uint64_t> right;
+    std::set<std::uint64_t> expected;
     for (const std::uint64_t call : calls) {
-      if (right.insert(call % 32 + 1).second) used.Add(call % 32 + 1);
+      if (expected.insert(call % 32 + 1).second) used.Add(call % 32 + 1);
     }
     std::size_t runs = 0;
     for (std::uint64_t call = 0; call < 40; ++call) {
-      RC_ASSERT(used.Has(call) == right.contains(call));
-      if (right.contains(call) && !right.contains(call + 1)) ++runs;
+      RC_ASSERT(used.Has(call) == expected.contains(call));
+      if (expected.contains(call) && !expected.contains(call + 1)) ++runs;
     }
     RC_ASSERT(used.runs.size() == runs);
   }));

@@ -25,7 +25,7 @@ class LockFixture : public testing::Test {
     return options;
   }
 
-  CommandOutcome Do(CommandBody body, Envelope envelope = {}) {
+  CommandOutcome Apply(CommandBody body, Envelope envelope = {}) {
     envelope.cluster_time_ns = m_.time_ns;
     envelope.principal = user_;
     envelope.auth_revision = m_->auth().revision();
@@ -34,9 +34,9 @@ class LockFixture : public testing::Test {
     return outcome;
   }
   Reason Refusal(CommandBody body, Envelope envelope = {}) {
-    return ReasonOf(Do(std::move(body), std::move(envelope)).status);
+    return ReasonOf(Apply(std::move(body), std::move(envelope)).status);
   }
-  static AcquireLock Wish(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
+  static AcquireLock MakeAcquire(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
     return {.lock = std::move(lock),
             .owner = Numbered("o", session),
             .session = session,
@@ -44,22 +44,22 @@ class LockFixture : public testing::Test {
             .places = mode == LockMode::kSemaphore ? 2U : 0U};
   }
   TicketState TryAcquire(const AcquireLock& acquire) {
-    const CommandOutcome outcome = Do(acquire);
+    const CommandOutcome outcome = Apply(acquire);
     return outcome.status.ok() ? std::get<TicketState>(outcome.body) : TicketState{outcome.status, {}};
   }
   Ticket Acquire(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
-    const TicketState state = TryAcquire(Wish(std::move(lock), session, mode));
-    EXPECT_EQ(state.ended.message(), "");
+    const TicketState state = TryAcquire(MakeAcquire(std::move(lock), session, mode));
+    EXPECT_EQ(state.end_status.message(), "");
     return state.ticket;
   }
-  static TicketName NameOf(const Ticket& ticket) { return {ticket.lock, ticket.session, ticket.id}; }
-  bool Release(const Ticket& ticket) { return std::get<LocksChanged>(Do(ReleaseLock{NameOf(ticket)}).body).count == 1; }
+  static TicketRef RefOf(const Ticket& ticket) { return {ticket.lock, ticket.session, ticket.id}; }
+  bool Release(const Ticket& ticket) { return std::get<LocksChanged>(Apply(ReleaseLock{RefOf(ticket)}).body).count == 1; }
 
   LockList List(std::string lock = {}) {
     return *m_->locks().List(ServerIdentity(), {std::move(lock), "", "", 99, 99, true});
   }
   // The sessions that hold, a bar, those that wait.
-  std::string Line(const std::string& lock) {
+  std::string QueueString(const std::string& lock) {
     const LockInfo info = List(lock).locks.at(0);
     std::string line;
     for (const Ticket& ticket : info.holders) line += std::to_string(ticket.session);
@@ -68,19 +68,19 @@ class LockFixture : public testing::Test {
     return line;
   }
   // Of a ticket that was granted or has ended.
-  TicketState NewsOf(const Ticket& ticket) {
+  TicketState PollTicket(const Ticket& ticket) {
     std::optional<Result<TicketState>> result;
-    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&result](const auto& news) { result = news; });
-    m_->locks().Stop({ticket.id});
+    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&result](const auto& update) { result = update; });
+    m_->locks().CancelAwait({ticket.id});
     return result->ok() ? **result : TicketState{result->status(), {}};
   }
   // What a leader does by itself in a second.
-  void Lead() {
+  void RunLeaderTick() {
     consensus::Leadership leadership;
     leadership.role = consensus::Role::kLeader;
     m_->OnLeadership(leadership, m_.time_ns);
     m_.time_ns += kSecond;
-    for (Command& command : m_->Due(m_.time_ns)) Do(std::move(command.body));
+    for (Command& command : m_->Due(m_.time_ns)) Apply(std::move(command.body));
   }
 
   MachineHarness m_;

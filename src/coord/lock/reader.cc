@@ -31,10 +31,10 @@ void LockReader::OnNotice(LockNotice notice) {
   const TicketId ticket = notice.ticket;
   const auto listener = listeners_.lower_bound({ticket, 0});
   if (listener != listeners_.end() && listener->first.first == ticket) changed_.push_back(ticket);
-  if (notice.ended.ok()) return;
-  ends_.emplace(ticket, std::move(notice));
+  if (notice.end_status.ok()) return;
+  end_notices_.emplace(ticket, std::move(notice));
   end_notice_order_.push_back(ticket);
-  if (changed_.empty()) ForgetOldEnds();
+  if (changed_.empty()) TrimEndNotices();
 }
 
 void LockReader::Pump() {
@@ -42,44 +42,44 @@ void LockReader::Pump() {
   std::vector<std::pair<TicketCallback, TicketState>> due;  // who is told may ask again at once
   for (const TicketId ticket : std::exchange(changed_, {})) {
     for (auto it = listeners_.lower_bound({ticket, 0}); it != listeners_.end() && it->first.first == ticket;) {
-      std::optional<TicketState> news = News(it->second.query);
-      if (!news) {
+      std::optional<TicketState> update = FindUpdate(it->second.query);
+      if (!update) {
         ++it;
         continue;
       }
-      due.emplace_back(std::move(it->second.callback), *std::move(news));
+      due.emplace_back(std::move(it->second.callback), *std::move(update));
       it = listeners_.erase(it);
     }
   }
-  ForgetOldEnds();
-  for (auto& [callback, news] : due) callback(std::move(news));
+  TrimEndNotices();
+  for (auto& [callback, update] : due) callback(std::move(update));
 }
 
-void LockReader::ForgetOldEnds() {
-  for (; end_notice_order_.size() > kEndNoticesMax; end_notice_order_.pop_front()) ends_.erase(end_notice_order_.front());
+void LockReader::TrimEndNotices() {
+  for (; end_notice_order_.size() > kEndNoticesMax; end_notice_order_.pop_front()) end_notices_.erase(end_notice_order_.front());
 }
 
-std::optional<TicketState> LockReader::News(const AwaitTicket& query) const {
+std::optional<TicketState> LockReader::FindUpdate(const AwaitTicket& query) const {
   const Ticket* ticket = state_->locks.Find(query.ticket);
   if (ticket == nullptr) {
-    const auto end = ends_.find(query.ticket);
-    const bool known = end != ends_.end() && end->second.lock == query.lock;
-    return TicketState{known ? end->second.ended : errors::TicketUnknown(query.lock), {}};
+    const auto end = end_notices_.find(query.ticket);
+    const bool known = end != end_notices_.end() && end->second.lock == query.lock;
+    return TicketState{known ? end->second.end_status : errors::TicketUnknown(query.lock), {}};
   }
-  if (!query.or_grant || ticket->token == 0) return std::nullopt;
+  if (!query.notify_on_grant || ticket->token == 0) return std::nullopt;
   return TicketState{{}, state_->locks.Info(*ticket, state_->cluster_time.known())};
 }
 
-void LockReader::Await(const Identity& who, AwaitTicket query, TicketCallback callback) {
-  if (const Status may = state_->access.CheckSeesLock(who, query.lock); !may.ok()) return callback(may);
+void LockReader::Await(const Identity& identity, AwaitTicket query, TicketCallback callback) {
+  if (const Status permission = state_->access.CheckSeesLock(identity, query.lock); !permission.ok()) return callback(permission);
   const Ticket* ticket = state_->locks.Find(query.ticket);
-  if (ticket != nullptr && ticket->lock != query.lock) return callback(errors::TicketOfAnother(*ticket));
-  if (std::optional<TicketState> news = News(query)) return callback(*std::move(news));
+  if (ticket != nullptr && ticket->lock != query.lock) return callback(errors::TicketNotOwned(*ticket));
+  if (std::optional<TicketState> update = FindUpdate(query)) return callback(*std::move(update));
   const std::pair key(query.ticket, query.listener);
   listeners_.emplace(key, Listener{std::move(query), std::move(callback)});
 }
 
-void LockReader::Stop(const StopAwaiting& stop) {
+void LockReader::CancelAwait(const CancelAwaitTicket& stop) {
   const auto listener = listeners_.extract(std::pair(stop.ticket, stop.listener));
   if (listener) listener.mapped().callback(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
 }
@@ -93,41 +93,41 @@ std::size_t LockReader::waiters() const {
   return state_->locks.waiting().size();
 }
 
-Result<TokenInfo> LockReader::Check(const Identity& who, const TokenQuery& query) const {
+Result<TokenInfo> LockReader::CheckToken(const Identity& identity, const TokenQuery& query) const {
   RETURN_IF_ERROR(CheckLockName(query.lock));
-  RETURN_IF_ERROR(state_->access.CheckSeesLock(who, query.lock));
+  RETURN_IF_ERROR(state_->access.CheckSeesLock(identity, query.lock));
   const Ticket* holder = state_->locks.FindHolder(query.token);
   const bool holds = holder != nullptr && holder->lock == query.lock;
   return TokenInfo{holds, holds && holder->mode != LockMode::kShared, state_->locks.NewestToken(query.lock)};
 }
 
-Result<LockList> LockReader::List(const Identity& who, const LocksQuery& query) const {
+Result<LockList> LockReader::List(const Identity& identity, const LocksQuery& query) const {
   const Access& access = state_->access;
-  RETURN_IF_ERROR(access.CheckUser(who));
+  RETURN_IF_ERROR(access.CheckUser(identity));
   LockList list;
   if (query.lock.empty()) {
-    ListPage(who, query, &list);
+    ListPage(identity, query, &list);
   } else {
     RETURN_IF_ERROR(CheckLockName(query.lock));
-    RETURN_IF_ERROR(access.CheckSeesLock(who, query.lock));
+    RETURN_IF_ERROR(access.CheckSeesLock(identity, query.lock));
     list.locks.push_back(MakeLockInfo(query.lock, query.tickets_max));
   }
   if (!query.incidents) return list;
   for (const auto& [number, incident] : state_->incidents.all()) {
     const bool matches = query.lock.empty() ? incident.lock.starts_with(query.prefix) : incident.lock == query.lock;
-    if (matches && access.CheckSeesLock(who, incident.lock).ok()) list.incidents.push_back(incident);
+    if (matches && access.CheckSeesLock(identity, incident.lock).ok()) list.incidents.push_back(incident);
   }
   return list;
 }
 
-void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList* list) const {
+void LockReader::ListPage(const Identity& identity, const LocksQuery& query, LockList* list) const {
   const std::string from = std::max(query.prefix, query.after + '\0');
   std::set<std::string> names;
   const auto gather = [&](const auto& by_name, const auto& in_use) {
     std::size_t count = 0;  // one more than a page tells that there are more
     for (auto it = by_name.lower_bound(from); it != by_name.end() && count <= query.locks_max; ++it) {
       if (!it->first.starts_with(query.prefix)) break;
-      if (!in_use(it->second) || !state_->access.CheckSeesLock(who, it->first).ok()) continue;
+      if (!in_use(it->second) || !state_->access.CheckSeesLock(identity, it->first).ok()) continue;
       names.insert(it->first);
       ++count;
     }
@@ -136,7 +136,7 @@ void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList
   gather(state_->guards.prefixes_by_lock(), [](const auto&) { return true; });
   consul::VisitLocks(*state_->consul, from, [&, count = std::size_t{0}](std::string name) mutable {
     if (!name.starts_with(query.prefix)) return false;
-    if (!state_->access.CheckSeesLock(who, name).ok()) return true;
+    if (!state_->access.CheckSeesLock(identity, name).ok()) return true;
     names.insert(std::move(name));
     return ++count <= query.locks_max;
   });
@@ -153,10 +153,10 @@ LockInfo LockReader::MakeLockInfo(std::string_view name, std::size_t tickets_max
   const Locks& locks = state_->locks;
   LockInfo info;
   info.name = name;
-  info.newest = locks.NewestToken(name);
+  info.newest_token = locks.NewestToken(name);
   const Guards::Index& guards = state_->guards.prefixes_by_lock();
-  if (const auto own = guards.find(name); own != guards.end())
-    info.guards.assign(own->second.begin(), own->second.end());
+  if (const auto found = guards.find(name); found != guards.end())
+    info.guards.assign(found->second.begin(), found->second.end());
   const auto add_tickets = [&](const absl::btree_set<TicketId>& ids, std::vector<TicketInfo>* listed) {
     for (auto id = ids.begin(); id != ids.end() && listed->size() < tickets_max; ++id) {
       listed->push_back(locks.Info(locks.ticket(*id), state_->cluster_time.known()));

@@ -33,10 +33,10 @@ class LockReader {
   void OnNotice(LockNotice notice);
   void Pump();
 
-  Result<TokenInfo> Check(const Identity& who, const TokenQuery& query) const;
-  Result<LockList> List(const Identity& who, const LocksQuery& query) const;
-  void Await(const Identity& who, AwaitTicket query, TicketCallback callback);
-  void Stop(const StopAwaiting& stop);
+  Result<TokenInfo> CheckToken(const Identity& identity, const TokenQuery& query) const;
+  Result<LockList> List(const Identity& identity, const LocksQuery& query) const;
+  void Await(const Identity& identity, AwaitTicket query, TicketCallback callback);
+  void CancelAwait(const CancelAwaitTicket& stop);
 
   std::size_t listeners() const { return listeners_.size(); }
   std::size_t holders() const;
@@ -48,16 +48,16 @@ class LockReader {
     TicketCallback callback;
   };
 
-  std::optional<TicketState> News(const AwaitTicket& query) const;
-  void ForgetOldEnds();
-  void ListPage(const Identity& who, const LocksQuery& query, LockList* list) const;
+  std::optional<TicketState> FindUpdate(const AwaitTicket& query) const;
+  void TrimEndNotices();
+  void ListPage(const Identity& identity, const LocksQuery& query, LockList* list) const;
   LockInfo MakeLockInfo(std::string_view name, std::size_t tickets_max) const;
 
   const State* state_;
   std::multimap<std::pair<TicketId, std::uint64_t>, Listener> listeners_;
   std::vector<TicketId> changed_;  // of those that somebody awaits
   // Why tickets have ended lately: who was told "it waits" may ask a moment too late.
-  std::map<TicketId, LockNotice> ends_;
+  std::map<TicketId, LockNotice> end_notices_;
   std::deque<TicketId> end_notice_order_;
 };
 

@@ -19,7 +19,7 @@
 namespace quorate::coord {
 
 enum class LockRow : char {
-  kForgotten = 'f',  // -> no token of a lock without a row is higher
+  kMaxEvictedToken = 'f',  // -> no token of a lock without a row is higher
   kGuard = 'g',      // the Guard's fields -> Guard
   kIncident = 'i',   // number -> LockIncident
   kLock = 'l',       // name -> its newest token
@@ -36,7 +36,7 @@ template <>
 inline constexpr auto kFields<Guard> = std::tuple(&Guard::prefix, &Guard::lock);
 template <>
 inline constexpr auto kFields<LockIncident> =
-    std::tuple(&LockIncident::kind, &LockIncident::lock, &LockIncident::what, &LockIncident::who, &LockIncident::why,
+    std::tuple(&LockIncident::kind, &LockIncident::lock, &LockIncident::description, &LockIncident::actor, &LockIncident::reason,
                &LockIncident::user, &LockIncident::wall_time_ns);
 template <>
 inline constexpr auto kFields<UsedCalls::Run> = std::tuple(&UsedCalls::Run::first, &UsedCalls::Run::last);
@@ -44,7 +44,7 @@ template <>
 inline constexpr auto kFields<UsedCalls> = std::tuple(&UsedCalls::runs);
 template <>
 inline constexpr auto kFields<Ticket> = std::tuple(
-    &Ticket::lock, &Ticket::owner, &Ticket::user, &Ticket::session, &Ticket::own_session, &Ticket::call,
+    &Ticket::lock, &Ticket::owner, &Ticket::user, &Ticket::session, &Ticket::owns_session, &Ticket::call,
     &Ticket::thread, &Ticket::mode, &Ticket::places, &Ticket::since_ns, &Ticket::wait_until_ns, &Ticket::token);
 
 // The rows of one kind, each by the rest of its key.
@@ -63,16 +63,16 @@ class LockRows {
     });
   }
   // `before`: what the row holds; null if there is none.
-  void Put(std::string_view rest, const Value* before, const Value& value) {
-    if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(rest), Bytes(EncodeFieldsRow(value)));
-    tables_.Replace(store::Table::kLock, Key(rest), EncodeFieldsRow(*before), Bytes(EncodeFieldsRow(value)));
+  void Put(std::string_view key_suffix, const Value* before, const Value& value) {
+    if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(key_suffix), Bytes(EncodeFieldsRow(value)));
+    tables_.Replace(store::Table::kLock, Key(key_suffix), EncodeFieldsRow(*before), Bytes(EncodeFieldsRow(value)));
   }
-  void Erase(std::string_view rest, const Value& before) {
-    tables_.Erase(store::Table::kLock, Key(rest), EncodeFieldsRow(before));
+  void Erase(std::string_view key_suffix, const Value& before) {
+    tables_.Erase(store::Table::kLock, Key(key_suffix), EncodeFieldsRow(before));
   }
 
  private:
-  static std::string Key(std::string_view rest) { return std::string(1, static_cast<char>(kRow)).append(rest); }
+  static std::string Key(std::string_view key_suffix) { return std::string(1, static_cast<char>(kRow)).append(key_suffix); }
 
   Tables& tables_;
 };

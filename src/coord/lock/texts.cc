@@ -8,7 +8,7 @@ namespace {
 constexpr std::size_t kQuotedBytesMax = 100;
 constexpr std::size_t kCycleTicketsMax = 12;  // clients take errors of a few KiB
 
-std::string InQuotes(std::string_view bytes, bool utf8) {
+std::string Quote(std::string_view bytes, bool utf8) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : bytes) {
@@ -28,10 +28,10 @@ std::string InQuotes(std::string_view bytes, bool utf8) {
 }  // namespace
 
 std::string QuoteName(std::string_view text) {
-  return InQuotes(text, true);
+  return Quote(text, true);
 }
 std::string QuoteKey(std::string_view bytes) {
-  return InQuotes(bytes, false);
+  return Quote(bytes, false);
 }
 
 std::string Describe(const Ticket& ticket) {
@@ -48,10 +48,10 @@ std::string DescribeCycle(const std::vector<const Ticket*>& cycle) {
   return text;
 }
 
-Status CheckSize(std::string_view what, std::string_view text, std::size_t least, std::size_t most) {
-  if (text.size() >= least && text.size() <= most) return {};
-  return Status::InvalidArgument("quorate: " + std::string(what) + " must have " + std::to_string(least) + " to " +
-                                 std::to_string(most) + " bytes, and has " + std::to_string(text.size()));
+Status CheckSize(std::string_view field_name, std::string_view text, std::size_t min, std::size_t max) {
+  if (text.size() >= min && text.size() <= max) return {};
+  return Status::InvalidArgument("quorate: " + std::string(field_name) + " must have " + std::to_string(min) + " to " +
+                                 std::to_string(max) + " bytes, and has " + std::to_string(text.size()));
 }
 
 Status CheckLockName(std::string_view lock) {
@@ -71,25 +71,25 @@ Status WaitTimedOut(const Ticket& waiter) {
 Status Deadlock(const std::string& cycle) {
   return Make(Reason::kDeadlock, StatusCode::kAborted, "quorate: deadlock: " + cycle);
 }
-Status TicketEnded(std::string_view lock, const std::string& why) {
+Status TicketEnded(std::string_view lock, const std::string& reason) {
   return Make(Reason::kTicketEnded, StatusCode::kNotFound,
-              "quorate: the ticket for lock " + QuoteName(lock) + " has ended: " + why);
+              "quorate: the ticket for lock " + QuoteName(lock) + " has ended: " + reason);
 }
 Status TicketUnknown(std::string_view lock) {
   return TicketEnded(lock, "it neither holds nor waits");
 }
-Status TicketOfAnother(const Ticket& ticket) {
+Status TicketNotOwned(const Ticket& ticket) {
   return Make(Reason::kTicketOfAnother, StatusCode::kPermissionDenied,
               "quorate: ticket " + std::to_string(ticket.id) + " is of another session, lock or user");
 }
-Status LockLimit(std::size_t limit, std::string_view of) {
+Status LockLimit(std::size_t limit, std::string_view resource) {
   return Make(Reason::kLockLimit, StatusCode::kResourceExhausted,
-              "quorate: there are " + std::to_string(limit) + " " + std::string(of) + ", which is the limit");
+              "quorate: there are " + std::to_string(limit) + " " + std::string(resource) + ", which is the limit");
 }
-Status Fenced(const std::string& why, Revision given, Revision current) {
+Status Fenced(const std::string& reason, Revision given, Revision current) {
   const auto text = [](Revision token) { return token == 0 ? "none" : std::to_string(token); };
   return Make(Reason::kFenced, StatusCode::kFailedPrecondition,
-              "quorate: fenced: " + why + ": token given " + text(given) + ", token current " + text(current));
+              "quorate: fenced: " + reason + ": token given " + text(given) + ", token current " + text(current));
 }
 
 }  // namespace errors

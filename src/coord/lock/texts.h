@@ -20,7 +20,7 @@ std::string QuoteKey(std::string_view bytes);
 std::string Describe(const Ticket& ticket);
 std::string DescribeCycle(const std::vector<const Ticket*>& cycle);  // as in EndDeadlock
 
-Status CheckSize(std::string_view what, std::string_view text, std::size_t least, std::size_t most);
+Status CheckSize(std::string_view field_name, std::string_view text, std::size_t min, std::size_t max);
 Status CheckLockName(std::string_view lock);
 
 namespace errors {
@@ -28,12 +28,12 @@ namespace errors {
 Status LockBusy(const Ticket& holder);
 Status WaitTimedOut(const Ticket& waiter);
 Status Deadlock(const std::string& cycle);
-Status TicketEnded(std::string_view lock, const std::string& why);
+Status TicketEnded(std::string_view lock, const std::string& reason);
 Status TicketUnknown(std::string_view lock);
-Status TicketOfAnother(const Ticket& ticket);
-Status LockLimit(std::size_t limit, std::string_view of);
+Status TicketNotOwned(const Ticket& ticket);
+Status LockLimit(std::size_t limit, std::string_view resource);
 // `given`, `current`: 0 for none.
-Status Fenced(const std::string& why, Revision given, Revision current);
+Status Fenced(const std::string& reason, Revision given, Revision current);
 
 }  // namespace errors
 }  // namespace quorate::coord

@@ -35,7 +35,7 @@ struct Ticket {
   TicketId id = 0;
   std::string lock, owner, user;
   std::int64_t session = 0;
-  bool own_session = false;  // which was opened for it, and ends with it
+  bool owns_session = false;  // which was opened for it, and ends with it
   std::uint64_t call = 0;
   std::uint64_t thread = 0;
   LockMode mode = LockMode::kExclusive;
@@ -48,7 +48,7 @@ struct TicketInfo : Ticket {
   std::uint64_t age_ms = 0, ttl_ms = 0, ttl_left_ms = 0, wait_left_ms = 0;
 };
 struct TicketState {
-  Status ended;  // ok: it waits or holds
+  Status end_status;  // ok: it waits or holds
   TicketInfo ticket;
 };
 
@@ -56,7 +56,7 @@ struct TicketState {
 struct LockNotice {
   TicketId ticket = 0;
   std::string lock;
-  Status ended;  // ok: granted, or released
+  Status end_status;  // ok: granted, or released
 };
 
 // ---- commands
@@ -72,33 +72,33 @@ struct AcquireLock {  // TicketState
   bool no_wait = false;
   std::uint64_t wait_ms = 0;  // 0: no limit
 };
-struct TicketName {
+struct TicketRef {
   std::string lock;
   std::int64_t session = 0;
   TicketId ticket = 0;
   std::uint64_t call = 0;  // where the ticket is not known
 };
 struct RenewLock {  // TicketState
-  TicketName of;
+  TicketRef ref;
 };
 struct ReleaseLock {
-  TicketName of;
+  TicketRef ref;
 };
 struct BreakLock {
   std::string lock;
   TicketId ticket = 0;  // 0: all holders
-  std::string who, why;
+  std::string actor, reason;
 };
 struct AddGuard {
   std::string lock, prefix;
 };
 struct RemoveGuard {
-  std::string lock, prefix, who, why;
+  std::string lock, prefix, actor, reason;
 };
-struct EndWaits {};  // the leader's timer found some past their limit
+struct ExpireLockWaits {};  // the leader's timer found some past their limit
 // A waiter, the holder that it waits for, the waiter of that one's thread, and so on round. The first one ends, if all
 // are still what they were.
-struct EndDeadlock {
+struct ResolveDeadlock {
   std::vector<TicketId> cycle;
 };
 struct LocksChanged {
@@ -114,13 +114,13 @@ struct TokenQuery {  // TokenInfo
 struct TokenInfo {
   bool holds = false;
   bool may_write = false;
-  Revision newest = 0;
+  Revision newest_token = 0;
 };
 
 struct LockIncident {
   enum class Kind : std::uint8_t { kBroken = 1, kForcedWrite = 2, kKeysExpired = 3, kUnguarded = 4, kDeadlock = 5 };
   Kind kind = Kind::kBroken;
-  std::string lock, what, who, why, user;
+  std::string lock, description, actor, reason, user;
   std::int64_t wall_time_ns = 0;
 };
 
@@ -133,7 +133,7 @@ struct LocksQuery {  // LockList
 };
 struct LockInfo {
   std::string name;
-  Revision newest = 0;
+  Revision newest_token = 0;
   std::size_t holder_count = 0, waiter_count = 0;
   std::vector<TicketInfo> holders, waiters;
   std::vector<std::string> guards;
@@ -148,11 +148,11 @@ struct LockList {
 struct AwaitTicket {  // TicketState
   std::string lock;
   TicketId ticket = 0;
-  bool or_grant = false;
+  bool notify_on_grant = false;
   std::uint64_t listener = 0;  // drawn by who asks
 };
 // That question is answered CANCELLED, if it is still open.
-struct StopAwaiting {  // std::monostate
+struct CancelAwaitTicket {  // std::monostate
   TicketId ticket = 0;
   std::uint64_t listener = 0;
 };

@@ -18,28 +18,28 @@ struct UsedCalls {
   };
 
   bool Has(std::uint64_t call) const {
-    const std::size_t at = PlaceOf(call);
-    return at < runs.size() && runs[at].first <= call;
+    const std::size_t index = RunIndexOf(call);
+    return index < runs.size() && runs[index].first <= call;
   }
   // REQUIRES !Has(call)
   void Add(std::uint64_t call) {
-    const std::size_t at = PlaceOf(call);
-    runs.insert(runs.begin() + static_cast<std::ptrdiff_t>(at), {call, call});
-    if (at + 1 < runs.size() && runs[at + 1].first == call + 1) JoinNext(at);
-    if (at > 0 && runs[at - 1].last + 1 == call) JoinNext(at - 1);
-    if (runs.size() > kRunsMax) JoinNext(0);
+    const std::size_t index = RunIndexOf(call);
+    runs.insert(runs.begin() + static_cast<std::ptrdiff_t>(index), {call, call});
+    if (index + 1 < runs.size() && runs[index + 1].first == call + 1) MergeWithNext(index);
+    if (index > 0 && runs[index - 1].last + 1 == call) MergeWithNext(index - 1);
+    if (runs.size() > kRunsMax) MergeWithNext(0);
   }
 
   std::vector<Run> runs;  // ascending, with gaps between
 
  private:
-  std::size_t PlaceOf(std::uint64_t call) const {
-    const auto run = std::partition_point(runs.begin(), runs.end(), [call](const Run& one) { return one.last < call; });
+  std::size_t RunIndexOf(std::uint64_t call) const {
+    const auto run = std::partition_point(runs.begin(), runs.end(), [call](const Run& candidate) { return candidate.last < call; });
     return static_cast<std::size_t>(run - runs.begin());
   }
-  void JoinNext(std::size_t at) {
-    runs[at].last = runs[at + 1].last;
-    runs.erase(runs.begin() + static_cast<std::ptrdiff_t>(at) + 1);
+  void MergeWithNext(std::size_t index) {
+    runs[index].last = runs[index + 1].last;
+    runs.erase(runs.begin() + static_cast<std::ptrdiff_t>(index) + 1);
   }
 };
 

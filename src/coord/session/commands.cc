@@ -26,27 +26,27 @@ auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End
 }
 
 // Where there is no such one, that is the answer.
-Status AdmitEnd(std::int64_t id, SessionRecord::Kind kind, const Execution& run) {
+Status AuthorizeSessionEnd(std::int64_t id, SessionRecord::Kind kind, const Execution& run) {
   const Sessions& sessions = run.state.sessions;
-  return sessions.Exists(id) && sessions.record(id).kind == kind ? AdmitEndOfSession(id, run) : Status();
+  return sessions.Exists(id) && sessions.record(id).kind == kind ? AuthorizeSessionRelease(id, run) : Status();
 }
 
 }  // namespace
 
-void AddTouches(const LeaseRevokeRequest& revoke, Touches* touches) {
-  touches->EndsKeysOf(revoke.id);
+void AddKeyAccesses(const LeaseRevokeRequest& revoke, KeyAccesses* accesses) {
+  accesses->DeletesSessionKeys(revoke.id);
 }
-void AddTouches(const LeaseRenewRequest& renew, Touches* touches) {
-  touches->KeepsKeysOf(renew.id);
+void AddKeyAccesses(const LeaseRenewRequest& renew, KeyAccesses* accesses) {
+  accesses->KeepsSessionKeys(renew.id);
 }
-void AddTouches(const ExpireRequest& expire, Touches* touches) {
-  for (const std::int64_t lease : expire.leases) touches->EndsKeysOf(lease);
+void AddKeyAccesses(const ExpireRequest& expire, KeyAccesses* accesses) {
+  for (const std::int64_t lease : expire.leases) accesses->DeletesSessionKeys(lease);
 }
-void AddTouches(const CloseSessionRequest& close, Touches* touches) {
-  touches->EndsKeysOf(static_cast<std::int64_t>(close.id.value));
+void AddKeyAccesses(const CloseSessionRequest& close, KeyAccesses* accesses) {
+  accesses->DeletesSessionKeys(static_cast<std::int64_t>(close.id.value));
 }
-void AddTouches(const RenewSessionsRequest& renew, Touches* touches) {
-  for (const SessionId id : renew.ids) touches->KeepsKeysOf(static_cast<std::int64_t>(id.value));
+void AddKeyAccesses(const RenewSessionsRequest& renew, KeyAccesses* accesses) {
+  for (const SessionId id : renew.ids) accesses->KeepsSessionKeys(static_cast<std::int64_t>(id.value));
 }
 
 std::uint64_t AddsBytes(const LeaseGrantRequest&) {
@@ -58,7 +58,7 @@ Result<LeaseGrantResponse> Execute(const LeaseGrantRequest& grant, const Executi
 }
 
 Result<LeaseRevokeResponse> Execute(const LeaseRevokeRequest& revoke, const Execution& run) {
-  RETURN_IF_ERROR(AdmitEnd(revoke.id, SessionRecord::Kind::kLease, run));
+  RETURN_IF_ERROR(AuthorizeSessionEnd(revoke.id, SessionRecord::Kind::kLease, run));
   return EndSessions({revoke.id}, run, [&] { return run.state.sessions.Revoke(revoke); });
 }
 
@@ -89,7 +89,7 @@ Result<OpenSessionResponse> Execute(const OpenSessionRequest& open, const Execut
 
 Result<CloseSessionResponse> Execute(const CloseSessionRequest& close, const Execution& run) {
   const auto id = static_cast<std::int64_t>(close.id.value);
-  RETURN_IF_ERROR(AdmitEnd(id, SessionRecord::Kind::kNative, run));
+  RETURN_IF_ERROR(AuthorizeSessionEnd(id, SessionRecord::Kind::kNative, run));
   return EndSessions({id}, run, [&] { return run.state.sessions.Close(close); });
 }
 

@@ -12,22 +12,22 @@
 namespace quorate::coord {
 
 struct Execution;
-class Touches;
+class KeyAccesses;
 
 using SessionKinds =
     Kinds<Kind<LeaseGrantRequest, LeaseGrantResponse,
-               KindRules{.number = 5, .caller = Caller::kUser, .needs_agreeing_members = true}>,
+               KindRules{.number = 5, .auth_rule = AuthRule::kAuthenticated, .blocked_by_corrupt_alarm = true}>,
           Kind<LeaseRevokeRequest, LeaseRevokeResponse,
-               KindRules{.number = 6, .caller = Caller::kToucher, .needs_agreeing_members = true}>,
-          Kind<LeaseRenewRequest, LeaseRenewResponse, KindRules{.number = 7, .caller = Caller::kToucher}>,
-          Kind<ExpireRequest, ExpireResponse, KindRules{.number = 8, .caller = Caller::kServer}>,
-          Kind<AdvanceTime, AdvanceTimeResponse, KindRules{.number = 9, .caller = Caller::kServer}>,
+               KindRules{.number = 6, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
+          Kind<LeaseRenewRequest, LeaseRenewResponse, KindRules{.number = 7, .auth_rule = AuthRule::kKeyPermission}>,
+          Kind<ExpireRequest, ExpireResponse, KindRules{.number = 8, .auth_rule = AuthRule::kInternal}>,
+          Kind<AdvanceTime, AdvanceTimeResponse, KindRules{.number = 9, .auth_rule = AuthRule::kInternal}>,
           Kind<OpenSessionRequest, OpenSessionResponse,
-               KindRules{.number = 18, .caller = Caller::kUser, .level = kSessionsLevel}>,
+               KindRules{.number = 18, .auth_rule = AuthRule::kAuthenticated, .level = kSessionsLevel}>,
           Kind<CloseSessionRequest, CloseSessionResponse,
-               KindRules{.number = 19, .caller = Caller::kToucher, .level = kSessionsLevel}>,
+               KindRules{.number = 19, .auth_rule = AuthRule::kKeyPermission, .level = kSessionsLevel}>,
           Kind<RenewSessionsRequest, RenewSessionsResponse,
-               KindRules{.number = 20, .caller = Caller::kServer, .level = kSessionsLevel}>>;
+               KindRules{.number = 20, .auth_rule = AuthRule::kInternal, .level = kSessionsLevel}>>;
 
 template <>
 inline constexpr auto kFields<LeaseGrantRequest> = std::tuple(&LeaseGrantRequest::id, &LeaseGrantRequest::ttl);
@@ -44,11 +44,11 @@ inline constexpr auto kFields<CloseSessionRequest> = std::tuple(&CloseSessionReq
 template <>
 inline constexpr auto kFields<RenewSessionsRequest> = std::tuple(&RenewSessionsRequest::ids);
 
-void AddTouches(const LeaseRevokeRequest& revoke, Touches* touches);
-void AddTouches(const LeaseRenewRequest& renew, Touches* touches);
-void AddTouches(const ExpireRequest& expire, Touches* touches);
-void AddTouches(const CloseSessionRequest& close, Touches* touches);
-void AddTouches(const RenewSessionsRequest& renew, Touches* touches);
+void AddKeyAccesses(const LeaseRevokeRequest& revoke, KeyAccesses* accesses);
+void AddKeyAccesses(const LeaseRenewRequest& renew, KeyAccesses* accesses);
+void AddKeyAccesses(const ExpireRequest& expire, KeyAccesses* accesses);
+void AddKeyAccesses(const CloseSessionRequest& close, KeyAccesses* accesses);
+void AddKeyAccesses(const RenewSessionsRequest& renew, KeyAccesses* accesses);
 
 std::uint64_t AddsBytes(const LeaseGrantRequest& grant);
 

@@ -30,10 +30,10 @@ struct SetDesiredConfig {  // a Charter; one of an earlier generation changes no
   std::string row;
 };
 
-template <class Body, std::uint8_t kNumber, Caller kCaller = Caller::kAdmin>
-using SpaceKind = Kind<Body, std::monostate, KindRules{.number = kNumber, .caller = kCaller, .level = kSpacesLevel}>;
+template <class Body, std::uint8_t kNumber, AuthRule kAuthRule = AuthRule::kAdmin>
+using SpaceKind = Kind<Body, std::monostate, KindRules{.number = kNumber, .auth_rule = kAuthRule, .level = kSpacesLevel}>;
 using SpaceKinds = Kinds<SpaceKind<PutSpace, 60>, SpaceKind<EraseSpace, 61>, SpaceKind<PutPolicy, 62>,
-                         SpaceKind<SetDesiredConfig, 63, Caller::kServer>>;
+                         SpaceKind<SetDesiredConfig, 63, AuthRule::kInternal>>;
 
 template <>
 inline constexpr auto kFields<PutSpace> = std::tuple(&PutSpace::row);

@@ -13,7 +13,7 @@ template <>
 inline constexpr auto kFields<Space> =
     std::tuple(&Space::group, &Space::version, &Space::name, &Space::phase, &Space::protocol, &Space::created_ms,
                &Space::replica_count, &Space::nodes, &Space::distinct_zones, &Space::quota_bytes, &Space::ports,
-               &Space::generation, &Space::first, &Space::voters, &Space::wanted, &Space::leaving);
+               &Space::generation, &Space::initial_voters, &Space::voters, &Space::desired, &Space::leaving);
 template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);
 template <>
@@ -21,7 +21,7 @@ inline constexpr auto kFields<PlacementPolicy> =
     std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once, &PlacementPolicy::zones,
                &PlacementPolicy::draining);
 template <>
-inline constexpr auto kFields<DesiredConfig> = std::tuple(&DesiredConfig::generation, &DesiredConfig::wanted, &DesiredConfig::closed);
+inline constexpr auto kFields<DesiredConfig> = std::tuple(&DesiredConfig::generation, &DesiredConfig::desired, &DesiredConfig::closed);
 
 namespace {
 
@@ -30,7 +30,7 @@ bool AreValidReplicaIds(const std::vector<ReplicaId>& ids) {
          (ids.empty() || GenerationOf(ids.front()) != 0);
 }
 
-bool IsPort(const SpacePort& port) {
+bool IsValidPort(const SpacePort& port) {
   return port.wire >= SpacePort::Wire::kEtcd && port.wire <= SpacePort::Wire::kDns && port.port <= UINT16_MAX;
 }
 
@@ -40,35 +40,35 @@ std::string SpaceRowKey(GroupId group) {
   return "s" + OrderedNumber(group.value);
 }
 
-std::string RowOf(const Space& space) {
+std::string EncodeRow(const Space& space) {
   return EncodeFieldsRow(space);
 }
 
-std::string RowOf(const PlacementPolicy& policy) {
+std::string EncodeRow(const PlacementPolicy& policy) {
   return EncodeFieldsRow(policy);
 }
 
-std::string RowOf(const DesiredConfig& config) {
+std::string EncodeRow(const DesiredConfig& config) {
   return EncodeFieldsRow(config);
 }
 
-std::optional<Space> SpaceIn(std::string_view row) {
+std::optional<Space> DecodeSpaceRow(std::string_view row) {
   std::optional<Space> space = DecodeFieldsRow<Space>(row);
-  const bool good =
+  const bool valid =
       space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
-      space->phase <= Space::Phase::kForced && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
-      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsPort) && AreValidReplicaIds(space->first) &&
-      AreValidReplicaIds(space->voters) && AreValidReplicaIds(space->wanted) && AreValidReplicaIds(space->leaving);
-  return good ? space : std::nullopt;
+      space->phase <= Space::Phase::kForceDeleting && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
+      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsValidPort) && AreValidReplicaIds(space->initial_voters) &&
+      AreValidReplicaIds(space->voters) && AreValidReplicaIds(space->desired) && AreValidReplicaIds(space->leaving);
+  return valid ? space : std::nullopt;
 }
 
-std::optional<PlacementPolicy> PolicyIn(std::string_view row) {
+std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row) {
   return DecodeFieldsRow<PlacementPolicy>(row);
 }
 
 std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row) {
   std::optional<DesiredConfig> config = DecodeFieldsRow<DesiredConfig>(row);
-  return config && config->generation != 0 && AreValidReplicaIds(config->wanted) ? config : std::nullopt;
+  return config && config->generation != 0 && AreValidReplicaIds(config->desired) ? config : std::nullopt;
 }
 
 }  // namespace quorate::coord

@@ -15,12 +15,12 @@ namespace quorate::coord {
 inline constexpr std::string_view kPolicyRowKey = "p";
 std::string SpaceRowKey(GroupId group);
 
-std::string RowOf(const Space& space);
-std::string RowOf(const PlacementPolicy& policy);
-std::string RowOf(const DesiredConfig& config);
+std::string EncodeRow(const Space& space);
+std::string EncodeRow(const PlacementPolicy& policy);
+std::string EncodeRow(const DesiredConfig& config);
 // Nothing: damaged, of a newer format, or against what types.h says of it.
-std::optional<Space> SpaceIn(std::string_view row);
-std::optional<PlacementPolicy> PolicyIn(std::string_view row);
+std::optional<Space> DecodeSpaceRow(std::string_view row);
+std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row);
 std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row);
 
 }  // namespace quorate::coord

@@ -27,14 +27,14 @@ SpaceTable::SpaceTable(Tables& tables) : tables_(tables) {
 
 bool SpaceTable::Load(std::string_view key, std::string_view row) {
   if (key == kPolicyRowKey) {
-    policy_ = PolicyIn(row).value_or(PlacementPolicy());
+    policy_ = DecodePolicyRow(row).value_or(PlacementPolicy());
     return policy_.version != 0;
   }
   if (key == kDesiredConfigRowKey) {
     desired_config_ = DecodeDesiredConfigRow(row).value_or(DesiredConfig());
     return desired_config_.generation != 0;
   }
-  const std::optional<Space> space = SpaceIn(row);
+  const std::optional<Space> space = DecodeSpaceRow(row);
   if (!space || key != SpaceRowKey(space->group) || names_.contains(space->name)) return false;
   Index(spaces_[space->group] = *space);
   return true;
@@ -55,14 +55,14 @@ const Space* SpaceTable::Find(GroupId group) const {
   return found == spaces_.end() ? nullptr : &found->second;
 }
 
-const Space* SpaceTable::Named(std::string_view name) const {
+const Space* SpaceTable::FindByName(std::string_view name) const {
   const auto found = names_.find(name);
   return found == names_.end() ? nullptr : Find(found->second);
 }
 
-Status SpaceTable::CheckFree(const Space& space) const {
-  if (const Space* same = Named(space.name); same != nullptr && same->group != space.group) {
-    const bool deleted = same->phase >= Space::Phase::kClosing;
+Status SpaceTable::CheckNameAndPortsUnused(const Space& space) const {
+  if (const Space* existing = FindByName(space.name); existing != nullptr && existing->group != space.group) {
+    const bool deleted = existing->phase >= Space::Phase::kDeleting;
     return {StatusCode::kAlreadyExists,
             "quorate: space " + space.name + (deleted ? " is still being deleted" : " exists already")};
   }
@@ -76,16 +76,16 @@ Status SpaceTable::CheckFree(const Space& space) const {
 }
 
 Status SpaceTable::Put(std::string_view row) {
-  const std::optional<Space> space = SpaceIn(row);
+  const std::optional<Space> space = DecodeSpaceRow(row);
   if (!space) return BadSpaceRow();
   const Space* before = Find(space->group);
-  const bool next = space->version == (before == nullptr ? 1 : before->version + 1);
-  if (!next && !QUORATE_BUG(fleet_row_of_any_version)) return errors::VersionConflict();
-  RETURN_IF_ERROR(CheckFree(*space));
+  const bool is_next_version = space->version == (before == nullptr ? 1 : before->version + 1);
+  if (!is_next_version && !QUORATE_BUG(fleet_row_of_any_version)) return errors::VersionConflict();
+  RETURN_IF_ERROR(CheckNameAndPortsUnused(*space));
   if (before == nullptr && spaces_.size() >= kSpacesMax) {
     return Status::ResourceExhausted("quorate: a fleet has at most " + std::to_string(kSpacesMax) + " spaces");
   }
-  Store(SpaceRowKey(space->group), before == nullptr ? "" : RowOf(*before), RowOf(*space));
+  WriteRow(SpaceRowKey(space->group), before == nullptr ? "" : EncodeRow(*before), EncodeRow(*space));
   if (before != nullptr) Unindex(*before);
   Index(spaces_[space->group] = *space);
   return {};
@@ -94,18 +94,18 @@ Status SpaceTable::Put(std::string_view row) {
 Status SpaceTable::Erase(GroupId group, std::uint64_t version) {
   const Space* space = Find(group);
   if (space == nullptr || space->version != version) return errors::VersionConflict();
-  tables_.Erase(store::Table::kSpace, SpaceRowKey(group), RowOf(*space));
+  tables_.Erase(store::Table::kSpace, SpaceRowKey(group), EncodeRow(*space));
   Unindex(*space);
   spaces_.erase(group);
-  ++changes_;
+  ++change_count_;
   return {};
 }
 
 Status SpaceTable::SetPolicy(std::string_view row) {
-  const std::optional<PlacementPolicy> policy = PolicyIn(row);
+  const std::optional<PlacementPolicy> policy = DecodePolicyRow(row);
   if (!policy) return BadSpaceRow();
   if (policy->version != policy_.version + 1) return errors::VersionConflict();
-  Store(std::string(kPolicyRowKey), policy_.version == 0 ? "" : RowOf(policy_), RowOf(*policy));
+  WriteRow(std::string(kPolicyRowKey), policy_.version == 0 ? "" : EncodeRow(policy_), EncodeRow(*policy));
   policy_ = *policy;
   return {};
 }
@@ -115,18 +115,18 @@ Status SpaceTable::SetDesiredConfig(std::string_view row) {
   if (!config) return BadSpaceRow();
   if (config->generation <= desired_config_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
   config->closed = config->closed || desired_config_.closed;
-  Store(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : RowOf(desired_config_), RowOf(*config));
+  WriteRow(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : EncodeRow(desired_config_), EncodeRow(*config));
   desired_config_ = *std::move(config);
   return {};
 }
 
-void SpaceTable::Store(std::string key, const std::string& before, std::string now) {
+void SpaceTable::WriteRow(std::string key, const std::string& before, std::string after) {
   if (before.empty()) {
-    tables_.Insert(store::Table::kSpace, std::move(key), Bytes(std::move(now)));
+    tables_.Insert(store::Table::kSpace, std::move(key), Bytes(std::move(after)));
   } else {
-    tables_.Replace(store::Table::kSpace, std::move(key), before, Bytes(std::move(now)));
+    tables_.Replace(store::Table::kSpace, std::move(key), before, Bytes(std::move(after)));
   }
-  ++changes_;
+  ++change_count_;
 }
 
 }  // namespace quorate::coord

@@ -31,19 +31,19 @@ class SpaceTable {
 
   const std::map<GroupId, Space>& all() const { return spaces_; }
   const Space* Find(GroupId group) const;
-  const Space* Named(std::string_view name) const;
+  const Space* FindByName(std::string_view name) const;
   const PlacementPolicy& policy() const { return policy_; }
   const DesiredConfig& desired_config() const { return desired_config_; }
 
-  std::uint64_t changes() const { return changes_; }  // rises when anything here may have changed
-  void GoOnAs(const SpaceTable& former) { changes_ = former.changes_ + 1; }
+  std::uint64_t change_count() const { return change_count_; }  // rises when anything here may have changed
+  void ContinueChangeCount(const SpaceTable& previous) { change_count_ = previous.change_count_ + 1; }
 
  private:
   bool Load(std::string_view key, std::string_view row);
   void Index(const Space& space);
   void Unindex(const Space& space);
-  Status CheckFree(const Space& space) const;
-  void Store(std::string key, const std::string& before, std::string now);  // `before` empty: there was none
+  Status CheckNameAndPortsUnused(const Space& space) const;
+  void WriteRow(std::string key, const std::string& before, std::string after);  // `before` empty: there was none
 
   Tables& tables_;
   std::map<GroupId, Space> spaces_;
@@ -51,7 +51,7 @@ class SpaceTable {
   std::map<std::uint32_t, GroupId> ports_;
   PlacementPolicy policy_;
   DesiredConfig desired_config_;
-  std::uint64_t changes_ = 1;
+  std::uint64_t change_count_ = 1;
 };
 
 }  // namespace quorate::coord

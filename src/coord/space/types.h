@@ -55,8 +55,8 @@ struct Space {
   enum class Phase : std::uint8_t {
     kRestoring = 1,  // its one copy is being filled from a snapshot; nobody is served
     kServing = 2,
-    kClosing = 3,  // deleted: it logs that itself, ends its transactions, and leaves the table
-    kForced = 4,   // deleted without its quorum: it leaves the table when each node has dropped its copy
+    kDeleting = 3,  // deleted: it logs that itself, ends its transactions, and leaves the table
+    kForceDeleting = 4,   // deleted without its quorum: it leaves the table when each node has dropped its copy
   };
 
   GroupId group;              // drawn: a number that counts would come twice after a restore
@@ -75,14 +75,14 @@ struct Space {
 
   // ---- where it is. Ids of copies, ascending; no node has two in `wanted` and `leaving` together
   std::uint64_t generation = 0;   // rises when `wanted` changes, and at its deletion
-  std::vector<ReplicaId> first;   // what its consensus began with
+  std::vector<ReplicaId> initial_voters;   // what its consensus began with
   std::vector<ReplicaId> voters;  // as its leader said last
-  std::vector<ReplicaId> wanted;
+  std::vector<ReplicaId> desired;
   std::vector<ReplicaId> leaving;  // were wanted, and may still be needed
 
-  bool moving() const { return voters != wanted || !leaving.empty(); }
+  bool moving() const { return voters != desired || !leaving.empty(); }
   std::vector<ReplicaId> placed() const {
-    std::vector<ReplicaId> all = wanted;
+    std::vector<ReplicaId> all = desired;
     all.insert(all.end(), leaving.begin(), leaving.end());
     return all;
   }
@@ -101,7 +101,7 @@ struct PlacementPolicy {
 
 struct DesiredConfig {
   std::uint64_t generation = 0;  // 0: it is as it began
-  std::vector<ReplicaId> wanted;
+  std::vector<ReplicaId> desired;
   bool closed = false;  // for good: it refuses its clients
 };
 

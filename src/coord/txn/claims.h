@@ -27,18 +27,18 @@ class Reservations {
   bool Load(std::string_view key, std::string_view row);  // false: it is none of these
 
   // Who has one keeps its place. One that is too large, or one too many, is not taken.
-  void Stake(const std::string& name, IntentLocks locks, std::uint64_t now_ns);
+  void Reserve(const std::string& name, IntentLocks locks, std::uint64_t now_ns);
   bool Drop(const std::string& name);
-  void DropLapsed(std::uint64_t now_ns);
-  Status Close(std::uint64_t gate, std::uint64_t now_ns, std::uint64_t for_ms);
-  bool Open(std::uint64_t gate);
+  void DropExpired(std::uint64_t now_ns);
+  Status CloseGate(std::uint64_t gate, std::uint64_t now_ns, std::uint64_t duration_ms);
+  bool OpenGate(std::uint64_t gate);
 
   // Claims are told by an AttemptId without a node.
   std::optional<AttemptId> ClosedGate() const;
-  std::optional<AttemptId> Before(const std::string& name, const IntentLocks& wanted,
+  std::optional<AttemptId> FindEarlierConflict(const std::string& name, const IntentLocks& requested,
                                   std::uint64_t now_ns) const;  // the last
-  bool Has(const AttemptId& reservation) const { return begins_.contains(reservation.number); }
-  bool empty() const { return all_.empty(); }
+  bool Has(const AttemptId& reservation) const { return start_by_serial_.contains(reservation.number); }
+  bool empty() const { return by_name_.empty(); }
 
  private:
   void Put(const std::string& name, Reservation reservation);
@@ -46,9 +46,9 @@ class Reservations {
   std::uint64_t NextSerial(std::uint64_t now_ns) const;
 
   Tables& tables_;
-  std::map<std::string, Reservation> all_;
-  std::map<std::uint64_t, std::uint64_t> begins_;  // from_ns, by serial
-  IntentLockIndex claimed_;
+  std::map<std::string, Reservation> by_name_;
+  std::map<std::uint64_t, std::uint64_t> start_by_serial_;  // from_ns, by serial
+  IntentLockIndex lock_index_;
 };
 
 }  // namespace quorate::coord::across

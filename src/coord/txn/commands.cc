@@ -12,40 +12,40 @@ namespace quorate::coord {
 namespace across {
 namespace {
 
-Settled EndPart(const Intent& intent, ParticipantState end, const Execution& run) {
-  Settled settled{end};
-  if (IsCommitted(end.stage)) {
+PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, const Execution& run) {
+  PartActionResult result{final_state};
+  if (IsCommitted(final_state.stage)) {
     const bool compares_hold = intent.state.compares_hold;
-    const bool first = QUORATE_BUG(across_own_compares_choose) ? compares_hold : end.stage == Stage::kFirst;
-    settled.revision = CommitBranch(intent.spec, first ? intent.first : intent.second, first, compares_hold, run);
+    const bool success = QUORATE_BUG(across_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
+    result.revision = CommitBranch(intent.spec, success ? intent.success : intent.failure, success, compares_hold, run);
   }
   Intents& intents = run.state.participant->intents();
   const AttemptSpec& spec = intent.spec;
-  if (spec.mode == CommitMode::kRecord) {
+  if (spec.mode == CommitMode::kByLedger) {
     intents.Erase(spec.attempt);  // nobody learns the outcome from here
   } else {
-    intents.Put({{spec.attempt, spec.mode, spec.groups}, end, run.index, 0, settled.revision});
+    intents.Put({{spec.attempt, spec.mode, spec.groups}, final_state, run.index, 0, result.revision});
   }
-  return settled;
+  return result;
 }
 
-Settled ApplyPartAction(const Step& step, const Execution& run) {
+PartActionResult ApplyPartAction(const PartAction& part_action, const Execution& run) {
   Intents& intents = run.state.participant->intents();
-  const Intent* intent = step.record.empty() ? intents.Find(step.attempt) : intents.HolderOf(step.record);
-  if (intent == nullptr && !step.record.empty()) return {{Stage::kForgotten}};
-  const ParticipantState before = intent == nullptr ? intents.StateOf(step.attempt) : intent->state;
-  const ParticipantState after = After(before, step.move);
+  const Intent* intent = part_action.ledger_id.empty() ? intents.Find(part_action.attempt) : intents.FindByTransactionId(part_action.ledger_id);
+  if (intent == nullptr && !part_action.ledger_id.empty()) return {{Stage::kForgotten}};
+  const ParticipantState before = intent == nullptr ? intents.StateOf(part_action.attempt) : intent->state;
+  const ParticipantState after = NextState(before, part_action.action);
   if (after == before) return {after, intent == nullptr ? 0 : intent->revision};
   if (after.stage == Stage::kForgotten) {
-    intents.Forget(step.attempt);
+    intents.Forget(part_action.attempt);
   } else if (intent == nullptr) {
-    intents.Put({{step.attempt}, after, run.index});
+    intents.Put({{part_action.attempt}, after, run.index});
   } else if (after.stage == Stage::kPrepared) {
     Intent sealed = *intent;
     sealed.state = after;
     intents.Put(std::move(sealed));
   } else {
-    return EndPart(*intent, after, run);
+    return FinishPart(*intent, after, run);
   }
   return {after};
 }
@@ -67,9 +67,9 @@ void DecodeBody(BodyReader* in, PreparePart* part) {
   part->request = std::move(request);
 }
 
-void AddTouches(const PreparePart& part, Touches* touches) {
-  AddTouches(*part.request, touches);
-  for (const Unchanged& range : part.unchanged) touches->Reads(range.key, range.end);
+void AddKeyAccesses(const PreparePart& part, KeyAccesses* accesses) {
+  AddKeyAccesses(*part.request, accesses);
+  for (const UnchangedRange& range : part.unchanged) accesses->Reads(range.key, range.end);
 }
 
 std::uint64_t AddsBytes(const PreparePart& part) {
@@ -77,12 +77,12 @@ std::uint64_t AddsBytes(const PreparePart& part) {
 }
 
 Result<PartReply> Execute(const ApplyPartActions& command, const Execution& run) {
-  const auto steps = across::Decode<std::vector<across::Step>>(command.steps);
-  if (!steps) return errors::NoPartMessage();
-  std::vector<across::Settled> all;
-  all.reserve(steps->size());
-  for (const across::Step& step : *steps) all.push_back(across::ApplyPartAction(step, run));
-  return PartReply{across::Encode(all)};
+  const auto actions = across::Decode<std::vector<across::PartAction>>(command.actions);
+  if (!actions) return errors::MalformedPartMessage();
+  std::vector<across::PartActionResult> results;
+  results.reserve(actions->size());
+  for (const across::PartAction& part_action : *actions) results.push_back(across::ApplyPartAction(part_action, run));
+  return PartReply{across::Encode(results)};
 }
 
 Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run) {
@@ -90,11 +90,11 @@ Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run) {
   return PartReply{};
 }
 
-Result<PartReply> Execute(const SetGate& gate, const Execution& run) {
+Result<PartReply> Execute(const SetPrepareGate& gate, const Execution& run) {
   across::Reservations& reservations = run.state.participant->reservations();
   if (gate.closed_ms != 0) {
-    RETURN_IF_ERROR(reservations.Close(gate.id, run.now_ns(), gate.closed_ms));
-  } else if (!reservations.Open(gate.id)) {
+    RETURN_IF_ERROR(reservations.CloseGate(gate.id, run.now_ns(), gate.closed_ms));
+  } else if (!reservations.OpenGate(gate.id)) {
     return Status(StatusCode::kAborted, "quorate: it took too long: transactions have gone on meanwhile");
   }
   return PartReply{};

@@ -18,9 +18,9 @@ namespace {
 using OpAt = std::function<RequestOp(const std::string& key)>;
 
 // A space whose commands must all succeed.
-class CostedSpace {
+class TestSpace {
  public:
-  CostedSpace() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
+  TestSpace() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
 
   static std::string KeyAt(std::size_t i) { return Numbered("k", 1'000'000 + static_cast<std::int64_t>(i)); }
   static RequestOp Put(const std::string& key) { return MachineHarness::MakePut(key, "v"); }
@@ -36,17 +36,17 @@ class CostedSpace {
 
   void Apply(CommandBody body) { EXPECT_EQ(machine.Apply(std::move(body)).status.message(), ""); }
   void Prepare(std::uint64_t number, TxnRequest request) {
-    const AttemptSpec spec{AttemptOf(number), CommitMode::kVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+    const AttemptSpec spec{AttemptOf(number), CommitMode::kByVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
     Apply(PreparePart{Encode(spec), std::make_shared<const TxnRequest>(std::move(request))});
   }
-  void ApplyAction(std::uint64_t attempts, Move move) {
-    std::vector<Step> steps;
-    for (std::uint64_t number = 1; number <= attempts; ++number) steps.push_back({AttemptOf(number), move});
-    Apply(ApplyPartActions{Encode(steps)});
+  void ApplyAction(std::uint64_t attempts, Action action) {
+    std::vector<PartAction> actions;
+    for (std::uint64_t number = 1; number <= attempts; ++number) actions.push_back({AttemptOf(number), action});
+    Apply(ApplyPartActions{Encode(actions)});
   }
-  Status RunQuery(const PartQuery& query, const Identity& who = ServerIdentity()) {
-    machine->participant().ObstaclesOf(who, query);
-    return machine->participant().AnswerQuery(who, query, nullptr).status();
+  Status RunQuery(const PartQuery& query, const Identity& identity = ServerIdentity()) {
+    machine->participant().BlockersOf(identity, query);
+    return machine->participant().AnswerQuery(identity, query, nullptr).status();
   }
 
   MachineHarness machine;
@@ -57,17 +57,17 @@ class CostedSpace {
 
 void ExpectLinearPart(const std::vector<OpAt>& kinds) {
   EXPECT_TRUE(CostGrowsLinearly(200, [&](std::size_t n) {
-    CostedSpace space;
+    TestSpace space;
     return MeasureCost([&] {
-      space.Prepare(1, CostedSpace::ForKeys(n, kinds));
-      space.ApplyAction(1, {Move::Verb::kSeal});
-      space.ApplyAction(1, {Move::Verb::kFinish, Stage::kFirst});
+      space.Prepare(1, TestSpace::ForKeys(n, kinds));
+      space.ApplyAction(1, {Action::Type::kSeal});
+      space.ApplyAction(1, {Action::Type::kFinish, Stage::kCommittedSuccess});
     });
   }));
 }
 
 TEST(TransactionCostTest, APartThatReadsItsOwnPutsIsLinear) {
-  ExpectLinearPart({CostedSpace::Put, [](const std::string& key) { return RangeRequest{key, ""}; }});
+  ExpectLinearPart({TestSpace::Put, [](const std::string& key) { return RangeRequest{key, ""}; }});
 }
 
 TEST(TransactionCostTest, APartOfManyDeletesIsLinear) {
@@ -76,28 +76,28 @@ TEST(TransactionCostTest, APartOfManyDeletesIsLinear) {
 
 TEST(TransactionCostTest, ManyRangesAreComparedWithManyHeldRangesInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
-    CostedSpace space;
-    space.Prepare(1, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
+    TestSpace space;
+    space.Prepare(1, TestSpace::ForKeys(n, {TestSpace::ReadBelow}));
     return MeasureCost([&] {
-      space.Prepare(2, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
-      space.Apply(CostedSpace::ForKeys(n, {CostedSpace::Put}));
+      space.Prepare(2, TestSpace::ForKeys(n, {TestSpace::ReadBelow}));
+      space.Apply(TestSpace::ForKeys(n, {TestSpace::Put}));
     });
   }));
 }
 
 TEST(TransactionCostTest, OverlappingRangesAreComparedWithManyHeldKeysInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
-    CostedSpace space;
-    space.Prepare(1, CostedSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, ""}; }}));
-    const TxnRequest request = CostedSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, "l"}; }});
+    TestSpace space;
+    space.Prepare(1, TestSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, ""}; }}));
+    const TxnRequest request = TestSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, "l"}; }});
     return MeasureCost([&] { space.Prepare(2, request); });
   }));
 }
 
 TEST(TransactionCostTest, APutDoesNotVisitTheRangesThatAPartHolds) {
   EXPECT_TRUE(CostStaysFlat(300, [](std::size_t n) {
-    CostedSpace space;
-    space.Prepare(1, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
+    TestSpace space;
+    space.Prepare(1, TestSpace::ForKeys(n, {TestSpace::ReadBelow}));
     return MeasureCost([&] {
       for (int i = 0; i < 50; ++i) space.Apply(MachineHarness::MakePut("other", "v"));
     });
@@ -106,41 +106,41 @@ TEST(TransactionCostTest, APutDoesNotVisitTheRangesThatAPartHolds) {
 
 TEST(TransactionCostTest, EndingListingAndForgettingManyPartsIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(25, [](std::size_t n) {
-    CostedSpace space;
-    for (std::size_t i = 1; i <= n; ++i) space.Prepare(i, {{}, {CostedSpace::Put(CostedSpace::KeyAt(i))}, {}});
+    TestSpace space;
+    for (std::size_t i = 1; i <= n; ++i) space.Prepare(i, {{}, {TestSpace::Put(TestSpace::KeyAt(i))}, {}});
     return MeasureCost([&] {
-      space.Apply(SetGate{1, 1'000});
-      EXPECT_TRUE(space.RunQuery({Encode(Question())}).ok());
-      space.ApplyAction(n, {Move::Verb::kFinish, Stage::kFirst});
-      space.ApplyAction(n, {Move::Verb::kForget});
+      space.Apply(SetPrepareGate{1, 1'000});
+      EXPECT_TRUE(space.RunQuery({Encode(PartReadRequest())}).ok());
+      space.ApplyAction(n, {Action::Type::kFinish, Stage::kCommittedSuccess});
+      space.ApplyAction(n, {Action::Type::kForget});
       space.Apply(ForgetOutcomes{n + 1});
-      space.Apply(SetGate{1, 0});
+      space.Apply(SetPrepareGate{1, 0});
     });
   }));
 }
 
 TEST(TransactionCostTest, ARefusalForMissingRightsVisitsNoKey) {
   EXPECT_TRUE(CostStaysFlat(200, [](std::size_t n) {
-    CostedSpace space;
-    space.Apply(CostedSpace::ForKeys(n, {CostedSpace::Put}));
+    TestSpace space;
+    space.Apply(TestSpace::ForKeys(n, {TestSpace::Put}));
     space.Apply(AddUser{"root", "hash", false});
     space.Apply(GrantRole{"root", "root"});
     space.Apply(AuthEnable{});
-    const PartQuery query = PrecheckOf({{}, std::vector<RequestOp>(100, RangeRequest{"k", "l"}), {}}, {});
+    const PartQuery query = MakePrecheckQuery({{}, std::vector<RequestOp>(100, RangeRequest{"k", "l"}), {}}, {});
     return MeasureCost([&] { EXPECT_EQ(ReasonOf(space.RunQuery(query, Identity())), Reason::kUserNameEmpty); });
   }));
 }
 
 TEST(SpaceTableCostTest, ChangingOneRowDoesNotVisitTheOthers) {
   EXPECT_TRUE(CostStaysFlat(100, [](std::size_t n) {
-    CostedSpace system;
+    TestSpace system;
     const auto row = [](std::size_t i) {
       Space space;
       space.group = GroupId(2 + i);
       space.version = 1;
-      space.name = CostedSpace::KeyAt(i);
+      space.name = TestSpace::KeyAt(i);
       space.ports = {{SpacePort::Wire::kEtcd, "", static_cast<std::uint32_t>(1 + i)}};
-      return PutSpace{RowOf(space)};
+      return PutSpace{EncodeRow(space)};
     };
     for (std::size_t i = 0; i < n; ++i) system.Apply(row(i));
     return MeasureCost([&] {
@@ -154,17 +154,17 @@ TEST(SpaceTableCostTest, ChangingOneRowDoesNotVisitTheOthers) {
 
 TEST(SpaceTableCostTest, ALargePolicyOrDesiredConfigIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
-    CostedSpace space;
+    TestSpace space;
     PlacementPolicy policy;
     policy.version = 1;
     DesiredConfig config{2, {}};
     for (std::size_t i = 1; i <= n; ++i) {
-      policy.zones.push_back({CostedSpace::KeyAt(i), "zone"});
-      config.wanted.push_back(MakeReplicaId(ReplicaId(i), 1));
+      policy.zones.push_back({TestSpace::KeyAt(i), "zone"});
+      config.desired.push_back(MakeReplicaId(ReplicaId(i), 1));
     }
     return MeasureCost([&] {
-      space.Apply(PutPolicy{RowOf(policy)});
-      space.Apply(SetDesiredConfig{RowOf(config)});
+      space.Apply(PutPolicy{EncodeRow(policy)});
+      space.Apply(SetDesiredConfig{EncodeRow(config)});
     });
   }));
 }

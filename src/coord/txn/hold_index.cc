@@ -6,8 +6,8 @@
 
 namespace quorate::coord::across {
 
-bool Covers(std::string_view key, std::string_view end, std::string_view one) {
-  return end.empty() ? one == key : key <= one && (one < end || end == std::string_view("\0", 1));
+bool Covers(std::string_view key, std::string_view end, std::string_view point) {
+  return end.empty() ? point == key : key <= point && (point < end || end == std::string_view("\0", 1));
 }
 
 bool Overlap(std::string_view key, std::string_view end, std::string_view other_key, std::string_view other_end) {
@@ -24,20 +24,20 @@ IntentLockIndex::MergedLocks IntentLockIndex::Merge(const IntentLocks& locks, bo
   MergedLocks merged;
   for (const IntentLock& lock : locks) {
     if (lock.end.empty() ? with_single_keys : Covers(lock.key, lock.end, lock.key)) {
-      (lock.alone ? merged.alone : merged.shared).push_back({lock.of, lock.key, lock.end});
+      (lock.exclusive ? merged.exclusive : merged.shared).push_back({lock.target, lock.key, lock.end});
     }
   }
-  SortAndJoin(&merged.shared);
-  SortAndJoin(&merged.alone);
+  SortAndMerge(&merged.shared);
+  SortAndMerge(&merged.exclusive);
   return merged;
 }
 
-void IntentLockIndex::SortAndJoin(Spans* spans) {
+void IntentLockIndex::SortAndMerge(Spans* spans) {
   std::ranges::sort(*spans);
   std::size_t kept = 0;
   for (const Span next : *spans) {
     Span* last = kept == 0 ? nullptr : &(*spans)[kept - 1];
-    if (last == nullptr || last->of != next.of || !Covers(last->key, last->end, next.key)) {
+    if (last == nullptr || last->target != next.target || !Covers(last->key, last->end, next.key)) {
       (*spans)[kept++] = next;
     } else {
       last->end = LaterEnd(last->end, next.end);
@@ -46,46 +46,46 @@ void IntentLockIndex::SortAndJoin(Spans* spans) {
   spans->resize(kept);
 }
 
-bool IntentLockIndex::Intersect(const Spans& some, const Spans& others) {
-  const auto [few, many] = some.size() < others.size() ? std::pair(&some, &others) : std::pair(&others, &some);
-  return std::ranges::any_of(*few, [many = many](const Span& one) {
-    const auto meets = [&one](const Span& other) {
-      return one.of == other.of && Overlap(one.key, one.end, other.key, other.end);
+bool IntentLockIndex::Intersect(const Spans& left, const Spans& right) {
+  const auto [smaller, larger] = left.size() < right.size() ? std::pair(&left, &right) : std::pair(&right, &left);
+  return std::ranges::any_of(*smaller, [larger = larger](const Span& span) {
+    const auto overlaps = [&span](const Span& other) {
+      return span.target == other.target && Overlap(span.key, span.end, other.key, other.end);
     };
-    const auto next = std::ranges::lower_bound(*many, one);
-    return (next != many->end() && meets(*next)) || (next != many->begin() && meets(*std::prev(next)));
+    const auto next = std::ranges::lower_bound(*larger, span);
+    return (next != larger->end() && overlaps(*next)) || (next != larger->begin() && overlaps(*std::prev(next)));
   });
 }
 
 void IntentLockIndex::Add(const AttemptId& owner, const IntentLocks& locks) {
   for (const IntentLock& lock : locks) {
-    if (lock.end.empty()) singles_.insert({lock.of, lock.key, lock.alone, owner});
+    if (lock.end.empty()) single_keys_.insert({lock.target, lock.key, lock.exclusive, owner});
   }
   MergedLocks ranges = Merge(locks, /*with_single_keys=*/false);
-  if (!ranges.shared.empty() || !ranges.alone.empty()) ranges_[owner] = std::move(ranges);
+  if (!ranges.shared.empty() || !ranges.exclusive.empty()) ranges_[owner] = std::move(ranges);
 }
 
 void IntentLockIndex::Remove(const AttemptId& owner, const IntentLocks& locks) {
   for (const IntentLock& lock : locks) {
-    if (lock.end.empty()) singles_.erase(Entry{lock.of, lock.key, lock.alone, owner});
+    if (lock.end.empty()) single_keys_.erase(Entry{lock.target, lock.key, lock.exclusive, owner});
   }
   ranges_.erase(owner);
 }
 
-std::vector<AttemptId> IntentLockIndex::AtOddsWith(const IntentLocks& wanted) const {
-  const MergedLocks merged = Merge(wanted, /*with_single_keys=*/true);
+std::vector<AttemptId> IntentLockIndex::FindConflicts(const IntentLocks& requested) const {
+  const MergedLocks merged = Merge(requested, /*with_single_keys=*/true);
   std::vector<AttemptId> owners;
-  for (const bool alone : {false, true}) {
-    for (const Span& span : alone ? merged.alone : merged.shared) {
-      for (auto it = singles_.lower_bound(Entry{span.of, span.key});
-           it != singles_.end() && it->of == span.of && Covers(span.key, span.end, it->key); ++it) {
-        if ((alone || it->alone) && (owners.empty() || owners.back() != it->owner)) owners.push_back(it->owner);
+  for (const bool exclusive : {false, true}) {
+    for (const Span& span : exclusive ? merged.exclusive : merged.shared) {
+      for (auto it = single_keys_.lower_bound(Entry{span.target, span.key});
+           it != single_keys_.end() && it->target == span.target && Covers(span.key, span.end, it->key); ++it) {
+        if ((exclusive || it->exclusive) && (owners.empty() || owners.back() != it->owner)) owners.push_back(it->owner);
       }
     }
   }
   for (const auto& [owner, held] : ranges_) {
-    if (Intersect(merged.alone, held.alone) || Intersect(merged.alone, held.shared) ||
-        Intersect(merged.shared, held.alone)) {
+    if (Intersect(merged.exclusive, held.exclusive) || Intersect(merged.exclusive, held.shared) ||
+        Intersect(merged.shared, held.exclusive)) {
       owners.push_back(owner);
     }
   }

@@ -16,7 +16,7 @@
 namespace quorate::coord::across {
 
 // [key, end) as in RangeRequest.
-bool Covers(std::string_view key, std::string_view end, std::string_view one);
+bool Covers(std::string_view key, std::string_view end, std::string_view point);
 bool Overlap(std::string_view key, std::string_view end, std::string_view other_key, std::string_view other_end);
 // Returns the end of the union of two ranges that overlap.
 std::string_view LaterEnd(std::string_view end, std::string_view other_end);
@@ -26,31 +26,31 @@ class IntentLockIndex {
   // `holds` are all that the owner has. They stay where they are until they are removed.
   void Add(const AttemptId& owner, const IntentLocks& locks);
   void Remove(const AttemptId& owner, const IntentLocks& locks);
-  std::vector<AttemptId> AtOddsWith(const IntentLocks& wanted) const;  // ascending, each once
+  std::vector<AttemptId> FindConflicts(const IntentLocks& requested) const;  // ascending, each once
 
  private:
   struct Entry {
-    IntentLock::Of of;
+    IntentLock::Target target;
     std::string_view key;
-    bool alone = false;
+    bool exclusive = false;
     AttemptId owner = {};
     auto operator<=>(const Entry&) const = default;
   };
   struct Span {
-    IntentLock::Of of;
+    IntentLock::Target target;
     std::string_view key, end;  // as in RangeRequest
     auto operator<=>(const Span&) const = default;
   };
   using Spans = std::vector<Span>;  // sorted, disjoint and not empty
   struct MergedLocks {
-    Spans shared, alone;
+    Spans shared, exclusive;
   };
 
   static MergedLocks Merge(const IntentLocks& locks, bool with_single_keys);
-  static void SortAndJoin(Spans* spans);
-  static bool Intersect(const Spans& some, const Spans& others);
+  static void SortAndMerge(Spans* spans);
+  static bool Intersect(const Spans& left, const Spans& right);
 
-  absl::btree_set<Entry> singles_;
+  absl::btree_set<Entry> single_keys_;
   std::map<AttemptId, MergedLocks> ranges_;
 };
 

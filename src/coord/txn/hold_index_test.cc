@@ -17,7 +17,7 @@ IntentLocks RandomLocks() {
   IntentLocks locks(*rc::gen::inRange(0, 6));
   for (IntentLock& lock : locks) {
     const int shape = *rc::gen::inRange(0, 10);
-    lock = {shape == 0 ? IntentLock::Of::kLock : IntentLock::Of::kKeys, *rc::gen::inRange(0, 3) == 0, key(),
+    lock = {shape == 0 ? IntentLock::Target::kLock : IntentLock::Target::kKeys, *rc::gen::inRange(0, 3) == 0, key(),
             shape < 5   ? ""
             : shape < 9 ? key()
                         : std::string(1, '\0')};
@@ -32,17 +32,17 @@ TEST(HoldIndexTest, FindsTheOwnersThatComparingEveryPairFinds) {
     for (std::uint64_t owner = 0; owner < owners.size(); ++owner) index.Add({.number = owner}, owners[owner]);
     index.Remove({.number = 0}, owners[0]);
     for (int round = 0; round < 10; ++round) {
-      const IntentLocks wanted = RandomLocks();
-      const auto conflicts = [&wanted](const IntentLock& held) {
-        return std::ranges::any_of(wanted, [&held](const IntentLock& one) {
-          return one.of == held.of && (one.alone || held.alone) && Overlap(one.key, one.end, held.key, held.end);
+      const IntentLocks requested = RandomLocks();
+      const auto conflicts = [&requested](const IntentLock& held) {
+        return std::ranges::any_of(requested, [&held](const IntentLock& lock) {
+          return lock.target == held.target && (lock.exclusive || held.exclusive) && Overlap(lock.key, lock.end, held.key, held.end);
         });
       };
       std::vector<AttemptId> expected;
       for (std::uint64_t owner = 1; owner < owners.size(); ++owner) {
         if (std::ranges::any_of(owners[owner], conflicts)) expected.push_back({.number = owner});
       }
-      RC_ASSERT(index.AtOddsWith(wanted) == expected);
+      RC_ASSERT(index.FindConflicts(requested) == expected);
     }
   };
   EXPECT_TRUE(rc::check([&] { *rc::gen::resize(rc::kNominalSize, rc::gen::exec([&] { return property(), true; })); }));

@@ -19,7 +19,7 @@ std::string IntentKey(const AttemptId& attempt) {
   return std::move(key).Take();
 }
 
-std::string MarkKey(ReplicaId node) {
+std::string WatermarkKey(ReplicaId node) {
   return "m" + OrderedNumber(node.value);
 }
 
@@ -27,12 +27,12 @@ std::string MarkKey(ReplicaId node) {
 
 bool Intents::Load(std::string_view key, std::string_view row) {
   if (key.starts_with('m')) {
-    const std::optional<AttemptId> mark = Decode<AttemptId>(row);
-    return mark && key == MarkKey(mark->node) && marks_.emplace(mark->node, *mark).second;
+    const std::optional<AttemptId> watermark = Decode<AttemptId>(row);
+    return watermark && key == WatermarkKey(watermark->node) && forgotten_watermarks_.emplace(watermark->node, *watermark).second;
   }
   std::optional<Intent> intent = Decode<Intent>(row);
   if (!intent || key != IntentKey(intent->spec.attempt)) return false;
-  StoredIntent& stored = all_[intent->spec.attempt];
+  StoredIntent& stored = intents_[intent->spec.attempt];
   stored = {*std::move(intent), Bytes::Copy(row)};
   Index(stored);
   if (QUORATE_BUG(across_holds_lost_at_a_start)) lock_index_.Remove(stored.spec.attempt, stored.locks);
@@ -41,12 +41,12 @@ bool Intents::Load(std::string_view key, std::string_view row) {
 
 void Intents::Put(Intent intent) {
   Bytes row(Encode(intent));
-  const auto [place, fresh] = all_.try_emplace(intent.spec.attempt);
-  StoredIntent& stored = place->second;
-  if (fresh) {
-    tables_.Insert(store::Table::kIntent, IntentKey(place->first), row);
+  const auto [it, inserted] = intents_.try_emplace(intent.spec.attempt);
+  StoredIntent& stored = it->second;
+  if (inserted) {
+    tables_.Insert(store::Table::kIntent, IntentKey(it->first), row);
   } else {
-    tables_.Replace(store::Table::kIntent, IntentKey(place->first), stored.row.view(), row);
+    tables_.Replace(store::Table::kIntent, IntentKey(it->first), stored.row.view(), row);
     Unindex(stored);
   }
   stored = {std::move(intent), std::move(row)};
@@ -54,52 +54,52 @@ void Intents::Put(Intent intent) {
 }
 
 void Intents::Erase(AttemptId attempt) {
-  const auto found = all_.find(attempt);
-  if (found == all_.end()) return;
+  const auto found = intents_.find(attempt);
+  if (found == intents_.end()) return;
   tables_.Erase(store::Table::kIntent, IntentKey(attempt), found->second.row.view());
   Unindex(found->second);
-  all_.erase(found);
+  intents_.erase(found);
 }
 
 void Intents::Forget(AttemptId attempt) {
   Erase(attempt);
-  const auto [mark, fresh] = marks_.try_emplace(attempt.node, attempt);
-  if (fresh) return tables_.Insert(store::Table::kIntent, MarkKey(attempt.node), Bytes(Encode(attempt)));
-  if (attempt <= mark->second) return;
-  tables_.Replace(store::Table::kIntent, MarkKey(attempt.node), Encode(mark->second), Bytes(Encode(attempt)));
-  mark->second = attempt;
+  const auto [watermark, inserted] = forgotten_watermarks_.try_emplace(attempt.node, attempt);
+  if (inserted) return tables_.Insert(store::Table::kIntent, WatermarkKey(attempt.node), Bytes(Encode(attempt)));
+  if (attempt <= watermark->second) return;
+  tables_.Replace(store::Table::kIntent, WatermarkKey(attempt.node), Encode(watermark->second), Bytes(Encode(attempt)));
+  watermark->second = attempt;
 }
 
 void Intents::Index(const StoredIntent& stored) {
   lock_index_.Add(stored.spec.attempt, stored.locks);
-  if (stored.state.stage == Stage::kPrepared) ++prepared_;
+  if (stored.state.stage == Stage::kPrepared) ++prepared_count_;
   bytes_ += stored.row.size();
 }
 
 void Intents::Unindex(const StoredIntent& stored) {
   lock_index_.Remove(stored.spec.attempt, stored.locks);
-  if (stored.state.stage == Stage::kPrepared) --prepared_;
+  if (stored.state.stage == Stage::kPrepared) --prepared_count_;
   bytes_ -= stored.row.size();
 }
 
 const Intent* Intents::Find(const AttemptId& attempt) const {
-  const auto found = all_.find(attempt);
-  return found == all_.end() ? nullptr : &found->second;
+  const auto found = intents_.find(attempt);
+  return found == intents_.end() ? nullptr : &found->second;
 }
 
-const Intent* Intents::HolderOf(const std::string& id) const {
-  const std::vector<AttemptId> holders = lock_index_.AtOddsWith({{IntentLock::Of::kId, true, id}});
+const Intent* Intents::FindByTransactionId(const std::string& id) const {
+  const std::vector<AttemptId> holders = lock_index_.FindConflicts({{IntentLock::Target::kTransactionId, true, id}});
   return holders.empty() ? nullptr : Find(holders.front());
 }
 
 ParticipantState Intents::StateOf(const AttemptId& attempt) const {
   if (const Intent* intent = Find(attempt)) return intent->state;
-  const auto mark = marks_.find(attempt.node);
-  return {mark != marks_.end() && attempt <= mark->second ? Stage::kForgotten : Stage::kUnheard};
+  const auto watermark = forgotten_watermarks_.find(attempt.node);
+  return {watermark != forgotten_watermarks_.end() && attempt <= watermark->second ? Stage::kForgotten : Stage::kUnknown};
 }
 
 bool Intents::full() const {
-  return prepared_ >= kPreparedMax || bytes_ >= kIntentBytesMax;
+  return prepared_count_ >= kPreparedMax || bytes_ >= kIntentBytesMax;
 }
 
 }  // namespace quorate::coord::across

@@ -32,11 +32,11 @@ class Intents {
   void Forget(AttemptId attempt);
 
   const Intent* Find(const AttemptId& attempt) const;
-  const Intent* HolderOf(const std::string& id) const;
+  const Intent* FindByTransactionId(const std::string& id) const;
   ParticipantState StateOf(const AttemptId& attempt) const;
-  const std::map<AttemptId, StoredIntent>& all() const { return all_; }
+  const std::map<AttemptId, StoredIntent>& all() const { return intents_; }
   const IntentLockIndex& lock_index() const { return lock_index_; }
-  std::size_t prepared() const { return prepared_; }
+  std::size_t prepared_count() const { return prepared_count_; }
   bool full() const;
 
  private:
@@ -44,10 +44,10 @@ class Intents {
   void Unindex(const StoredIntent& stored);
 
   Tables& tables_;
-  std::map<AttemptId, StoredIntent> all_;
-  std::map<ReplicaId, AttemptId> marks_;
+  std::map<AttemptId, StoredIntent> intents_;
+  std::map<ReplicaId, AttemptId> forgotten_watermarks_;
   IntentLockIndex lock_index_;
-  std::size_t prepared_ = 0;
+  std::size_t prepared_count_ = 0;
   std::uint64_t bytes_ = 0;
 };
 

@@ -27,18 +27,18 @@ struct AttemptId {
 
 // What decides.
 enum class CommitMode : std::uint8_t {
-  kAlone = 1,    // there is no other space: it runs at once
-  kVotes = 2,    // the votes themselves
+  kSingleSpace = 1,    // there is no other space: it runs at once
+  kByVotes = 2,    // the votes themselves
   kClassic = 3,  // what the first space logs
-  kRecord = 4,   // a record of the ledger (txn/sql/ledger.h)
+  kByLedger = 4,   // a record of the ledger (txn/sql/ledger.h)
 };
 
 struct AttemptSpec {
   AttemptId attempt = {};
-  CommitMode mode = CommitMode::kVotes;
+  CommitMode mode = CommitMode::kByVotes;
   std::vector<GroupId> groups = {};  // ascending
   std::string id = {};               // the client's
-  std::uint64_t made_ms = 0;         // of the id; 0: no outcome is kept
+  std::uint64_t id_time_ms = 0;         // of the id; 0: no outcome is kept
   std::uint64_t digest = 0;          // of all parts
   bool may_wait = false;              // it waits for held keys, since it holds none in later spaces
   bool compares_failed = false;      // in an earlier space
@@ -49,7 +49,7 @@ struct AttemptSpec {
 inline constexpr std::uint32_t kDefaultLastLevel = 11;
 
 // Returns the index in `terms.groups` of the space that a patient attempt prepares first.
-std::size_t FirstPlaceOf(const AttemptSpec& spec, bool default_last);
+std::size_t FirstParticipantIndex(const AttemptSpec& spec, bool default_last);
 
 struct BranchResult {
   std::uint32_t code = 0;  // a StatusCode: it cannot run
@@ -61,23 +61,23 @@ struct Vote {
   bool repeated = false;
   bool unchanged = false;  // of a Question with `since`; nothing else is said then
   Revision revision = 0;
-  BranchResult first = {}, second = {};
+  BranchResult success = {}, failure = {};
 };
 
-struct Step {
+struct PartAction {
   AttemptId attempt;
-  Move move;
-  std::string record = {};  // in the place of the attempt: the id of a part that a record decides
+  Action action;
+  std::string ledger_id = {};  // in the place of the attempt: the id of a part that a record decides
 };
-struct Settled {
+struct PartActionResult {
   ParticipantState state;
   Revision revision = 0;  // of a committed part
 };
 
 struct IntentLock {
-  enum class Of : std::uint8_t { kKeys = 1, kLock = 2, kSession = 3, kId = 4 };
-  Of of = Of::kKeys;
-  bool alone = false;
+  enum class Target : std::uint8_t { kKeys = 1, kLock = 2, kSession = 3, kTransactionId = 4 };
+  Target target = Target::kKeys;
+  bool exclusive = false;
   std::string key;
   std::string end = {};  // as in RangeRequest
 };
@@ -85,7 +85,7 @@ using IntentLocks = std::vector<IntentLock>;
 
 // Of a part that only reads, for a Vote. Without a part, for the oldest of what is Held; with any `since` that is told
 // once all have ended that hold keys for writing now.
-struct Question {
+struct PartReadRequest {
   std::string part = {};  // a PreparePart
   Revision since = 0;
 };
@@ -101,8 +101,8 @@ struct PreparedPartInfo {
 };
 
 // The body of a command's outcome when it was refused for what is held, and may wait: so nobody keeps a copy before.
-struct TurnedAway {
-  AttemptId by;
+struct BlockedCommand {
+  AttemptId blocker;
   std::string command;
 };
 
@@ -126,7 +126,7 @@ struct Intent {
   Revision revision = 0;  // once it is committed
   // While it is prepared:
   IntentLocks locks = {};
-  Branch first = {}, second = {};
+  Branch success = {}, failure = {};
 };
 struct Reservation {
   std::uint64_t serial = 0;
@@ -140,7 +140,7 @@ struct StoredOutcome {
   std::string responses;
 };
 struct OutcomeBounds {
-  std::string forgotten;        // the key of the last row that was
+  std::string last_forgotten_key;        // the key of the last row that was
   std::uint64_t oldest_ms = 0;  // of the rows' ids; 0: there are none
   std::uint64_t newest_ms = 0;  // at most
 };
@@ -162,6 +162,6 @@ std::optional<Message> Decode(std::string_view bytes) {
 
 std::string EncodeResponses(const std::vector<ResponseOp>& responses);  // never empty
 // Keys that the transaction itself has written get the revision `written`.
-std::optional<std::vector<ResponseOp>> DecodeResponses(std::string_view bytes, Revision written);
+std::optional<std::vector<ResponseOp>> DecodeResponses(std::string_view bytes, Revision write_revision);
 
 }  // namespace quorate::coord::across

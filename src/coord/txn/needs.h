@@ -12,10 +12,10 @@
 
 namespace quorate::coord::across {
 
-IntentLocks NeedsOf(const State& state, const CommandBody& plain);
-IntentLocks NeedsOf(const State& state, const TxnRequest& txn);
-IntentLocks NeedsOfEnding(const State& state, std::int64_t session);
+IntentLocks RequiredLocks(const State& state, const CommandBody& body);
+IntentLocks RequiredLocks(const State& state, const TxnRequest& txn);
+IntentLocks RequiredLocksForSessionEnd(const State& state, std::int64_t session);
 // `may_succeed`: else it needs nothing for `success`.
-IntentLocks NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
+IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
 
 }  // namespace quorate::coord::across

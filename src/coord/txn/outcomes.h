@@ -25,13 +25,13 @@ namespace quorate::coord::across {
 
 class Outcomes {
  public:
-  using Loaded = std::function<void(Status)>;
+  using LoadCallback = std::function<void(Status)>;
 
   Outcomes(Tables& tables, store::WriteBuffer& buffer);  // walks all rows, for their size
 
   // Whether the next entry's Find, or Forget, has all that it needs. If not, that is read. Without these they block.
-  bool CanFind(const AttemptSpec& spec, const Loaded& loaded);
-  bool CanForget(const Loaded& loaded);
+  bool CanFind(const AttemptSpec& spec, const LoadCallback& on_loaded);
+  bool CanForget(const LoadCallback& on_loaded);
 
   Result<std::optional<StoredOutcome>> Find(const AttemptSpec& spec) const;
   void Add(const AttemptSpec& spec, const StoredOutcome& outcome);  // REQUIRES that there is none
@@ -40,8 +40,8 @@ class Outcomes {
   std::uint64_t bytes() const { return bytes_; }                 // of the rows
 
   // Between entries. Neither changes what an entry finds.
-  void WhetherKnown(const AttemptSpec& spec, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
-  void Shed() const;                                                            // what the engine has leaves memory
+  void CheckKnown(const AttemptSpec& spec, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
+  void EvictFlushed() const;                                                            // what the engine has leaves memory
 
  private:
   using Rows = std::map<std::string, Bytes>;
@@ -49,41 +49,41 @@ class Outcomes {
     std::string begin;
     bool one_row = false;
   };
-  struct RowName {
-    std::uint64_t made_ms;  // with which the key begins: most comparisons need no more
+  struct RowKey {
+    std::uint64_t id_time_ms;  // with which the key begins: most comparisons need no more
     std::string key;
-    auto operator<=>(const RowName&) const = default;
+    auto operator<=>(const RowKey&) const = default;
   };
-  struct Recent {
+  struct CachedRow {
     Bytes row;
     LogIndex index;
   };
-  struct Read {
-    LogIndex after;
+  struct Prefetch {
+    LogIndex applied_index;
     Rows rows = {};
     bool done = false;
   };
 
   static Status Scan(const store::EngineView& view, const Span& span, Rows* rows);
-  Span Oldest() const;
-  static RowName NameOf(const AttemptSpec& spec);
-  bool IsCold(const RowName& name) const;
-  bool WasRead() const { return read_ && read_->done && read_->after == buffer_.applied(); }
+  Span OldestSpan() const;
+  static RowKey RowKeyOf(const AttemptSpec& spec);
+  bool IsCold(const RowKey& row_key) const;
+  bool IsLoaded() const { return prefetch_ && prefetch_->done && prefetch_->applied_index == buffer_.applied(); }
   bool IsComplete(const Rows& oldest) const;
-  bool Has(Span span, const Loaded& loaded);
-  Rows InEngine(const Span& span) const;
-  void Set(OutcomeBounds bounds);
+  bool EnsureLoaded(Span span, const LoadCallback& on_loaded);
+  Rows ReadFromEngine(const Span& span) const;
+  void SetBounds(OutcomeBounds bounds);
   void Evict(std::uint64_t keep_bytes) const;
 
   Tables& tables_;
   store::WriteBuffer& buffer_;
   OutcomeBounds bounds_;
   std::uint64_t bytes_ = 0;
-  mutable absl::btree_map<RowName, Recent> recent_;
+  mutable absl::btree_map<RowKey, CachedRow> recent_;
   mutable absl::btree_map<std::uint64_t, std::uint64_t> cold_counts_;  // Rows that are not in recent_, by second.
-  mutable std::string cold_;
-  mutable LogIndex evicted_at_, shed_at_;  // the engine's flushed index then
-  std::shared_ptr<Read> read_;
+  mutable std::string max_cold_key_;
+  mutable LogIndex evicted_at_, fully_evicted_at_;  // the engine's flushed index then
+  std::shared_ptr<Prefetch> prefetch_;
 };
 
 }  // namespace quorate::coord::across

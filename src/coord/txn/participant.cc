@@ -15,8 +15,8 @@ std::string ReservationNameOf(const AttemptSpec& spec) {
 }
 
 // A plain command has no name. Who is taken for another at worst loses a turn.
-std::string ReservationNameOf(const IntentLocks& needs) {
-  return "p" + std::to_string(ExtendCrc32c(Crc32c(needs.front().key), needs.front().end));
+std::string ReservationNameOf(const IntentLocks& locks) {
+  return "p" + std::to_string(ExtendCrc32c(Crc32c(locks.front().key), locks.front().end));
 }
 
 std::optional<AttemptSpec> DecodeSpecOf(const CommandBody& body) {
@@ -37,68 +37,68 @@ std::uint64_t Participant::now_ns() const {
   return state_.cluster_time.applied();
 }
 
-bool Participant::CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded) {
-  if (std::holds_alternative<ForgetOutcomes>(body)) return outcomes_.CanForget(loaded);
+bool Participant::CanExecute(const CommandBody& body, const Outcomes::LoadCallback& on_loaded) {
+  if (std::holds_alternative<ForgetOutcomes>(body)) return outcomes_.CanForget(on_loaded);
   const std::optional<AttemptSpec> spec = DecodeSpecOf(body);
-  return !spec || outcomes_.CanFind(*spec, loaded);
+  return !spec || outcomes_.CanFind(*spec, on_loaded);
 }
 
-bool Participant::IsRepeat(const CommandBody& body) const {
+bool Participant::IsRetry(const CommandBody& body) const {
   const std::optional<AttemptSpec> spec = DecodeSpecOf(body);
   if (!spec) return false;
   const Result<std::optional<StoredOutcome>> stored = outcomes_.Find(*spec);
-  return !stored.ok() || stored->has_value() || intents_.HolderOf(spec->id) != nullptr;
+  return !stored.ok() || stored->has_value() || intents_.FindByTransactionId(spec->id) != nullptr;
 }
 
-bool Participant::MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const {
-  return outcomes_.bytes() >= quota_bytes && DecodeSpecOf(body).value_or(AttemptSpec()).made_ms != 0;
+bool Participant::ExceedsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const {
+  return outcomes_.bytes() >= quota_bytes && DecodeSpecOf(body).value_or(AttemptSpec()).id_time_ms != 0;
 }
 
-void Participant::WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const {
+void Participant::CheckIsRetry(const CommandBody& body, std::function<void(bool)> done) const {
   const AttemptSpec spec = DecodeSpecOf(body).value_or(AttemptSpec());
-  intents_.HolderOf(spec.id) != nullptr ? done(true) : outcomes_.WhetherKnown(spec, std::move(done));
+  intents_.FindByTransactionId(spec.id) != nullptr ? done(true) : outcomes_.CheckKnown(spec, std::move(done));
 }
 
-Status Participant::AdmitPlain(const CommandBody& body) {
-  reservations_.DropLapsed(now_ns());
-  const IntentLocks needs = NeedsOf(state_, body);
-  return needs.empty() || QUORATE_BUG(across_write_passes_hold) ? Status() : Admit(needs);
+Status Participant::AdmitOrdinaryCommand(const CommandBody& body) {
+  reservations_.DropExpired(now_ns());
+  const IntentLocks locks = RequiredLocks(state_, body);
+  return locks.empty() || QUORATE_BUG(across_write_passes_hold) ? Status() : Admit(locks);
 }
 
-Status Participant::Admit(const IntentLocks& needs) {
-  const std::vector<AttemptId> holders = intents_.lock_index().AtOddsWith(needs);
+Status Participant::Admit(const IntentLocks& locks) {
+  const std::vector<AttemptId> holders = intents_.lock_index().FindConflicts(locks);
   if (holders.empty()) {
-    if (!reservations_.empty()) reservations_.Drop(ReservationNameOf(needs));
+    if (!reservations_.empty()) reservations_.Drop(ReservationNameOf(locks));
     return {};
   }
-  reservations_.Stake(ReservationNameOf(needs), needs, now_ns());
-  obstacle_ = holders.back();
+  reservations_.Reserve(ReservationNameOf(locks), locks, now_ns());
+  blocker_ = holders.back();
   return LockedError(holders.back());
 }
 
 bool Participant::AdmitExpiry(std::int64_t session) {
-  return !state_.sessions.IsOverdue(session, now_ns()) || Admit(NeedsOfEnding(state_, session)).ok();
+  return !state_.sessions.IsOverdue(session, now_ns()) || Admit(RequiredLocksForSessionEnd(state_, session)).ok();
 }
 
-Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& needs) {
+Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& locks) {
   if (idle()) return {};
-  if (spec.mode == CommitMode::kAlone) return Admit(needs);
+  if (spec.mode == CommitMode::kSingleSpace) return Admit(locks);
   if (intents_.full()) return errors::TooManyRequests();
   if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
     // In a later space it would hold what the backup is waiting for.
-    const GroupId first = spec.groups[FirstPlaceOf(spec, state_.level.now() >= kDefaultLastLevel)];
-    if (spec.may_wait && first == state_.admission.group()) obstacle_ = gate;
+    const GroupId first = spec.groups[FirstParticipantIndex(spec, state_.level.now() >= kDefaultLastLevel)];
+    if (spec.may_wait && first == state_.admission.group()) blocker_ = gate;
     return errors::Blocked("transactions across spaces wait for a backup to begin");
   }
-  const std::vector<AttemptId> holders = intents_.lock_index().AtOddsWith(needs);
-  const auto earlier = reservations_.empty() ? std::nullopt : reservations_.Before(ReservationNameOf(spec), needs, now_ns());
+  const std::vector<AttemptId> holders = intents_.lock_index().FindConflicts(locks);
+  const auto earlier = reservations_.empty() ? std::nullopt : reservations_.FindEarlierConflict(ReservationNameOf(spec), locks, now_ns());
   if (holders.empty() && !earlier) {
     DropReservationOf(spec);
     return {};
   }
   if (spec.may_wait) {
-    reservations_.Stake(ReservationNameOf(spec), needs, now_ns());
-    obstacle_ = earlier ? *earlier : holders.back();
+    reservations_.Reserve(ReservationNameOf(spec), locks, now_ns());
+    blocker_ = earlier ? *earlier : holders.back();
   }
   return holders.empty() ? errors::Blocked("others have waited longer for these keys") : LockedError(holders.back());
 }
@@ -107,8 +107,8 @@ void Participant::DropReservationOf(const AttemptSpec& spec) {
   if (!reservations_.empty()) reservations_.Drop(ReservationNameOf(spec));
 }
 
-bool Participant::IsBlocking(const AttemptId& obstacle) const {
-  return obstacle.node ? intents_.StateOf(obstacle).stage == Stage::kPrepared : reservations_.Has(obstacle);
+bool Participant::IsBlocking(const AttemptId& blocker) const {
+  return blocker.node ? intents_.StateOf(blocker).stage == Stage::kPrepared : reservations_.Has(blocker);
 }
 
 Status Participant::LockedError(const AttemptId& intent) const {
@@ -116,9 +116,9 @@ Status Participant::LockedError(const AttemptId& intent) const {
   return errors::LockedBy(id.substr(0, id.find('/')));  // a record's attempt stands behind
 }
 
-bool Participant::needed() const {
+bool Participant::is_needed_for_recovery() const {
   return std::ranges::any_of(intents_.all(),
-                             [](const auto& one) { return one.second.state.stage != Stage::kAborted; });
+                             [](const auto& entry) { return entry.second.state.stage != Stage::kAborted; });
 }
 
 Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succeeded, bool compares_hold,

@@ -26,28 +26,28 @@ class Participant {
   explicit Participant(State& state);  // reads kIntent and kDedup; of `state` it needs the tables only by then
 
   // Nothing needs to be asked then. Every command and every read passes here.
-  bool idle() const { return intents_.prepared() == 0 && reservations_.empty(); }
+  bool idle() const { return intents_.prepared_count() == 0 && reservations_.empty(); }
 
   // ---- commands
-  bool CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded);  // without the disk; else that is read
-  bool IsRepeat(const CommandBody& body) const;
+  bool CanExecute(const CommandBody& body, const Outcomes::LoadCallback& on_loaded);  // without the disk; else that is read
+  bool IsRetry(const CommandBody& body) const;
   // For who is about to propose it. Only time takes outcomes away, so they have a quota apart from that of the keys.
-  bool MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const;
-  void WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const;  // REQUIRES that it meets it
-  Status AdmitPlain(const CommandBody& body);
-  Status AdmitPart(const AttemptSpec& spec, const IntentLocks& needs);
+  bool ExceedsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const;
+  void CheckIsRetry(const CommandBody& body, std::function<void(bool)> done) const;  // REQUIRES that it meets it
+  Status AdmitOrdinaryCommand(const CommandBody& body);
+  Status AdmitPart(const AttemptSpec& spec, const IntentLocks& locks);
   bool AdmitExpiry(std::int64_t session);
   void DropReservationOf(const AttemptSpec& spec);
   // Of the command that was just refused: whom it may wait for.
-  std::optional<AttemptId> TakeBlocker() { return std::exchange(obstacle_, std::nullopt); }
+  std::optional<AttemptId> TakeBlocker() { return std::exchange(blocker_, std::nullopt); }
 
   // ---- reads. One that is linearizable waits for those that hold its keys when it comes: they may be committed.
-  std::vector<AttemptId> ObstaclesOf(const Identity& who, const Query& query) const;
-  bool IsBlocking(const AttemptId& obstacle) const;
+  std::vector<AttemptId> BlockersOf(const Identity& identity, const Query& query) const;
+  bool IsBlocking(const AttemptId& blocker) const;
   Status LockedError(const AttemptId& intent) const;
-  Result<PartReply> AnswerQuery(const Identity& who, const PartQuery& query, store::ReadSet* reads) const;
+  Result<PartReply> AnswerQuery(const Identity& identity, const PartQuery& query, store::ReadSet* reads) const;
 
-  bool needed() const;  // by another space, to learn an outcome
+  bool is_needed_for_recovery() const;  // by another space, to learn an outcome
   Intents& intents() { return intents_; }
   const Intents& intents() const { return intents_; }
   Reservations& reservations() { return reservations_; }
@@ -55,14 +55,14 @@ class Participant {
   const Outcomes& outcomes() const { return outcomes_; }
 
  private:
-  Status Admit(const IntentLocks& needs);
+  Status Admit(const IntentLocks& locks);
   std::uint64_t now_ns() const;
 
   const State& state_;
   Intents intents_;
   Reservations reservations_;
   Outcomes outcomes_;
-  std::optional<AttemptId> obstacle_;
+  std::optional<AttemptId> blocker_;
 };
 
 // Writes the branch as one revision, and keeps the outcome. Returns the space's revision.

@@ -13,48 +13,48 @@ class ParticipantTest : public LockFixture {
  protected:
   ParticipantTest() { m_.Apply(RaiseFeatureLevel{kTransactionsLevel, {}}); }
 
-  static AttemptSpec MakeSpec(std::uint64_t number, CommitMode mode = CommitMode::kVotes) {
+  static AttemptSpec MakeSpec(std::uint64_t number, CommitMode mode = CommitMode::kByVotes) {
     return {{ReplicaId(1), Incarnation(1), number}, mode, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
   }
-  static PreparePart PartOf(const AttemptSpec& spec, TxnRequest request) {
+  static PreparePart MakePart(const AttemptSpec& spec, TxnRequest request) {
     return {Encode(spec), std::make_shared<const TxnRequest>(std::move(request))};
   }
-  static PutRequest PutOf(std::string key, std::int64_t lease = 0) {
+  static PutRequest MakePut(std::string key, std::int64_t lease = 0) {
     return MachineHarness::MakePut(std::move(key), "new", lease);
   }
-  static TxnRequest Doing(std::vector<RequestOp> ops) { return {{}, std::move(ops), {}}; }
+  static TxnRequest MakeTxn(std::vector<RequestOp> ops) { return {{}, std::move(ops), {}}; }
 
-  Vote Voted(const PreparePart& part, Envelope envelope = {}) {
-    const CommandOutcome outcome = Do(part, std::move(envelope));
+  Vote VoteOn(const PreparePart& part, Envelope envelope = {}) {
+    const CommandOutcome outcome = Apply(part, std::move(envelope));
     EXPECT_EQ(outcome.status.message(), "");
     return outcome.status.ok() ? *Decode<Vote>(std::get<PartReply>(outcome.body).bytes) : Vote();
   }
   Vote Prepare(std::uint64_t number, std::vector<RequestOp> ops) {
-    return Voted(PartOf(MakeSpec(number), Doing(std::move(ops))));
+    return VoteOn(MakePart(MakeSpec(number), MakeTxn(std::move(ops))));
   }
-  Stage ApplyAction(std::uint64_t number, Move move = {Move::Verb::kFinish, Stage::kFirst}) {
-    const CommandOutcome outcome = Do(ApplyPartActions{Encode(std::vector<Step>{{MakeSpec(number).attempt, move}})});
-    return Decode<std::vector<Settled>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
+  Stage ApplyAction(std::uint64_t number, Action action = {Action::Type::kFinish, Stage::kCommittedSuccess}) {
+    const CommandOutcome outcome = Apply(ApplyPartActions{Encode(std::vector<PartAction>{{MakeSpec(number).attempt, action}})});
+    return Decode<std::vector<PartActionResult>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
   }
 };
 
 TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
   const Revision before = m_.Put("w", "old");
-  Prepare(1, {RangeRequest{"r/", "r0"}, PutOf("w"), PutOf("x")});
+  Prepare(1, {RangeRequest{"r/", "r0"}, MakePut("w"), MakePut("x")});
   m_.Apply(CompactRequest{before});
   m_.Reopen();
   EXPECT_EQ(m_.Value("w"), "old");
-  EXPECT_THAT(Do(PutOf("r/absent")).status.message(), HasSubstr("held by transaction id1"));
+  EXPECT_THAT(Apply(MakePut("r/absent")).status.message(), HasSubstr("held by transaction id1"));
   EXPECT_EQ(Refusal(DeleteRangeRequest{"v", std::string(1, '\0')}), Reason::kHeld);
-  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), Doing({RangeRequest{"x", ""}}))), Reason::kHeld);
-  Prepare(3, {RangeRequest{"r/1", ""}, PutOf("r0")});
+  EXPECT_EQ(Refusal(MakePart(MakeSpec(2), MakeTxn({RangeRequest{"x", ""}}))), Reason::kHeld);
+  Prepare(3, {RangeRequest{"r/1", ""}, MakePut("r0")});
   const auto waits = [this](const char* key, bool serializable) {
-    return !m_->participant().ObstaclesOf({}, RangeQuery{{key, ""}, {}, false, serializable}).empty();
+    return !m_->participant().BlockersOf({}, RangeQuery{{key, ""}, {}, false, serializable}).empty();
   };
   EXPECT_TRUE(waits("w", false));
   EXPECT_FALSE(waits("w", true) || waits("r/1", false));
-  EXPECT_EQ(ApplyAction(1), Stage::kFirst);
-  EXPECT_EQ(ApplyAction(1, {Move::Verb::kFinish, Stage::kAborted}), Stage::kFirst);
+  EXPECT_EQ(ApplyAction(1), Stage::kCommittedSuccess);
+  EXPECT_EQ(ApplyAction(1, {Action::Type::kFinish, Stage::kAborted}), Stage::kCommittedSuccess);
   EXPECT_EQ(m_->revision(), before + 1) << "one for both keys, once";
   EXPECT_EQ(m_.Value("w") + m_.Value("x"), "newnew");
 }
@@ -62,43 +62,43 @@ TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
 TEST_F(ParticipantTest, AnswersAndWritesAsAPlainTransactionDoes) {
   EXPECT_TRUE(rc::check([] {
     MachineHarness plain, dry_run;
-    for (MachineHarness* one : {&plain, &dry_run}) {
-      one->Apply(RaiseFeatureLevel{kTransactionsLevel, {}});
-      for (const std::int64_t lease : {1, 2}) one->Apply(LeaseGrantRequest{lease, 60});
+    for (MachineHarness* machine : {&plain, &dry_run}) {
+      machine->Apply(RaiseFeatureLevel{kTransactionsLevel, {}});
+      for (const std::int64_t lease : {1, 2}) machine->Apply(LeaseGrantRequest{lease, 60});
     }
     for (std::uint64_t number = 1; number <= 30; ++number) {
       const TxnRequest request = *rc::gen::resize(rc::kNominalSize, rc::gen::exec([] { return any::Txn(1); }));
-      CommandOutcome outcome = dry_run.Apply(PartOf(MakeSpec(number, CommitMode::kAlone), request));
+      CommandOutcome outcome = dry_run.Apply(MakePart(MakeSpec(number, CommitMode::kSingleSpace), request));
       if (outcome.status.ok()) {
         const Vote vote = *Decode<Vote>(std::get<PartReply>(outcome.body).bytes);
         const bool compares_hold = vote.state.compares_hold;
-        outcome.body = TxnResponse{compares_hold, *DecodeResponses((compares_hold ? vote.first : vote.second).responses, vote.revision)};
+        outcome.body = TxnResponse{compares_hold, *DecodeResponses((compares_hold ? vote.success : vote.failure).responses, vote.revision)};
       }
-      RC_ASSERT(TextOf(outcome) == TextOf(plain.Apply(request)));
+      RC_ASSERT(OutcomeToString(outcome) == OutcomeToString(plain.Apply(request)));
       RC_ASSERT(dry_run->Hash(0)->hash == plain->Hash(0)->hash);
     }
   }));
 }
 
 TEST_F(ParticipantTest, WhatWasResolvedOrForgottenIsNeverPrepared) {
-  EXPECT_EQ(ApplyAction(5, {Move::Verb::kResolve}), Stage::kAborted);
-  EXPECT_FALSE(Do(PartOf(MakeSpec(5), {})).status.ok());
-  Prepare(3, {PutOf("k")});
-  ApplyAction(5, {Move::Verb::kForget});
+  EXPECT_EQ(ApplyAction(5, {Action::Type::kResolve}), Stage::kAborted);
+  EXPECT_FALSE(Apply(MakePart(MakeSpec(5), {})).status.ok());
+  Prepare(3, {MakePut("k")});
+  ApplyAction(5, {Action::Type::kForget});
   m_.Reopen();
-  for (const std::uint64_t number : {4, 5}) EXPECT_FALSE(Do(PartOf(MakeSpec(number), {})).status.ok());
-  EXPECT_EQ(ApplyAction(3, {Move::Verb::kForget}), Stage::kPrepared);
-  EXPECT_TRUE(Do(PartOf(MakeSpec(6), {})).status.ok());
+  for (const std::uint64_t number : {4, 5}) EXPECT_FALSE(Apply(MakePart(MakeSpec(number), {})).status.ok());
+  EXPECT_EQ(ApplyAction(3, {Action::Type::kForget}), Stage::kPrepared);
+  EXPECT_TRUE(Apply(MakePart(MakeSpec(6), {})).status.ok());
 }
 
 TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
-  const Revision seen = m_.Put("stays", "v");
+  const Revision read_revision = m_.Put("stays", "v");
   m_.Put("p/1", "v");
   m_.Delete("p/1");
   auto unchanged = [&, number = 0](const char* key, const char* end) mutable {
-    PreparePart part = PartOf(MakeSpec(++number, CommitMode::kAlone), {});
-    part.unchanged = {{key, end, seen}};
-    return Voted(part).state.compares_hold;
+    PreparePart part = MakePart(MakeSpec(++number, CommitMode::kSingleSpace), {});
+    part.unchanged = {{key, end, read_revision}};
+    return VoteOn(part).state.compares_hold;
   };
   EXPECT_FALSE(unchanged("p/", "p0"));
   EXPECT_TRUE(unchanged("q/", "q0"));
@@ -108,150 +108,150 @@ TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
 }
 
 TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
-  PreparePart stale = PartOf(MakeSpec(2), Doing({PutOf("k")}));
+  PreparePart stale = MakePart(MakeSpec(2), MakeTxn({MakePut("k")}));
   stale.unchanged = {{"k", "", m_.Put("k", "1")}};
   m_.Put("k", "2");
-  Prepare(1, {PutOf("k")});
-  EXPECT_FALSE(Voted(stale).state.compares_hold);
+  Prepare(1, {MakePut("k")});
+  EXPECT_FALSE(VoteOn(stale).state.compares_hold);
   ApplyAction(1);
-  EXPECT_TRUE(Do(PutOf("k")).status.ok());
+  EXPECT_TRUE(Apply(MakePut("k")).status.ok());
 }
 
 TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
   m_.Put("read", "v", 1);
-  Prepare(1, {RangeRequest{"read", ""}, PutOf("written", 2)});
-  EXPECT_FALSE(Prepare(2, {PutOf("k", 77)}).state.can_first);
+  Prepare(1, {RangeRequest{"read", ""}, MakePut("written", 2)});
+  EXPECT_FALSE(Prepare(2, {MakePut("k", 77)}).state.can_run_success);
   for (const std::int64_t lease : {1, 2}) EXPECT_EQ(Refusal(LeaseRevokeRequest{lease}), Reason::kHeld);
-  for (int second = 0; second < 12; ++second) Lead();
+  for (int second = 0; second < 12; ++second) RunLeaderTick();
   EXPECT_THAT(m_->Leases(), testing::UnorderedElementsAre(1, 2));
   ApplyAction(1);
   EXPECT_EQ(m_.Value("written"), "new");
-  Lead();
+  RunLeaderTick();
   EXPECT_EQ(m_.Value("read") + m_.Value("written"), "(none)(none)");
 }
 
 TEST_F(ParticipantTest, AGuardWantsItsTokenAndTheLockStaysUntilTheEnd) {
-  Do(AddGuard{"l", "g/"});
+  Apply(AddGuard{"l", "g/"});
   const Ticket holder = Acquire("l", 1);
-  EXPECT_THAT(Prepare(1, {PutOf("g/a")}).first.refusal, HasSubstr("guards"));
+  EXPECT_THAT(Prepare(1, {MakePut("g/a")}).success.refusal, HasSubstr("guards"));
   Envelope fenced;
   fenced.fences = {{0, "", holder.token}};
-  EXPECT_TRUE(Voted(PartOf(MakeSpec(2), Doing({PutOf("g/b"), PutOf("h/b")})), fenced).state.can_first);
+  EXPECT_TRUE(VoteOn(MakePart(MakeSpec(2), MakeTxn({MakePut("g/b"), MakePut("h/b")})), fenced).state.can_run_success);
   Acquire("l", 2);
-  EXPECT_EQ(Refusal(ReleaseLock{NameOf(holder)}), Reason::kHeld);
+  EXPECT_EQ(Refusal(ReleaseLock{RefOf(holder)}), Reason::kHeld);
   EXPECT_EQ(Refusal(BreakLock{"l", 0, "who", "why"}), Reason::kHeld);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kHeld);
   EXPECT_EQ(Refusal(AddGuard{"other", "h/"}), Reason::kHeld);
-  EXPECT_EQ(Line("l"), "1|2");
+  EXPECT_EQ(QueueString("l"), "1|2");
   ApplyAction(2);
   EXPECT_TRUE(Release(holder));
 }
 
 TEST_F(ParticipantTest, WhoIsTurnedAwayKeepsItsSessionsTurnAndIsNotOvertakenForEver) {
   m_.OpenSession(SessionId(20));
-  Prepare(1, {PutOf("hot")});
-  EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status), Reason::kHeld);
+  Prepare(1, {MakePut("hot")});
+  EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, MakePut("hot")).status), Reason::kHeld);
   m_.time_ns += kSecond / 10;
   ApplyAction(1);
-  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), Doing({PutOf("hot")}))), Reason::kHeld);
-  EXPECT_TRUE(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status.ok());
+  EXPECT_EQ(Refusal(MakePart(MakeSpec(2), MakeTxn({MakePut("hot")}))), Reason::kHeld);
+  EXPECT_TRUE(m_.ApplyIn(SessionId(20), 1, MakePut("hot")).status.ok());
   EXPECT_TRUE(m_->participant().idle());
 }
 
 TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
-  Do(SetGate{7, 1'000});
-  EXPECT_EQ(Refusal(PartOf(MakeSpec(1), {})), Reason::kHeld);
+  Apply(SetPrepareGate{7, 1'000});
+  EXPECT_EQ(Refusal(MakePart(MakeSpec(1), {})), Reason::kHeld);
   m_.Put("k", "v");
-  Voted(PartOf(MakeSpec(2, CommitMode::kAlone), {}));
-  EXPECT_TRUE(Do(SetGate{7, 0}).status.ok());
-  Do(SetGate{8, 1'000});
+  VoteOn(MakePart(MakeSpec(2, CommitMode::kSingleSpace), {}));
+  EXPECT_TRUE(Apply(SetPrepareGate{7, 0}).status.ok());
+  Apply(SetPrepareGate{8, 1'000});
   m_.time_ns += kSecond;
   Prepare(3, {});
-  EXPECT_FALSE(Do(SetGate{8, 0}).status.ok());
+  EXPECT_FALSE(Apply(SetPrepareGate{8, 0}).status.ok());
 }
 
 TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
-  Do(SetGate{7, 1'000});
+  Apply(SetPrepareGate{7, 1'000});
   AttemptSpec spec = MakeSpec(1);  // This machine is `default`.
   spec.may_wait = true;
   const auto waits = [&] {
-    const CommandOutcome outcome = Do(PartOf(spec, {}));
+    const CommandOutcome outcome = Apply(MakePart(spec, {}));
     EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
     return std::holds_alternative<PartReply>(outcome.body);
   };
-  Do(RaiseFeatureLevel{kDefaultLastLevel - 1, {}});
+  Apply(RaiseFeatureLevel{kDefaultLastLevel - 1, {}});
   EXPECT_TRUE(waits());
-  Do(RaiseFeatureLevel{kDefaultLastLevel, {}});
+  Apply(RaiseFeatureLevel{kDefaultLastLevel, {}});
   EXPECT_FALSE(waits());
-  EXPECT_EQ(FirstPlaceOf(spec, /*default_last=*/true), 1U);
+  EXPECT_EQ(FirstParticipantIndex(spec, /*default_last=*/true), 1U);
   spec.groups = {GroupId(2), GroupId(3)};
-  EXPECT_EQ(FirstPlaceOf(spec, /*default_last=*/true), 0U);
+  EXPECT_EQ(FirstParticipantIndex(spec, /*default_last=*/true), 0U);
 }
 
 TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
-  Prepare(1, {PutOf("a")});
-  for (const char* user : {"root", "ann"}) Do(AddUser{user, "hash", false});
-  Do(AddRole{"r"});
-  Do(GrantPermission{"r", {Permission::Type::kReadWrite, "a", "b"}});
-  Do(GrantRole{"root", "root"});
-  Do(GrantRole{"ann", "r"});
-  ASSERT_TRUE(Do(AuthEnable{}).status.ok());
+  Prepare(1, {MakePut("a")});
+  for (const char* user : {"root", "ann"}) Apply(AddUser{user, "hash", false});
+  Apply(AddRole{"r"});
+  Apply(GrantPermission{"r", {Permission::Type::kReadWrite, "a", "b"}});
+  Apply(GrantRole{"root", "root"});
+  Apply(GrantRole{"ann", "r"});
+  ASSERT_TRUE(Apply(AuthEnable{}).status.ok());
   const auto precheck = [this](const std::string& user, const TxnRequest& request,
-                               const std::vector<Unchanged>& ranges) {
-    const Identity who = user.empty() ? Identity() : Identity{user, m_->auth().revision()};
-    const PartQuery query = PrecheckOf(request, ranges);
-    EXPECT_FALSE(Decode<Question>(query.bytes).has_value());
-    EXPECT_THAT(m_->participant().ObstaclesOf(who, query), testing::IsEmpty());
-    return ReasonOf(m_->participant().AnswerQuery(who, query, nullptr).status());
+                               const std::vector<UnchangedRange>& ranges) {
+    const Identity identity = user.empty() ? Identity() : Identity{user, m_->auth().revision()};
+    const PartQuery query = MakePrecheckQuery(request, ranges);
+    EXPECT_FALSE(Decode<PartReadRequest>(query.bytes).has_value());
+    EXPECT_THAT(m_->participant().BlockersOf(identity, query), testing::IsEmpty());
+    return ReasonOf(m_->participant().AnswerQuery(identity, query, nullptr).status());
   };
-  EXPECT_EQ(precheck("ann", Doing({PutOf("a")}), {}), Reason::kNone);
+  EXPECT_EQ(precheck("ann", MakeTxn({MakePut("a")}), {}), Reason::kNone);
   EXPECT_EQ(precheck("", {}, {}), Reason::kUserNameEmpty);
-  EXPECT_EQ(precheck("ann", {{}, {}, {PutOf("b")}}, {}), Reason::kPermissionDenied);
+  EXPECT_EQ(precheck("ann", {{}, {}, {MakePut("b")}}, {}), Reason::kPermissionDenied);
   EXPECT_EQ(precheck("ann", {}, {{"a", "c", 1}}), Reason::kPermissionDenied);
 }
 
 TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {
   m_.Put("k", "old");
-  const TxnRequest request = Doing({RangeRequest{"k", ""}, PutOf("k")});
-  const Vote first = Voted(PartOf(MakeSpec(1), request));
-  AttemptSpec again = MakeSpec(1);
-  again.attempt.node = ReplicaId(2);
-  EXPECT_EQ(Refusal(PartOf(again, {})), Reason::kHeld) << "its id";
+  const TxnRequest request = MakeTxn({RangeRequest{"k", ""}, MakePut("k")});
+  const Vote first = VoteOn(MakePart(MakeSpec(1), request));
+  AttemptSpec retry_spec = MakeSpec(1);
+  retry_spec.attempt.node = ReplicaId(2);
+  EXPECT_EQ(Refusal(MakePart(retry_spec, {})), Reason::kHeld) << "its id";
   ApplyAction(1);
   m_.Reopen();
-  Do(AlarmRequest{true, {ReplicaId(1), AlarmType::kNoSpace}});
-  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), request)), Reason::kNoSpace);
-  const Vote repeat = Voted(PartOf(again, request));
-  EXPECT_TRUE(repeat.repeated);
-  EXPECT_EQ(repeat.first.responses, first.first.responses);
-  ++again.digest;
-  EXPECT_EQ(Do(PartOf(again, request)).status.code(), StatusCode::kAlreadyExists);
+  Apply(AlarmRequest{true, {ReplicaId(1), AlarmType::kNoSpace}});
+  EXPECT_EQ(Refusal(MakePart(MakeSpec(2), request)), Reason::kNoSpace);
+  const Vote retry_vote = VoteOn(MakePart(retry_spec, request));
+  EXPECT_TRUE(retry_vote.repeated);
+  EXPECT_EQ(retry_vote.success.responses, first.success.responses);
+  ++retry_spec.digest;
+  EXPECT_EQ(Apply(MakePart(retry_spec, request)).status.code(), StatusCode::kAlreadyExists);
 }
 
 TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
   MachineHarness flushing, other;
-  const auto both = [&](const CommandBody& body) {
+  const auto apply_to_both = [&](const CommandBody& body) {
     other.Apply(body);
     CommandOutcome outcome = flushing.Apply(body);
     EXPECT_EQ(flushing->StateHash(), other->StateHash());
     return outcome;
   };
   const auto run = [&](std::uint64_t number) {
-    return both(PartOf(MakeSpec(number, CommitMode::kAlone), Doing({PutOf("k")})));
+    return apply_to_both(MakePart(MakeSpec(number, CommitMode::kSingleSpace), MakeTxn({MakePut("k")})));
   };
-  both(RaiseFeatureLevel{kTransactionsLevel, {}});
+  apply_to_both(RaiseFeatureLevel{kTransactionsLevel, {}});
   for (std::uint64_t i = 1; i <= 5'000; ++i) {
     run(i * 7 % 5'000 + 1);
     if (i % 1'500 == 0) flushing.Flush();
-    if (i % 3'100 == 0) flushing->participant().outcomes().Shed();
+    if (i % 3'100 == 0) flushing->participant().outcomes().EvictFlushed();
   }
   EXPECT_EQ(run(8).revision, 5'001) << "a repeat";
-  both(ForgetOutcomes{4'500});
+  apply_to_both(ForgetOutcomes{4'500});
   EXPECT_LT(flushing->participant().outcomes().oldest_ms(), 2'500U) << "a part at a time";
-  both(ForgetOutcomes{4'500});
+  apply_to_both(ForgetOutcomes{4'500});
   flushing.Flush();
-  flushing->participant().outcomes().Shed();
-  both(ForgetOutcomes{4'500});
+  flushing->participant().outcomes().EvictFlushed();
+  apply_to_both(ForgetOutcomes{4'500});
   EXPECT_EQ(flushing->participant().outcomes().oldest_ms(), 4'500U);
   EXPECT_THAT(run(4'499).status.message(), HasSubstr("expired"));
   EXPECT_EQ(run(4'500).revision, 5'001);
@@ -260,40 +260,40 @@ TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
 
 TEST_F(ParticipantTest, OutcomesFillTheirQuotaThroughAStartUntilTheyAreForgotten) {
   m_.Put("k", std::string(1'000, 'v'));
-  const auto reading = [](const AttemptSpec& spec) { return PartOf(spec, Doing({RangeRequest{"k", ""}})); };
-  const auto meets = [&](const AttemptSpec& spec) { return m_->participant().MeetsOutcomeQuota(reading(spec), 2'000); };
+  const auto make_read = [](const AttemptSpec& spec) { return MakePart(spec, MakeTxn({RangeRequest{"k", ""}})); };
+  const auto exceeds_quota = [&](const AttemptSpec& spec) { return m_->participant().ExceedsOutcomeQuota(make_read(spec), 2'000); };
   for (const std::uint64_t number : {1, 2}) {
-    EXPECT_FALSE(meets(MakeSpec(3)));
-    Voted(reading(MakeSpec(number, CommitMode::kAlone)));
+    EXPECT_FALSE(exceeds_quota(MakeSpec(3)));
+    VoteOn(make_read(MakeSpec(number, CommitMode::kSingleSpace)));
   }
   const std::uint64_t bytes = m_->participant().outcomes().bytes();
   m_.Reopen();
   EXPECT_EQ(m_->participant().outcomes().bytes(), bytes);
-  EXPECT_TRUE(meets(MakeSpec(3)));
-  AttemptSpec unkept = MakeSpec(3);
-  unkept.made_ms = 0;
-  EXPECT_FALSE(meets(unkept));
-  Do(ForgetOutcomes{3});
+  EXPECT_TRUE(exceeds_quota(MakeSpec(3)));
+  AttemptSpec without_outcome = MakeSpec(3);
+  without_outcome.id_time_ms = 0;
+  EXPECT_FALSE(exceeds_quota(without_outcome));
+  Apply(ForgetOutcomes{3});
   EXPECT_EQ(m_->participant().outcomes().bytes(), 0U);
 }
 
 TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
-  const auto obstacles = [this](const Question& question) {
-    return m_->participant().ObstaclesOf(ServerIdentity(), PartQuery{Encode(question)});
+  const auto blockers = [this](const PartReadRequest& read_request) {
+    return m_->participant().BlockersOf(ServerIdentity(), PartQuery{Encode(read_request)});
   };
   Prepare(1, {RangeRequest{"r", ""}});
-  Prepare(2, {PutOf("w")});
+  Prepare(2, {MakePut("w")});
   Prepare(3, {DeleteRangeRequest{"x", "y"}});
-  EXPECT_THAT(obstacles({.since = 1}), testing::ElementsAre(MakeSpec(2).attempt, MakeSpec(3).attempt));
-  EXPECT_THAT(obstacles({}), testing::IsEmpty());
+  EXPECT_THAT(blockers({.since = 1}), testing::ElementsAre(MakeSpec(2).attempt, MakeSpec(3).attempt));
+  EXPECT_THAT(blockers({}), testing::IsEmpty());
 }
 
 TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
-  Prepare(3, {PutOf("k")});
+  Prepare(3, {MakePut("k")});
   ApplyAction(3);
-  ApplyAction(3, {Move::Verb::kForget});
+  ApplyAction(3, {Action::Type::kForget});
   Prepare(4, {RangeRequest{"k", ""}, DeleteRangeRequest{"a", "b"}});
-  Do(SetGate{7, 1});
+  Apply(SetPrepareGate{7, 1});
   const auto hex = [](std::string_view bytes) {
     std::string digits;
     for (const unsigned char byte : bytes)
@@ -311,7 +311,7 @@ TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
             "6d0000000000000001 01010103\n"
             "62 010003eb07\n"
             "6f0000000000000003696433 010001010403010200\n");
-  EXPECT_EQ(hex(Encode(std::vector<Step>{{MakeSpec(3).attempt, {Move::Verb::kFinish, Stage::kSecond, 5}, "r"}})),
+  EXPECT_EQ(hex(Encode(std::vector<PartAction>{{MakeSpec(3).attempt, {Action::Type::kFinish, Stage::kCommittedFailure, 5}, "r"}})),
             "01010101030403050172");
 }
 

@@ -20,24 +20,24 @@ void PendingWrites::AddDelete(const std::string& key, const std::string& end) {
   for (auto put = puts_.lower_bound(key); put != puts_.end() && Covers(key, end, put->first); ++put) {
     put->second.deleted = true;
   }
-  auto joined = deletes_.upper_bound(key);
-  const bool extends = joined != deletes_.begin() && Covers(std::prev(joined)->first, std::prev(joined)->second, key);
-  joined = extends ? std::prev(joined) : deletes_.emplace_hint(joined, key, end);
-  joined->second = LaterEnd(joined->second, end);
-  auto next = std::next(joined);
-  while (next != deletes_.end() && Covers(joined->first, joined->second, next->first)) {
-    joined->second = LaterEnd(joined->second, next->second);
+  auto merged = deletes_.upper_bound(key);
+  const bool extends = merged != deletes_.begin() && Covers(std::prev(merged)->first, std::prev(merged)->second, key);
+  merged = extends ? std::prev(merged) : deletes_.emplace_hint(merged, key, end);
+  merged->second = LaterEnd(merged->second, end);
+  auto next = std::next(merged);
+  while (next != deletes_.end() && Covers(merged->first, merged->second, next->first)) {
+    merged->second = LaterEnd(merged->second, next->second);
     next = deletes_.erase(next);
   }
 }
 
 bool PendingWrites::Deletes(std::string_view key, std::string_view end) const {
-  const auto meets = [&](auto range) { return Overlap(key, end, range->first, range->second); };
+  const auto overlaps = [&](auto range) { return Overlap(key, end, range->first, range->second); };
   const auto next = deletes_.upper_bound(key);
-  return (next != deletes_.end() && meets(next)) || (next != deletes_.begin() && meets(std::prev(next)));
+  return (next != deletes_.end() && overlaps(next)) || (next != deletes_.begin() && overlaps(std::prev(next)));
 }
 
-bool PendingWrites::Touch(std::string_view key, std::string_view end) {
+bool PendingWrites::Affects(std::string_view key, std::string_view end) {
   IndexNewChanges();
   const auto put = puts_.lower_bound(key);
   return (put != puts_.end() && Covers(key, end, put->first)) || Deletes(key, end);

@@ -22,7 +22,7 @@ class PendingWrites {
   explicit PendingWrites(const std::vector<Change>& changes) : changes_(changes) {}
 
   // Whether a write so far concerns a key of [key, end).
-  bool Touch(std::string_view key, std::string_view end);
+  bool Affects(std::string_view key, std::string_view end);
 
   // Returns `stored`, the keys of [key, end) in ascending order, as the writes so far would leave them. Written keys
   // get the revision `next`. Every put in the range is charged to `budget`, even if a later delete has removed its key.

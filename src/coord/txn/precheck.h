@@ -13,7 +13,7 @@
 
 namespace quorate::coord::across {
 
-inline PartQuery PrecheckOf(const TxnRequest& request, const std::vector<Unchanged>& unchanged) {
+inline PartQuery MakePrecheckQuery(const TxnRequest& request, const std::vector<UnchangedRange>& unchanged) {
   const std::shared_ptr<const TxnRequest> unowned(std::shared_ptr<void>(), &request);
   Writer out;
   EncodeBody(PreparePart{{}, unowned, unchanged}, &out);

@@ -37,7 +37,7 @@ class DryRunner {
     std::vector<ResponseOp> responses;
     for (const RequestOp& op : succeeded ? request.success : request.failure) {
       if (!result_.refusal.ok() || budget_.exceeded) break;
-      std::visit([&](const auto& one) { responses.emplace_back(Run(one)); }, op);
+      std::visit([&](const auto& operation) { responses.emplace_back(Run(operation)); }, op);
     }
     return responses;
   }
@@ -50,7 +50,7 @@ class DryRunner {
   RangeResponse Run(const RangeRequest& range) {
     result_.refusal = CheckRevision(keys_, range.revision);
     if (!result_.refusal.ok()) return {};
-    if (range.revision > 0 || !pending_.Touch(range.key, range.end)) {
+    if (range.revision > 0 || !pending_.Affects(range.key, range.end)) {
       return ExecuteRange(keys_, range, reads_, &budget_);
     }
     const bool keys_only = range.count_only || (range.keys_only && range.target != RangeRequest::SortTarget::kValue);
@@ -113,7 +113,7 @@ Status CheckPart(const State& state, const PreparePart& part) {
 
 bool ComparesOfPartHold(const State& state, const PreparePart& part, store::ReadSet* reads) {
   const store::Keyspace& keys = state.timeline->keyspace(store::Model::kEtcd);
-  const auto changed = [&keys](const Unchanged& range) { return keys.ChangedSince(range.key, range.end, range.since); };
+  const auto changed = [&keys](const UnchangedRange& range) { return keys.ChangedSince(range.key, range.end, range.since); };
   return std::ranges::none_of(part.unchanged, changed) &&
          ComparesHold(keys, state.fencing, part.request->compares, reads);
 }
@@ -122,11 +122,11 @@ DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeede
   return DryRunner(state, reads).RunBranch(request, succeeded);
 }
 
-Vote VoteOf(bool compares_hold, const DryRunResult& first, const DryRunResult& second, Revision revision) {
-  return {.state = {Stage::kPrepared, compares_hold, compares_hold && first.refusal.ok(), second.refusal.ok()},
+Vote MakeVote(bool compares_hold, const DryRunResult& success, const DryRunResult& failure, Revision revision) {
+  return {.state = {Stage::kPrepared, compares_hold, compares_hold && success.refusal.ok(), failure.refusal.ok()},
           .revision = revision,
-          .first = MakeBranchResult(first),
-          .second = MakeBranchResult(second)};
+          .success = MakeBranchResult(success),
+          .failure = MakeBranchResult(failure)};
 }
 
 }  // namespace quorate::coord::across

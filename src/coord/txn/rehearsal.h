@@ -21,6 +21,6 @@ struct DryRunResult {
 Status CheckPart(const State& state, const PreparePart& part);  // the others REQUIRE it
 bool ComparesOfPartHold(const State& state, const PreparePart& part, store::ReadSet* reads);
 DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads);
-Vote VoteOf(bool compares_hold, const DryRunResult& first, const DryRunResult& second, Revision revision);
+Vote MakeVote(bool compares_hold, const DryRunResult& success, const DryRunResult& failure, Revision revision);
 
 }  // namespace quorate::coord::across

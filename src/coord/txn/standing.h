@@ -13,58 +13,58 @@
 namespace quorate::coord::across {
 
 enum class Stage : std::uint8_t {
-  kUnheard = 0,
+  kUnknown = 0,
   kPrepared = 1,  // it has voted yes, and holds its keys
-  kFirst = 2,     // committed: the branch `success`
-  kSecond = 3,    // committed: the branch `failure`
+  kCommittedSuccess = 2,     // committed: the branch `success`
+  kCommittedFailure = 3,    // committed: the branch `failure`
   kAborted = 4,
   kForgotten = 5,  // it was aborted, or has ended in all spaces
 };
 constexpr bool IsCommitted(Stage stage) {
-  return stage == Stage::kFirst || stage == Stage::kSecond;
+  return stage == Stage::kCommittedSuccess || stage == Stage::kCommittedFailure;
 }
 
-using Places = std::uint32_t;  // a bit for each of a transaction's spaces
+using ParticipantMask = std::uint32_t;  // a bit for each of a transaction's spaces
 
 struct ParticipantState {
-  Stage stage = Stage::kUnheard;
+  Stage stage = Stage::kUnknown;
   bool compares_hold = false;
-  bool can_first = false, can_second = false;  // nothing here would refuse that branch
+  bool can_run_success = false, can_run_failure = false;  // nothing here would refuse that branch
   bool sealed = false;                         // a resolver counts on the vote
-  Places lost = 0;                             // deleted spaces: who has decided with their votes is not followed
+  ParticipantMask deleted_spaces = 0;                             // deleted spaces: who has decided with their votes is not followed
   auto operator<=>(const ParticipantState&) const = default;
 };
 
-struct Move {
-  enum class Verb : std::uint8_t { kPrepare = 0, kResolve = 1, kWithdraw = 2, kSeal = 3, kFinish = 4, kForget = 5 };
-  Verb verb = Verb::kResolve;
+struct Action {
+  enum class Type : std::uint8_t { kPrepare = 0, kResolve = 1, kWithdraw = 2, kSeal = 3, kFinish = 4, kForget = 5 };
+  Type type = Type::kResolve;
   Stage outcome = Stage::kAborted;  // of kFinish
-  Places lost = 0;                  // as its sender knows them
-  auto operator<=>(const Move&) const = default;
+  ParticipantMask deleted_spaces = 0;                  // as its sender knows them
+  auto operator<=>(const Action&) const = default;
 };
 
 inline bool MayPrepare(Stage stage) {
   if (QUORATE_BUG(across_late_prepare) && stage == Stage::kAborted) return true;
   if (QUORATE_BUG(across_asker_wakes_after_abort) && stage == Stage::kForgotten) return true;
-  return stage == Stage::kUnheard;
+  return stage == Stage::kUnknown;
 }
 
-inline ParticipantState After(ParticipantState now, Move move) {
-  using Verb = Move::Verb;
-  if (now.stage != Stage::kPrepared) {
-    if (move.verb == Verb::kForget) return {Stage::kForgotten};
-    return now.stage == Stage::kUnheard ? ParticipantState{Stage::kAborted} : now;
+inline ParticipantState NextState(ParticipantState state, Action action) {
+  using Type = Action::Type;
+  if (state.stage != Stage::kPrepared) {
+    if (action.type == Type::kForget) return {Stage::kForgotten};
+    return state.stage == Stage::kUnknown ? ParticipantState{Stage::kAborted} : state;
   }
-  if (move.verb == Verb::kWithdraw && (!now.sealed || QUORATE_BUG(across_sealed_vote_withdrawn)))
+  if (action.type == Type::kWithdraw && (!state.sealed || QUORATE_BUG(across_sealed_vote_withdrawn)))
     return {Stage::kAborted};
-  if (move.verb == Verb::kFinish && (now.lost & ~move.lost) == 0) {
-    return {IsCommitted(move.outcome) ? move.outcome : Stage::kAborted};
+  if (action.type == Type::kFinish && (state.deleted_spaces & ~action.deleted_spaces) == 0) {
+    return {IsCommitted(action.outcome) ? action.outcome : Stage::kAborted};
   }
-  if (move.verb == Verb::kSeal) {
-    now.sealed = true;
-    now.lost |= move.lost;
+  if (action.type == Type::kSeal) {
+    state.sealed = true;
+    state.deleted_spaces |= action.deleted_spaces;
   }
-  return now;
+  return state;
 }
 
 }  // namespace quorate::coord::across

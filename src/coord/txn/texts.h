@@ -8,20 +8,20 @@
 
 namespace quorate::coord::errors {
 
-inline Status Blocked(const std::string& how) {
-  return Make(Reason::kHeld, StatusCode::kUnavailable, "quorate: " + how);
+inline Status Blocked(const std::string& message) {
+  return Make(Reason::kHeld, StatusCode::kUnavailable, "quorate: " + message);
 }
 inline Status LockedBy(const std::string& id) {
   return Blocked("what this request needs is held by transaction " + id + " (quorate dtx ls)");
 }
-inline Status AttemptOvertaken() {
+inline Status AttemptTimedOut() {
   return Blocked("the transaction took too long, and was aborted");
 }
 inline Status TransactionExpired(const std::string& id) {
   return Status::FailedPrecondition("quorate: transaction " + id +
                                     " is expired: what became of it is not known any more");
 }
-inline Status IdUsedOtherwise(const std::string& id) {
+inline Status TransactionIdReused(const std::string& id) {
   return {StatusCode::kAlreadyExists, "quorate: the id " + id + " was used for a transaction with other contents"};
 }
 inline Status PartReadsTooMuch() {
@@ -33,7 +33,7 @@ inline Status OutcomesOverQuota() {
               "quorate: what is kept to answer repeated transactions fills the quota: raise that, or wait until "
               "they are two hours old");
 }
-inline Status NoPartMessage() {
+inline Status MalformedPartMessage() {
   return Status::InvalidArgument("quorate: that is no message of a transaction");
 }
 

@@ -16,80 +16,80 @@ namespace {
 constexpr std::size_t kStoredResponseBytesMax = 64 << 10;
 constexpr std::size_t kIdBytesMax = 64;
 
-bool AreSound(const AttemptSpec& spec) {
-  return spec.attempt.node && spec.mode >= CommitMode::kAlone && spec.mode <= CommitMode::kRecord && !spec.groups.empty() &&
-         spec.groups.size() <= std::numeric_limits<Places>::digits && spec.id.size() <= kIdBytesMax &&
-         spec.made_ms <= std::numeric_limits<std::int64_t>::max();
+bool IsValidSpec(const AttemptSpec& spec) {
+  return spec.attempt.node && spec.mode >= CommitMode::kSingleSpace && spec.mode <= CommitMode::kByLedger && !spec.groups.empty() &&
+         spec.groups.size() <= std::numeric_limits<ParticipantMask>::digits && spec.id.size() <= kIdBytesMax &&
+         spec.id_time_ms <= std::numeric_limits<std::int64_t>::max();
 }
 
 DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const Execution& run) {
   DryRunResult dry_run = DryRun(run.state, request, succeeded, nullptr);
-  if (!dry_run.refusal.ok() || !run.state.fencing.Concerns(run.envelope)) return dry_run;
-  Writes writes{{}, dry_run.fences};
+  if (!dry_run.refusal.ok() || !run.state.fencing.AppliesTo(run.envelope)) return dry_run;
+  WriteSet writes{{}, dry_run.fences};
   for (const Change& change : dry_run.branch.changes) {
     writes.ranges.emplace_back(change.key, change.erases ? change.value_or_end : std::string_view());
   }
   // The other parts write under its tokens: they must hold. The empty key meets no guard.
   if (writes.ranges.empty()) writes.ranges.emplace_back();
-  if (Status may = run.state.fencing.Admit(run.envelope, std::move(writes)); !may.ok()) return {std::move(may)};
+  if (Status fence_status = run.state.fencing.Admit(run.envelope, std::move(writes)); !fence_status.ok()) return {std::move(fence_status)};
   return dry_run;
 }
 
 Branch BranchToStore(DryRunResult dry_run, const AttemptSpec& spec) {
-  if (spec.made_ms == 0 || dry_run.branch.responses.size() > kStoredResponseBytesMax)
+  if (spec.id_time_ms == 0 || dry_run.branch.responses.size() > kStoredResponseBytesMax)
     return {std::move(dry_run.branch.changes)};
   return std::move(dry_run.branch);
 }
 
-Vote VoteOfEnded(const StoredOutcome& stored, bool repeated) {
-  Vote vote{.state = {stored.succeeded ? Stage::kFirst : Stage::kSecond, stored.compares_hold},
+Vote VoteFromOutcome(const StoredOutcome& stored, bool repeated) {
+  Vote vote{.state = {stored.succeeded ? Stage::kCommittedSuccess : Stage::kCommittedFailure, stored.compares_hold},
             .repeated = repeated,
             .revision = stored.revision};
-  (stored.succeeded ? vote.first : vote.second).responses = stored.responses;
+  (stored.succeeded ? vote.success : vote.failure).responses = stored.responses;
   return vote;
 }
 
-Result<Vote> RunAlone(const AttemptSpec& spec, const TxnRequest& request, bool compares_hold, const Execution& run) {
+Result<Vote> CommitSingleSpace(const AttemptSpec& spec, const TxnRequest& request, bool compares_hold, const Execution& run) {
   DryRunResult dry_run = DryRunWithFencing(request, compares_hold, run);
   RETURN_IF_ERROR(dry_run.refusal);
   StoredOutcome outcome{spec.digest, compares_hold, compares_hold, 0, dry_run.branch.responses};
   outcome.revision = CommitBranch(spec, BranchToStore(std::move(dry_run), spec), compares_hold, compares_hold, run);
-  return VoteOfEnded(outcome, false);
+  return VoteFromOutcome(outcome, false);
 }
 
 // Whatever anybody writes from now on, it fails and does nothing here. Where many want the same keys most are such, and
 // must not stand in the way of the one that is not.
-bool IsFutile(const AttemptSpec& spec, const PreparePart& part, const store::Keyspace& keys) {
-  const auto overtaken = [&keys](const Unchanged& range) {
+bool IsCertainToFail(const AttemptSpec& spec, const PreparePart& part, const store::Keyspace& keys) {
+  const auto changed = [&keys](const UnchangedRange& range) {
     return range.since < keys.revision() && keys.ChangedSince(range.key, range.end, range.since);
   };
-  return part.request->failure.empty() && (spec.compares_failed || std::ranges::any_of(part.unchanged, overtaken));
+  return part.request->failure.empty() && (spec.compares_failed || std::ranges::any_of(part.unchanged, changed));
 }
 
-Result<Vote> VoteAnew(AttemptSpec spec, const PreparePart& part, const Execution& run) {
+Result<Vote> PrepareNewPart(AttemptSpec spec, const PreparePart& part, const Execution& run) {
   Participant& participant = *run.state.participant;
   RETURN_IF_ERROR(CheckPart(run.state, part));
   const bool compares_hold = !spec.compares_failed && ComparesOfPartHold(run.state, part, nullptr);
-  IntentLocks needs = NeedsOf(run.state, part, run.envelope.fences, compares_hold);
-  if (!compares_hold && IsFutile(spec, part, run.keys())) {
-    std::erase_if(needs, [](const IntentLock& one) { return one.of == IntentLock::Of::kKeys; });
+  IntentLocks locks = RequiredLocks(run.state, part, run.envelope.fences, compares_hold);
+  if (!compares_hold && IsCertainToFail(spec, part, run.keys())) {
+    std::erase_if(locks, [](const IntentLock& lock) { return lock.target == IntentLock::Target::kKeys; });
   }
-  needs.push_back({IntentLock::Of::kId, true, spec.id});
-  RETURN_IF_ERROR(participant.AdmitPart(spec, needs));
-  if (spec.mode == CommitMode::kAlone) return RunAlone(spec, *part.request, compares_hold, run);
+  locks.push_back({IntentLock::Target::kTransactionId, true, spec.id});
+  RETURN_IF_ERROR(participant.AdmitPart(spec, locks));
+  if (spec.mode == CommitMode::kSingleSpace) return CommitSingleSpace(spec, *part.request, compares_hold, run);
 
-  DryRunResult first = compares_hold ? DryRunWithFencing(*part.request, true, run) : DryRunResult();
-  DryRunResult second = DryRunWithFencing(*part.request, false, run);
-  Vote vote = VoteOf(compares_hold, first, second, run.keys().revision());
-  if (spec.mode == CommitMode::kRecord && !vote.state.can_first) return vote;
-  if (QUORATE_BUG(across_read_lock_dropped)) std::erase_if(needs, [](const IntentLock& one) { return !one.alone; });
-  if (QUORATE_BUG(across_one_id_at_two_members)) needs.pop_back();
+  DryRunResult success = compares_hold ? DryRunWithFencing(*part.request, true, run) : DryRunResult();
+  DryRunResult failure = DryRunWithFencing(*part.request, false, run);
+  Vote vote = MakeVote(compares_hold, success, failure, run.keys().revision());
+  if (spec.mode == CommitMode::kByLedger && !vote.state.can_run_success) return vote;
+  if (QUORATE_BUG(across_read_lock_dropped)) std::erase_if(locks, [](const IntentLock& lock) { return !lock.exclusive; });
+  if (QUORATE_BUG(across_one_id_at_two_members)) locks.pop_back();
   Intent intent{.state = vote.state,
                 .index = run.index,
                 .since_ms = run.envelope.wall_time_ns / 1'000'000,
-                .locks = std::move(needs),
-                .first = BranchToStore(std::move(first), spec),
-                .second = BranchToStore(std::move(second), spec)};
+                .locks = std::move(locks),
+                .success = BranchToStore(std::move(success), spec),
+                .failure = BranchToStore(std::move(failure), spec)};
   intent.spec = std::move(spec);
   participant.intents().Put(std::move(intent));
   return vote;
@@ -97,24 +97,24 @@ Result<Vote> VoteAnew(AttemptSpec spec, const PreparePart& part, const Execution
 
 Result<Vote> CastVote(const PreparePart& part, const Execution& run) {
   std::optional<AttemptSpec> spec = Decode<AttemptSpec>(part.spec);
-  if (!spec || !AreSound(*spec) || run.envelope.force) return errors::NoPartMessage();
+  if (!spec || !IsValidSpec(*spec) || run.envelope.force) return errors::MalformedPartMessage();
   Participant& participant = *run.state.participant;
   const Intents& intents = participant.intents();
   const Result<std::optional<StoredOutcome>> stored = participant.outcomes().Find(*spec);
   if (!stored.ok() || stored->has_value()) {
     participant.DropReservationOf(*spec);
     RETURN_IF_ERROR(stored.status());
-    return VoteOfEnded(**stored, true);
+    return VoteFromOutcome(**stored, true);
   }
-  if (spec->mode == CommitMode::kRecord) {
-    if (const Intent* before = intents.HolderOf(spec->id)) {
-      if (before->spec.digest != spec->digest) return errors::IdUsedOtherwise(spec->id);
-      return Vote{.state = before->state, .first = {.responses = before->first.responses}};
+  if (spec->mode == CommitMode::kByLedger) {
+    if (const Intent* before = intents.FindByTransactionId(spec->id)) {
+      if (before->spec.digest != spec->digest) return errors::TransactionIdReused(spec->id);
+      return Vote{.state = before->state, .success = {.responses = before->success.responses}};
     }
-  } else if (spec->mode != CommitMode::kAlone && !MayPrepare(intents.StateOf(spec->attempt).stage)) {
-    return errors::AttemptOvertaken();
+  } else if (spec->mode != CommitMode::kSingleSpace && !MayPrepare(intents.StateOf(spec->attempt).stage)) {
+    return errors::AttemptTimedOut();
   }
-  return VoteAnew(*std::move(spec), part, run);
+  return PrepareNewPart(*std::move(spec), part, run);
 }
 
 }  // namespace
@@ -122,15 +122,15 @@ Result<Vote> CastVote(const PreparePart& part, const Execution& run) {
 
 void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
   const TxnRequest& request = *part.request;
-  const auto blind = [](const RequestOp& op) {
+  const auto is_blind_put = [](const RequestOp& op) {
     const auto* put = std::get_if<PutRequest>(&op);
     return put != nullptr && !MayReadValues(*put);
   };
   const bool compares_values = std::ranges::count(request.compares, Compare::Target::kValue, &Compare::target) != 0;
-  if (!compares_values && std::ranges::all_of(request.success, blind) && std::ranges::all_of(request.failure, blind))
+  if (!compares_values && std::ranges::all_of(request.success, is_blind_put) && std::ranges::all_of(request.failure, is_blind_put))
     return;
   if (!across::CheckPart(state, part).ok()) return;
-  reads->keeps = true;
+  reads->retain_cache_hits = true;
   if (across::ComparesOfPartHold(state, part, reads)) across::DryRun(state, request, true, reads);
   across::DryRun(state, request, false, reads);
 }

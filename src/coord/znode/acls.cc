@@ -9,12 +9,12 @@ namespace quorate::coord {
 namespace {
 
 // Takes `before` and a number up to `most` from the front of `text`.
-std::optional<std::uint32_t> ConsumeNumber(std::string_view before, std::uint32_t most, std::string_view* text) {
-  if (!text->starts_with(before)) return std::nullopt;
+std::optional<std::uint32_t> ConsumeNumber(std::string_view prefix, std::uint32_t max, std::string_view* text) {
+  if (!text->starts_with(prefix)) return std::nullopt;
   std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text->data() + before.size(), text->data() + text->size(), number);
+  const auto [end, error] = std::from_chars(text->data() + prefix.size(), text->data() + text->size(), number);
   text->remove_prefix(static_cast<std::size_t>(end - text->data()));
-  return error == std::errc() && number <= most ? std::optional(number) : std::nullopt;
+  return error == std::errc() && number <= max ? std::optional(number) : std::nullopt;
 }
 
 template <class Map>
@@ -27,8 +27,8 @@ std::uint32_t PermissionsAt(const Map& permissions, const typename Map::key_type
 
 std::optional<Subnet> Subnet::Parse(std::string_view text) {
   std::uint32_t address = 0;
-  for (const std::string_view before : {"", ".", ".", "."}) {
-    const std::optional<std::uint32_t> byte = ConsumeNumber(before, 255, &text);
+  for (const std::string_view prefix : {"", ".", ".", "."}) {
+    const std::optional<std::uint32_t> byte = ConsumeNumber(prefix, 255, &text);
     if (!byte) return std::nullopt;
     address = address << 8 | *byte;
   }
@@ -39,9 +39,9 @@ std::optional<Subnet> Subnet::Parse(std::string_view text) {
 
 IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
   for (const auto& [permissions, who] : entries_) {
-    if (who.scheme == "sasl") of_all_sasl_users_ |= permissions;
+    if (who.scheme == "sasl") sasl_permissions_ |= permissions;
     if (who.scheme == "world" && who.id == "anyone") {
-      of_anyone_ |= permissions;
+      anyone_permissions_ |= permissions;
     } else if (who.scheme != "ip") {
       by_id_[{who.scheme, who.id}] |= permissions;
     } else if (const std::optional<Subnet> net = Subnet::Parse(who.id)) {
@@ -52,13 +52,13 @@ IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
 
 std::uint32_t IndexedAcl::PermissionsOf(const ZnodeCaller& caller) const {
   if (entries_.empty() || caller.super) return AclEntry::kAll;
-  std::uint32_t permissions = of_anyone_;
+  std::uint32_t permissions = anyone_permissions_;
   for (const AclId& caller_id : caller.ids) permissions |= PermissionsOf(caller_id);
   return permissions;
 }
 
 std::uint32_t IndexedAcl::PermissionsOf(const AclId& caller_id) const {
-  if (caller_id.scheme == "sasl" && caller_id.id == "super") return of_all_sasl_users_;
+  if (caller_id.scheme == "sasl" && caller_id.id == "super") return sasl_permissions_;
   if (caller_id.scheme != "ip") return PermissionsAt(by_id_, {caller_id.scheme, caller_id.id});
   const std::optional<Subnet> host = by_subnet_.empty() ? std::nullopt : Subnet::Parse(caller_id.id);
   if (!host) return 0;
@@ -91,17 +91,17 @@ std::uint64_t Acls::Intern(const Acl& acl) {
   return number;
 }
 
-void Acls::CountUse(std::uint64_t number, int change) {
+void Acls::AdjustRefCount(std::uint64_t number, int delta) {
   if (number == 0) return;
-  std::int64_t& uses = lists_.at(number).uses;
-  uses += change;
-  if (uses == 0) perhaps_unused_.push_back(number);
+  std::int64_t& ref_count = lists_.at(number).ref_count;
+  ref_count += delta;
+  if (ref_count == 0) sweep_candidates_.push_back(number);
 }
 
 void Acls::Sweep() {
-  for (const std::uint64_t number : std::exchange(perhaps_unused_, {})) {
+  for (const std::uint64_t number : std::exchange(sweep_candidates_, {})) {
     const auto list = lists_.find(number);
-    if (list == lists_.end() || list->second.uses != 0) continue;
+    if (list == lists_.end() || list->second.ref_count != 0) continue;
     const std::string row = EncodeFieldsRow(list->second.acl->entries());
     tables_.Erase(store::Table::kZnode, RowKey(ZnodeRow::kAcl, OrderedNumber(number)), row);
     bytes_ -= row.size();

@@ -43,8 +43,8 @@ class IndexedAcl {
   std::uint32_t PermissionsOf(const AclId& caller_id) const;
 
   const Acl entries_;
-  std::uint32_t of_anyone_ = 0;
-  std::uint32_t of_all_sasl_users_ = 0;  // The SASL user "super" matches every entry of that scheme.
+  std::uint32_t anyone_permissions_ = 0;
+  std::uint32_t sasl_permissions_ = 0;  // The SASL user "super" matches every entry of that scheme.
   absl::btree_map<std::pair<std::string_view, std::string_view>, std::uint32_t> by_id_;  // scheme and id, in entries_
   absl::btree_map<std::uint32_t, absl::btree_map<std::uint32_t, std::uint32_t>> by_subnet_;  // mask, then address
 };
@@ -58,9 +58,9 @@ class Acls {
   bool Has(std::uint64_t number) const { return number == 0 || lists_.contains(number); }
   // These REQUIRE that it has the number.
   const std::shared_ptr<const IndexedAcl>& Get(std::uint64_t number) const {
-    return number == 0 ? open_ : lists_.at(number).acl;
+    return number == 0 ? open_acl_ : lists_.at(number).acl;
   }
-  void CountUse(std::uint64_t number, int change);
+  void AdjustRefCount(std::uint64_t number, int delta);
 
   void Sweep();
   std::size_t size() const { return lists_.size(); }
@@ -69,16 +69,16 @@ class Acls {
  private:
   struct List {
     std::shared_ptr<const IndexedAcl> acl;
-    std::int64_t uses = 0;
+    std::int64_t ref_count = 0;
   };
 
   void Add(std::uint64_t number, std::string row, Acl acl);
 
   Tables& tables_;
-  const std::shared_ptr<const IndexedAcl> open_ = std::make_shared<const IndexedAcl>(Acl());
+  const std::shared_ptr<const IndexedAcl> open_acl_ = std::make_shared<const IndexedAcl>(Acl());
   std::map<std::uint64_t, List> lists_;
   std::map<std::string, std::uint64_t> numbers_;  // by row
-  std::vector<std::uint64_t> perhaps_unused_;
+  std::vector<std::uint64_t> sweep_candidates_;
   std::uint64_t bytes_ = 0;
 };
 

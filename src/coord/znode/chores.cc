@@ -6,12 +6,12 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr std::size_t kRenewedAtOnce = 2'000;
-constexpr std::size_t kPathBytesAtOnce = 32 << 10;  // that are looked at
+constexpr std::size_t kRenewalBatch = 2'000;
+constexpr std::size_t kScanBatchBytes = 32 << 10;  // that are looked at
 
 }  // namespace
 
-bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns) {
+bool IsReapable(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns) {
   const std::optional<Znode> node = tree.Find(path);
   if (!node || tree.importing() || !tree.ChildrenOf(path).empty()) return false;
   if (node->lifetime == Lifetime::kContainer) return tree.CountsOf(path, *node).created != 0;
@@ -19,24 +19,24 @@ bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns) 
 }
 
 void ZnodePeriodicTasks::Reset(std::uint64_t monotonic_ns) {
-  leads_since_ns_.reset();
-  reprieved_ = false;
-  next_round_ns_ = monotonic_ns + reap_every_ns_;
+  leader_since_ns_.reset();
+  sessions_renewed_ = false;
+  next_round_ns_ = monotonic_ns + reap_interval_ns_;
 }
 
-std::vector<Command> ZnodePeriodicTasks::Reprieve(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
+std::vector<Command> ZnodePeriodicTasks::RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
   std::vector<Command> renewals;
-  if (reprieved_) return renewals;
-  leads_since_ns_ = leads_since_ns_.value_or(now_ns);
+  if (sessions_renewed_) return renewals;
+  leader_since_ns_ = leader_since_ns_.value_or(now_ns);
   std::size_t count = 0;
   for (const auto& [id, password] : tree.sessions()) {
     if (!sessions.LastSequence(id)) continue;
     const SessionRecord& session = sessions.record(static_cast<std::int64_t>(id.value));
-    if (session.deadline_ns >= *leads_since_ns_ + session.ttl_ms * kNsPerMs) continue;
-    if (count++ % kRenewedAtOnce == 0) renewals.push_back({Envelope{}, RenewSessionsRequest{}});
+    if (session.deadline_ns >= *leader_since_ns_ + session.ttl_ms * kNsPerMs) continue;
+    if (count++ % kRenewalBatch == 0) renewals.push_back({Envelope{}, RenewSessionsRequest{}});
     std::get<RenewSessionsRequest>(renewals.back().body).ids.push_back(id);
   }
-  reprieved_ = renewals.empty();
+  sessions_renewed_ = renewals.empty();
   return renewals;
 }
 
@@ -44,13 +44,13 @@ void ZnodePeriodicTasks::AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std
                          std::vector<Command>* due) {
   if (monotonic_ns < next_round_ns_) return;
   ReapZnodes reap;
-  auto at = tree.mortals().lower_bound(next_path_);
-  for (std::size_t bytes = 0; at != tree.mortals().end() && bytes < kPathBytesAtOnce; ++at) {
-    bytes += at->size();
-    if (IsOver(tree, *at, now_ns)) reap.paths.push_back(*at);
+  auto it = tree.reapable_paths().lower_bound(next_path_);
+  for (std::size_t bytes = 0; it != tree.reapable_paths().end() && bytes < kScanBatchBytes; ++it) {
+    bytes += it->size();
+    if (IsReapable(tree, *it, now_ns)) reap.paths.push_back(*it);
   }
-  next_path_ = at == tree.mortals().end() ? "" : *at;
-  if (next_path_.empty()) next_round_ns_ = monotonic_ns + reap_every_ns_;
+  next_path_ = it == tree.reapable_paths().end() ? "" : *it;
+  if (next_path_.empty()) next_round_ns_ = monotonic_ns + reap_interval_ns_;
   if (!reap.paths.empty()) due->push_back({Envelope{}, std::move(reap)});
 }
 

@@ -17,7 +17,7 @@ std::uint64_t AddsBytes(const WriteZnodes& write) {
   for (const ZnodeOp& op : write.ops) {
     const bool creates = op.type == ZnodeOp::Type::kCreate || op.type == ZnodeOp::Type::kCreateIfAbsent;
     bytes += (creates ? op.path.size() : 0) + op.data.size();
-    for (const AclEntry& entry : op.acl) bytes += entry.who.scheme.size() + entry.who.id.size();
+    for (const AclEntry& entry : op.acl) bytes += entry.id.scheme.size() + entry.id.id.size();
   }
   return bytes;
 }
@@ -27,7 +27,7 @@ Result<ZnodesWritten> Execute(const WriteZnodes& write, const Execution& run) {
   ZnodeTransaction transaction(run);
   ZnodesWritten written;
   for (const ZnodeOp& op : write.ops) {
-    if (QUORATE_BUG(zk_multi_fires_in_part)) run.znode_feed.ForgetEvents();
+    if (QUORATE_BUG(zk_multi_fires_in_part)) run.znode_feed.DiscardEvents();
     written.code = transaction.Run(write, op, &written.results.emplace_back());
     if (written.code == ZnodeCode::kOk) continue;
     written.results.pop_back();
@@ -51,7 +51,7 @@ Result<ZnodeSessionAttached> Execute(const AttachZnodeSession& attach, const Exe
   if (!run.state.znodes.sessions().contains(attach.id)) return errors::SessionNotFound(attach.id);
   const Result<std::uint64_t> sequence = run.state.sessions.Move(attach.id, attach.ttl_ms, run.now_ns());
   if (!sequence.ok()) return sequence.status();
-  run.znode_feed.NoteDetached(attach.id);
+  run.znode_feed.RecordDetached(attach.id);
   return ZnodeSessionAttached{*sequence};
 }
 
@@ -59,7 +59,7 @@ Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run) {
   ZnodeTransaction transaction(run);
   ZnodesChanged reaped;
   for (const std::string& path : reap.paths) {
-    if (!IsOver(run.state.znodes, path, run.now_ns())) continue;
+    if (!IsReapable(run.state.znodes, path, run.now_ns())) continue;
     transaction.Remove(path);
     ++reaped.count;
   }
@@ -88,7 +88,7 @@ void EndZnodeSession(SessionId id, const Execution& run) {
   for (const std::string& path : tree.EphemeralsOf(id)) transaction.Remove(path);
   transaction.Commit();
   tree.RemoveSession(id);
-  run.znode_feed.NoteDetached(id);
+  run.znode_feed.RecordDetached(id);
 }
 
 }  // namespace quorate::coord

@@ -13,20 +13,20 @@ namespace quorate::coord {
 
 struct Execution;
 
-template <class Body, class Response, std::uint8_t kNumber, Caller kCaller = Caller::kServer>
-using ZnodeKind = Kind<Body, Response, KindRules{.number = kNumber, .caller = kCaller, .level = kZnodesLevel}>;
+template <class Body, class Response, std::uint8_t kNumber, AuthRule kAuthRule = AuthRule::kInternal>
+using ZnodeKind = Kind<Body, Response, KindRules{.number = kNumber, .auth_rule = kAuthRule, .level = kZnodesLevel}>;
 
 using ZnodeKinds = Kinds<
     Kind<WriteZnodes, ZnodesWritten,
-         KindRules{.number = 80, .caller = Caller::kServer, .level = kZnodesLevel, .needs_agreeing_members = true}>,
+         KindRules{.number = 80, .auth_rule = AuthRule::kInternal, .level = kZnodesLevel, .blocked_by_corrupt_alarm = true}>,
     ZnodeKind<OpenZnodeSession, ZnodeSessionAttached, 81>, ZnodeKind<AttachZnodeSession, ZnodeSessionAttached, 82>,
     ZnodeKind<ReapZnodes, ZnodesChanged, 83>, ZnodeKind<SetZnodeConfig, ZnodesChanged, 84>,
-    ZnodeKind<ImportZnodes, ZnodesChanged, 85, Caller::kAdmin>>;
+    ZnodeKind<ImportZnodes, ZnodesChanged, 85, AuthRule::kAdmin>>;
 
 template <>
 inline constexpr auto kFields<AclId> = std::tuple(&AclId::scheme, &AclId::id);
 template <>
-inline constexpr auto kFields<AclEntry> = std::tuple(&AclEntry::permissions, &AclEntry::who);
+inline constexpr auto kFields<AclEntry> = std::tuple(&AclEntry::permissions, &AclEntry::id);
 template <>
 inline constexpr auto kFields<ZnodeCaller> = std::tuple(&ZnodeCaller::ids, &ZnodeCaller::super);
 template <>
@@ -55,7 +55,7 @@ inline constexpr auto kFields<ImportedZnode> =
                &ImportedZnode::lifetime, &ImportedZnode::ttl_ms, &ImportedZnode::stat);
 template <>
 inline constexpr auto kFields<ImportZnodes> = std::tuple(
-    &ImportZnodes::begins, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions, &ImportZnodes::ends_at);
+    &ImportZnodes::is_first_step, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions, &ImportZnodes::final_zxid);
 
 std::uint64_t AddsBytes(const WriteZnodes& write);
 std::uint64_t AddsBytes(const ImportZnodes& step);

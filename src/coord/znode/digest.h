@@ -14,7 +14,7 @@ std::uint64_t DigestOf(const ImportedZnode& node);
 
 // Such a step is answered with the tree's digest in place of its size.
 inline bool IsDigestRequest(const ImportZnodes& step) {
-  return !step.begins && step.erase.empty() && step.put.empty() && step.ends_at == 0;
+  return !step.is_first_step && step.erase.empty() && step.put.empty() && step.final_zxid == 0;
 }
 
 }  // namespace quorate::coord

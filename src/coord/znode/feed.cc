@@ -33,7 +33,7 @@ void ZnodeFeed::NotifyListener(const Envelope& envelope, const CommandOutcome& o
 
 void ZnodeFeed::Rebase(const State& state) {
   state_ = &state;
-  if (listener_ != nullptr) listener_->OnReplaced();
+  if (listener_ != nullptr) listener_->OnSnapshotInstalled();
 }
 
 }  // namespace quorate::coord

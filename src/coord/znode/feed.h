@@ -39,27 +39,27 @@ class ZnodeListener {
   virtual void OnEvent(const ZnodeEvent& event) = 0;
   virtual void OnExecuted(SessionId session, std::uint64_t sequence, const CommandOutcome& outcome) = 0;
   virtual void OnDetached(SessionId session) = 0;  // it has ended, or another connection has it
-  virtual void OnReplaced() = 0;                   // by a snapshot: nobody knows what happened in between
+  virtual void OnSnapshotInstalled() = 0;                   // by a snapshot: nobody knows what happened in between
 };
 
 class ZnodeFeed {
  public:
   explicit ZnodeFeed(const State& state) : state_(&state) {}
 
-  void Listen(ZnodeListener* listener) { listener_ = listener; }  // null: nobody
+  void SetListener(ZnodeListener* listener) { listener_ = listener; }  // null: nobody
   const ZnodeTree& tree() const;                                  // not to be kept
   Revision revision() const;
   std::optional<std::uint64_t> LastSequence(SessionId session) const;  // empty: no such session
   std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // empty unless it is a ZooKeeper session
 
   // For the machine.
-  void Note(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl) {
+  void RecordEvent(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl) {
     if (listener_ != nullptr) events_.push_back({type, std::string(path), acl});
   }
-  void NoteDetached(SessionId session) {
+  void RecordDetached(SessionId session) {
     if (listener_ != nullptr) detached_.push_back(session);
   }
-  void ForgetEvents() { events_.clear(); }
+  void DiscardEvents() { events_.clear(); }
   void Publish(const Envelope& envelope, const CommandOutcome& outcome) {
     if (listener_ != nullptr) NotifyListener(envelope, outcome);
   }

@@ -14,14 +14,14 @@ namespace {
 
 constexpr std::uint64_t kBuiltInZnodes = 4;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr Revision kLiftedRevisionMax = Revision{1} << 62;
+constexpr Revision kImportedRevisionMax = Revision{1} << 62;
 
 Status CheckStep(const ImportZnodes& step, const ZnodeTree& tree) {
-  if (step.ends_at < 0 || step.ends_at > kLiftedRevisionMax || (step.ends_at == 0 && !step.sessions.empty())) {
+  if (step.final_zxid < 0 || step.final_zxid > kImportedRevisionMax || (step.final_zxid == 0 && !step.sessions.empty())) {
     return Status::InvalidArgument("quorate: an import ends at a zxid below 2^62, and sessions come with its end");
   }
   if (tree.importing()) return {};
-  if (!step.begins) return Status::FailedPrecondition("quorate: no import of znodes is under way");
+  if (!step.is_first_step) return Status::FailedPrecondition("quorate: no import of znodes is under way");
   if (tree.size() <= kBuiltInZnodes && tree.sessions().empty()) return {};
   return Status::FailedPrecondition("quorate: an import needs an empty tree, and this cluster has znodes or sessions");
 }
@@ -32,7 +32,7 @@ void EraseSubtree(std::string_view top, ZnodeTree* tree) {
   }
 }
 
-bool FitsIn(const ImportedZnode& node, const ZnodeTree& tree) {
+bool CanImport(const ImportedZnode& node, const ZnodeTree& tree) {
   if (!IsValidPath(node.path) || node.lifetime > Lifetime::kTtl) return false;
   if (IsBuiltIn(node.path)) return node.lifetime == Lifetime::kPersistent;
   const std::optional<Znode> parent = tree.Find(ParentOf(node.path));
@@ -63,26 +63,26 @@ void PutImported(const ImportedZnode& imported, const Execution& run) {
                    .null_data = imported.null_data,
                    .data = imported.data};
   tree.Put(imported.path, node);
-  const ChildCounts has = tree.CountsOf(imported.path, node);
-  if (has.created != stat.cversion || has.pzxid != stat.pzxid) {
+  const ChildCounts counts = tree.CountsOf(imported.path, node);
+  if (counts.created != stat.cversion || counts.pzxid != stat.pzxid) {
     tree.SetCounts(imported.path, {stat.cversion, stat.pzxid});
   }
 }
 
 std::uint64_t DigestOfTree(const ZnodeTree& tree) {
   std::uint64_t sum = 0;
-  ImportedZnode seen;
+  ImportedZnode imported;
   for (std::string& path : tree.Subtree("/")) {
     const Znode node = tree.Find(path).value_or(Znode());
-    seen.data = node.data;
-    seen.null_data = node.null_data;
-    seen.acl = tree.AclOf(node)->entries();
-    seen.lifetime = node.lifetime;
-    seen.ttl_ms = node.ttl_ms;
-    seen.stat = tree.StatOf(path, node);
-    seen.stat.cversion = tree.CountsOf(path, node).created;
-    seen.path = std::move(path);
-    sum += DigestOf(seen);
+    imported.data = node.data;
+    imported.null_data = node.null_data;
+    imported.acl = tree.AclOf(node)->entries();
+    imported.lifetime = node.lifetime;
+    imported.ttl_ms = node.ttl_ms;
+    imported.stat = tree.StatOf(path, node);
+    imported.stat.cversion = tree.CountsOf(path, node).created;
+    imported.path = std::move(path);
+    sum += DigestOf(imported);
   }
   return sum;
 }
@@ -91,7 +91,7 @@ std::uint64_t DigestOfTree(const ZnodeTree& tree) {
 void EndImport(const ImportZnodes& step, const Execution& run) {
   const ZnodeTree& tree = run.state.znodes;
   for (const OpenZnodeSession& session : step.sessions) (void)Execute(session, run);
-  run.watches.OnApplied(run.state.timeline->LiftRevision(step.ends_at), {});
+  run.watches.OnApplied(run.state.timeline->AllocateRevisionAtLeast(step.final_zxid), {});
   std::vector<std::string> orphans;
   for (const auto& [owner, path] : tree.ephemerals()) {
     if (!tree.sessions().contains(SessionId(static_cast<std::uint64_t>(owner)))) orphans.push_back(path);
@@ -114,18 +114,18 @@ Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run) {
   RETURN_IF_ERROR(CheckStep(step, tree));
   if (IsDigestRequest(step)) return ZnodesChanged{DigestOfTree(tree)};
   tree.CreateBuiltInZnodes();  // stays if the step is refused: every released build makes that of such an entry
-  if (step.begins) EraseSubtree("/", &tree);
+  if (step.is_first_step) EraseSubtree("/", &tree);
   for (const std::string& path : step.erase) EraseSubtree(path, &tree);
   for (const ImportedZnode& node : step.put) {
-    if (!FitsIn(node, tree)) {
+    if (!CanImport(node, tree)) {
       tree.Rollback();
       return Status::InvalidArgument("quorate: the tree has no place for znode " + QuoteKey(node.path));
     }
     PutImported(node, run);
   }
   tree.Commit();
-  tree.SetImporting(step.ends_at == 0);
-  if (step.ends_at != 0) EndImport(step, run);
+  tree.SetImporting(step.final_zxid == 0);
+  if (step.final_zxid != 0) EndImport(step, run);
   return ZnodesChanged{tree.size()};
 }
 

@@ -8,7 +8,7 @@
 namespace quorate::coord {
 
 // It is long enough for an election or two.
-constexpr std::uint64_t ZnodeLeaderlessNs(std::uint64_t election_ns) {
+constexpr std::uint64_t ZnodeLeaderlessTimeoutNs(std::uint64_t election_ns) {
   return std::max<std::uint64_t>(1'500'000'000, 5 * election_ns);
 }
 

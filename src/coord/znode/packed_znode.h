@@ -27,13 +27,13 @@ class PackedZnode {
   PackedZnode() = default;  // none
   // REQUIRES a name without a zero, and a row that DecodeZnode reads.
   PackedZnode(std::string_view name, std::string_view row) {
-    Writer between;
-    between.Put8(0);
-    between.PutVarint(row.size());
-    block_ = std::make_unique_for_overwrite<char[]>(name.size() + between.size() + row.size());
-    char* at = block_.get();
-    for (const std::string_view part : {name, std::string_view(between.str()), row}) {
-      at = std::copy(part.begin(), part.end(), at);
+    Writer header;
+    header.Put8(0);
+    header.PutVarint(row.size());
+    block_ = std::make_unique_for_overwrite<char[]>(name.size() + header.size() + row.size());
+    char* out = block_.get();
+    for (const std::string_view part : {name, std::string_view(header.str()), row}) {
+      out = std::copy(part.begin(), part.end(), out);
     }
   }
 

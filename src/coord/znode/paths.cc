@@ -8,7 +8,7 @@ namespace {
 
 // The bytes of the first character; 0 if it is not allowed. ZooKeeper judges UTF-16, and so refuses what needs
 // surrogates, and what is no UTF-8 as U+FFFD.
-std::size_t AllowedCharacter(std::string_view text) {
+std::size_t AllowedCharacterBytes(std::string_view text) {
   const auto lead = static_cast<std::uint8_t>(text[0]);
   if (lead < 0x80) return lead >= 0x20 && lead != 0x7f ? 1 : 0;
   const std::size_t size = lead < 0xe0 ? 2 : 3;
@@ -22,12 +22,12 @@ std::size_t AllowedCharacter(std::string_view text) {
   return allowed ? size : 0;
 }
 
-bool IsValidPart(std::string_view part) {
-  if (part.empty() || part == "." || part == "..") return false;
-  while (!part.empty()) {
-    const std::size_t size = AllowedCharacter(part);
+bool IsValidSegment(std::string_view segment) {
+  if (segment.empty() || segment == "." || segment == "..") return false;
+  while (!segment.empty()) {
+    const std::size_t size = AllowedCharacterBytes(segment);
     if (size == 0) return false;
-    part.remove_prefix(size);
+    segment.remove_prefix(size);
   }
   return true;
 }
@@ -36,9 +36,9 @@ bool IsValidPart(std::string_view part) {
 
 bool IsValidPath(std::string_view path) {
   if (!path.starts_with('/')) return false;
-  for (path = StemOf(path); !path.empty();) {
+  for (path = ChildPrefixOf(path); !path.empty();) {
     const std::size_t end = std::min(path.find('/', 1), path.size());
-    if (!IsValidPart(path.substr(1, end - 1))) return false;
+    if (!IsValidSegment(path.substr(1, end - 1))) return false;
     path.remove_prefix(end);
   }
   return true;

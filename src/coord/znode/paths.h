@@ -13,7 +13,7 @@ inline constexpr std::string_view kQuotaZnode = "/zookeeper/quota";
 // Whether a znode may have it.
 bool IsValidPath(std::string_view path);
 // All that ZooKeeper asks before it looks for the parent.
-inline bool NamesParent(std::string_view path) {
+inline bool HasParentPath(std::string_view path) {
   return path.find('/') != std::string_view::npos && path.find('\0') == std::string_view::npos;
 }
 // Those that every tree has, and nobody deletes.
@@ -26,15 +26,15 @@ inline std::string_view ParentOf(std::string_view path) {
   const std::size_t slash = path.rfind('/');
   return path.substr(0, slash == 0 ? 1 : slash);
 }
-inline std::string_view LastPartOf(std::string_view path) {
+inline std::string_view BaseNameOf(std::string_view path) {
   return path.substr(path.rfind('/') + 1);
 }
 // What the paths of its children have before their last slash.
-inline std::string_view StemOf(std::string_view path) {
+inline std::string_view ChildPrefixOf(std::string_view path) {
   return path == "/" ? std::string_view() : path;
 }
 inline std::string ChildOf(std::string_view path, std::string_view name) {
-  return std::string(StemOf(path)).append("/").append(name);
+  return std::string(ChildPrefixOf(path)).append("/").append(name);
 }
 
 // Guards (coord/lock/guards.h) know prefixes of keys; those that begin so stand for subtrees.

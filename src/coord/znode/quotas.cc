@@ -10,29 +10,29 @@ namespace {
 
 constexpr std::string_view kLimitsName = "zookeeper_limits";
 constexpr std::string_view kStatsName = "zookeeper_stats";
-constexpr std::int64_t kFigureMax = std::int64_t{1} << 62;  // clients write them: no sum may overflow
-constexpr std::size_t kFiguresBytesMax = 256;
+constexpr std::int64_t kQuotaValueMax = std::int64_t{1} << 62;  // clients write them: no sum may overflow
+constexpr std::size_t kQuotaTextBytesMax = 256;
 
 // Of "count=3,bytes=-1=;byteHardLimit=9"; -1 if it is not there.
-std::int64_t Figure(const Znode& node, std::string_view name) {
-  const std::string_view text = node.data.substr(0, kFiguresBytesMax);
+std::int64_t ParseQuotaValue(const Znode& node, std::string_view name) {
+  const std::string_view text = node.data.substr(0, kQuotaTextBytesMax);
   const std::size_t at = text.find(name);
-  std::int64_t figure = -1;
-  if (at != std::string_view::npos) std::from_chars(text.data() + at + name.size(), text.data() + text.size(), figure);
-  return std::clamp(figure, -kFigureMax, kFigureMax);
+  std::int64_t value = -1;
+  if (at != std::string_view::npos) std::from_chars(text.data() + at + name.size(), text.data() + text.size(), value);
+  return std::clamp(value, -kQuotaValueMax, kQuotaValueMax);
 }
 
 }  // namespace
 
-std::string ZnodeQuotas::QuotaOver(std::string_view path) const {
+std::string ZnodeQuotas::FindQuotaPath(std::string_view path) const {
   if (tree_.ChildrenOf(kQuotaZnode).empty()) return {};
   std::string quota = std::string(kQuotaZnode).append(path);
   quota.resize(tree_.NearestWithChild(quota, kLimitsName).size());
   return quota.size() > kQuotaZnode.size() ? quota : "";
 }
 
-bool ZnodeQuotas::WouldExceed(std::string_view path, Use more) const {
-  const std::string quota = QuotaOver(path);
+bool ZnodeQuotas::WouldExceed(std::string_view path, Usage delta) const {
+  const std::string quota = FindQuotaPath(path);
   if (quota.empty()) return false;
   const std::optional<Znode> limits = tree_.Find(ChildOf(quota, kLimitsName));
   const std::optional<Znode> stats = tree_.Find(ChildOf(quota, kStatsName));
@@ -40,41 +40,41 @@ bool ZnodeQuotas::WouldExceed(std::string_view path, Use more) const {
   const auto exceeds = [](std::int64_t used, std::int64_t change, std::int64_t limit) {
     return change != 0 && limit >= 0 && used + change > limit;
   };
-  return exceeds(Figure(*stats, "count="), more.count, Figure(*limits, "countHardLimit=")) ||
-         exceeds(Figure(*stats, "bytes="), more.bytes, Figure(*limits, "byteHardLimit="));
+  return exceeds(ParseQuotaValue(*stats, "count="), delta.count, ParseQuotaValue(*limits, "countHardLimit=")) ||
+         exceeds(ParseQuotaValue(*stats, "bytes="), delta.bytes, ParseQuotaValue(*limits, "byteHardLimit="));
 }
 
-void ZnodeQuotas::Count(std::string_view path, Use more) {
-  const std::string quota = QuotaOver(path);
+void ZnodeQuotas::AddUsage(std::string_view path, Usage delta) {
+  const std::string quota = FindQuotaPath(path);
   if (quota.empty()) return;
-  Use& use = counted_[quota];
-  use.count += more.count;
-  use.bytes += more.bytes;
+  Usage& usage = deltas_[quota];
+  usage.count += delta.count;
+  usage.bytes += delta.bytes;
 }
 
 void ZnodeQuotas::OnCreated(std::string_view path) {
-  if (!path.starts_with(kQuotaZnode) || LastPartOf(path) != kStatsName) return;
+  if (!path.starts_with(kQuotaZnode) || BaseNameOf(path) != kStatsName) return;
   const std::string quota(ParentOf(path));
   const std::string top = quota.substr(kQuotaZnode.size());
-  Use use;
+  Usage usage;
   if (const std::optional<Znode> node = top.empty() ? std::nullopt : tree_.Find(top)) {
-    const Use below = tree_.UsageBelow(top);
-    use = {below.count + 1, below.bytes + std::ssize(node->data)};
+    const Usage below = tree_.UsageBelow(top);
+    usage = {below.count + 1, below.bytes + std::ssize(node->data)};
   }
-  counted_.erase(quota);
-  WriteStats(quota, use);
+  deltas_.erase(quota);
+  WriteStats(quota, usage);
 }
 
 void ZnodeQuotas::Commit() {
-  for (const auto& [quota, more] : counted_) {
+  for (const auto& [quota, delta] : deltas_) {
     const std::optional<Znode> stats = tree_.Find(ChildOf(quota, kStatsName));
-    if (stats) WriteStats(quota, {Figure(*stats, "count=") + more.count, Figure(*stats, "bytes=") + more.bytes});
+    if (stats) WriteStats(quota, {ParseQuotaValue(*stats, "count=") + delta.count, ParseQuotaValue(*stats, "bytes=") + delta.bytes});
   }
 }
 
-void ZnodeQuotas::WriteStats(std::string_view quota, Use use) {
+void ZnodeQuotas::WriteStats(std::string_view quota, Usage usage) {
   const std::string path = ChildOf(quota, kStatsName);
-  const std::string text = "count=" + std::to_string(use.count) + ",bytes=" + std::to_string(use.bytes);
+  const std::string text = "count=" + std::to_string(usage.count) + ",bytes=" + std::to_string(usage.bytes);
   Znode stats = tree_.Find(path).value_or(Znode());
   stats.data = text;
   stats.null_data = false;

@@ -17,21 +17,21 @@ namespace quorate::coord {
 
 class ZnodeQuotas {
  public:
-  using Use = ZnodeTree::Usage;
+  using Usage = ZnodeTree::Usage;
 
   explicit ZnodeQuotas(ZnodeTree& tree) : tree_(tree) {}
 
-  bool WouldExceed(std::string_view path, Use more) const;  // a hard limit
-  void Count(std::string_view path, Use more);
+  bool WouldExceed(std::string_view path, Usage delta) const;  // a hard limit
+  void AddUsage(std::string_view path, Usage delta);
   void OnCreated(std::string_view path);  // a new zookeeper_stats is filled in
   void Commit();
 
  private:
-  std::string QuotaOver(std::string_view path) const;  // the parent of its two znodes; empty: none
-  void WriteStats(std::string_view quota, Use use);
+  std::string FindQuotaPath(std::string_view path) const;  // the parent of its two znodes; empty: none
+  void WriteStats(std::string_view quota, Usage usage);
 
   ZnodeTree& tree_;
-  std::map<std::string, Use, std::less<>> counted_;  // by quota
+  std::map<std::string, Usage, std::less<>> deltas_;  // by quota
 };
 
 }  // namespace quorate::coord

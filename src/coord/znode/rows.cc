@@ -11,13 +11,13 @@ constexpr std::uint8_t kNullDataBit = 0x04;
 constexpr std::uint8_t kChangedBit = 0x08;  // since its creation: versions, mzxid and mtime follow
 constexpr std::uint8_t kFormatBits = 0xf0;
 constexpr std::uint8_t kZnodeFormat = 0x10;
-constexpr std::size_t kUsualHeadBytes = 48;
+constexpr std::size_t kTypicalHeaderBytes = 48;
 
 }  // namespace
 
 std::string EncodeZnode(const Znode& node) {
   const bool changed = node.mzxid != node.czxid || node.mtime != node.ctime || node.version != 0 || node.aversion != 0;
-  Writer out(kUsualHeadBytes + node.data.size());
+  Writer out(kTypicalHeaderBytes + node.data.size());
   out.Put8(kZnodeFormat | static_cast<std::uint8_t>(node.lifetime) | (node.null_data ? kNullDataBit : 0) |
            (changed ? kChangedBit : 0));
   out.PutSigned(node.czxid);

@@ -15,7 +15,7 @@ namespace {
 constexpr std::int64_t kNsPerMs = 1'000'000;
 
 // Counters wrap round, as Java's do.
-std::int32_t Successor(std::int32_t counter) {
+std::int32_t WrappingIncrement(std::int32_t counter) {
   return static_cast<std::int32_t>(static_cast<std::uint32_t>(counter) + 1);
 }
 
@@ -25,7 +25,7 @@ std::string SequenceSuffix(std::int32_t number) {
   return text.data();
 }
 
-bool Expects(const ZnodeOp& op, std::int32_t version) {
+bool VersionMatches(const ZnodeOp& op, std::int32_t version) {
   return op.version == kAnyVersion || op.version == version;
 }
 
@@ -54,17 +54,17 @@ ZnodeCode ZnodeTransaction::Run(const WriteZnodes& write, const ZnodeOp& op, Zno
 }
 
 ZnodeCode ZnodeTransaction::Create(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
-  if (!NamesParent(op.path) || op.lifetime > Lifetime::kTtl) return ZnodeCode::kBadArguments;
-  const std::string_view above = ParentOf(op.path);
+  if (!HasParentPath(op.path) || op.lifetime > Lifetime::kTtl) return ZnodeCode::kBadArguments;
+  const std::string_view parent_path = ParentOf(op.path);
   Znode parent;
-  if (const ZnodeCode code = Open(write, above, AclEntry::kCreate, &parent); code != ZnodeCode::kOk) return code;
-  const std::int32_t created = tree_.CountsOf(above, parent).created;
+  if (const ZnodeCode code = FindAuthorized(write, parent_path, AclEntry::kCreate, &parent); code != ZnodeCode::kOk) return code;
+  const std::int32_t created = tree_.CountsOf(parent_path, parent).created;
   const std::string& path = result->path = op.sequential ? op.path + SequenceSuffix(created) : op.path;
   if (!IsValidPath(path)) return ZnodeCode::kBadArguments;
   if (tree_.Find(path)) return op.type == ZnodeOp::Type::kCreate ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
   if (parent.lifetime == Lifetime::kEphemeral) return ZnodeCode::kNoChildrenForEphemerals;
-  const ZnodeQuotas::Use more{1, std::ssize(op.data)};
-  if (write.enforce_quotas && quotas_.WouldExceed(path, more)) return ZnodeCode::kQuotaExceeded;
+  const ZnodeQuotas::Usage delta{1, std::ssize(op.data)};
+  if (write.enforce_quotas && quotas_.WouldExceed(path, delta)) return ZnodeCode::kQuotaExceeded;
   if (IsFenced(path)) return ZnodeCode::kNoAuth;
 
   Znode node{.lifetime = op.lifetime,
@@ -74,26 +74,26 @@ ZnodeCode ZnodeTransaction::Create(const WriteZnodes& write, const ZnodeOp& op, 
              .null_data = op.null_data,
              .data = op.data};
   if (op.lifetime == Lifetime::kEphemeral) node.owner = static_cast<std::int64_t>(run_.envelope.session.value);
-  Stamp(&node);
+  StampModified(&node);
   node.ctime = node.mtime;
   tree_.Put(path, node);
-  tree_.SetCounts(above, {Successor(created), zxid_});
+  tree_.SetCounts(parent_path, {WrappingIncrement(created), zxid_});
   result->stat = tree_.StatOf(path, node);
   quotas_.OnCreated(path);
-  quotas_.Count(path, more);
-  Note(ZnodeEvent::Type::kCreated, path, node);
-  Note(ZnodeEvent::Type::kChildrenChanged, above, parent);
+  quotas_.AddUsage(path, delta);
+  RecordEvent(ZnodeEvent::Type::kCreated, path, node);
+  RecordEvent(ZnodeEvent::Type::kChildrenChanged, parent_path, parent);
   return ZnodeCode::kOk;
 }
 
 ZnodeCode ZnodeTransaction::Delete(const WriteZnodes& write, const ZnodeOp& op) {
-  if (!NamesParent(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
+  if (!HasParentPath(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
   Znode parent;
-  const ZnodeCode code = Open(write, ParentOf(op.path), AclEntry::kDelete, &parent);
+  const ZnodeCode code = FindAuthorized(write, ParentOf(op.path), AclEntry::kDelete, &parent);
   if (code != ZnodeCode::kOk) return code;
   const std::optional<Znode> node = tree_.Find(op.path);
   if (!node) return ZnodeCode::kNoNode;
-  if (!Expects(op, node->version)) return ZnodeCode::kBadVersion;
+  if (!VersionMatches(op, node->version)) return ZnodeCode::kBadVersion;
   if (!tree_.ChildrenOf(op.path).empty()) return ZnodeCode::kNotEmpty;
   if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
   Remove(op.path);
@@ -111,26 +111,26 @@ ZnodeCode ZnodeTransaction::DeleteTree(const WriteZnodes& write, const ZnodeOp& 
 }
 
 void ZnodeTransaction::Remove(std::string_view path) {
-  const std::string_view above = ParentOf(path);
+  const std::string_view parent_path = ParentOf(path);
   const Znode node = tree_.Find(path).value_or(Znode());
-  const Znode parent = tree_.Find(above).value_or(Znode());
+  const Znode parent = tree_.Find(parent_path).value_or(Znode());
   tree_.Erase(path);
-  if (!QUORATE_BUG(zk_deletion_leaves_pzxid)) tree_.SetCounts(above, {tree_.CountsOf(above, parent).created, zxid_});
-  quotas_.Count(path, {-1, -std::ssize(node.data)});
-  Note(ZnodeEvent::Type::kDeleted, path, node);
-  Note(ZnodeEvent::Type::kChildrenChanged, above, parent);
+  if (!QUORATE_BUG(zk_deletion_leaves_pzxid)) tree_.SetCounts(parent_path, {tree_.CountsOf(parent_path, parent).created, zxid_});
+  quotas_.AddUsage(path, {-1, -std::ssize(node.data)});
+  RecordEvent(ZnodeEvent::Type::kDeleted, path, node);
+  RecordEvent(ZnodeEvent::Type::kChildrenChanged, parent_path, parent);
 }
 
 ZnodeCode ZnodeTransaction::SetData(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode node;
-  if (const ZnodeCode code = Open(write, op.path, AclEntry::kWrite, &node); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kWrite, &node); code != ZnodeCode::kOk) return code;
   if (write.enforce_quotas && quotas_.WouldExceed(op.path, {0, std::ssize(op.data) - std::ssize(node.data)})) {
     return ZnodeCode::kQuotaExceeded;
   }
-  if (!Expects(op, node.version)) return ZnodeCode::kBadVersion;
+  if (!VersionMatches(op, node.version)) return ZnodeCode::kBadVersion;
   if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
-  node.version = Successor(node.version);
+  node.version = WrappingIncrement(node.version);
   node.null_data = op.null_data;
   Overwrite(op.path, &node, op.data);
   result->stat = tree_.StatOf(op.path, node);
@@ -138,20 +138,20 @@ ZnodeCode ZnodeTransaction::SetData(const WriteZnodes& write, const ZnodeOp& op,
 }
 
 void ZnodeTransaction::Overwrite(std::string_view path, Znode* node, std::string_view data) {
-  quotas_.Count(path, {0, std::ssize(data) - std::ssize(node->data)});
+  quotas_.AddUsage(path, {0, std::ssize(data) - std::ssize(node->data)});
   node->data = data;
-  Stamp(node);
+  StampModified(node);
   tree_.Put(path, *node);
-  Note(ZnodeEvent::Type::kDataChanged, path, *node);
+  RecordEvent(ZnodeEvent::Type::kDataChanged, path, *node);
 }
 
 ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode node;
-  if (const ZnodeCode code = Open(write, op.path, AclEntry::kAdmin, &node); code != ZnodeCode::kOk) return code;
-  if (!Expects(op, node.aversion)) return ZnodeCode::kBadVersion;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kAdmin, &node); code != ZnodeCode::kOk) return code;
+  if (!VersionMatches(op, node.aversion)) return ZnodeCode::kBadVersion;
   if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
-  node.aversion = Successor(node.aversion);
+  node.aversion = WrappingIncrement(node.aversion);
   node.acl = tree_.Intern(op.acl);
   tree_.Put(op.path, node);
   changed_ = true;
@@ -161,20 +161,20 @@ ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, 
 
 ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
-  const std::string_view name = LastPartOf(op.path);
+  const std::string_view name = BaseNameOf(op.path);
   if (name.starts_with(kFenceZnodePrefix)) return PresentToken(name.substr(kFenceZnodePrefix.size()));
   Znode node;
-  if (const ZnodeCode code = Open(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk) return code;
   result->stat = tree_.StatOf(op.path, node);
-  return Expects(op, node.version) ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
+  return VersionMatches(op, node.version) ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
 }
 
 ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp& op) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode parent;
-  if (Open(write, ParentOf(op.path), AclEntry::kRead, &parent) == ZnodeCode::kNoAuth) return ZnodeCode::kNoAuth;
+  if (FindAuthorized(write, ParentOf(op.path), AclEntry::kRead, &parent) == ZnodeCode::kNoAuth) return ZnodeCode::kNoAuth;
   const std::optional<Znode> node = tree_.Find(op.path);
-  return node && Expects(op, node->version) ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
+  return node && VersionMatches(op, node->version) ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
 }
 
 ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
@@ -187,30 +187,30 @@ ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
   return ZnodeCode::kOk;
 }
 
-ZnodeCode ZnodeTransaction::Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission,
+ZnodeCode ZnodeTransaction::FindAuthorized(const WriteZnodes& write, std::string_view path, std::uint32_t permission,
                                  Znode* node) {
   const std::optional<Znode> found = tree_.Find(path);
   if (!found) return ZnodeCode::kNoNode;
   *node = *found;
   if (node->acl == 0) return ZnodeCode::kOk;
-  const auto [known, fresh] = permissions_.try_emplace(node->acl);
-  if (fresh) known->second = tree_.AclOf(*node)->PermissionsOf(write.caller);
-  return (known->second & permission) != 0 ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
+  const auto [cached, inserted] = permissions_.try_emplace(node->acl);
+  if (inserted) cached->second = tree_.AclOf(*node)->PermissionsOf(write.caller);
+  return (cached->second & permission) != 0 ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
 }
 
 bool ZnodeTransaction::IsFenced(std::string_view path) {
   return !run_.state.guards.empty() && !run_.state.fencing.AdmitsZnode(path, &writer_);
 }
 
-void ZnodeTransaction::Stamp(Znode* node) const {
+void ZnodeTransaction::StampModified(Znode* node) const {
   node->mzxid = zxid_;
   node->mtime = run_.envelope.wall_time_ns / kNsPerMs;
   node->written_ms = run_.now_ns() / kNsPerMs;
 }
 
-void ZnodeTransaction::Note(ZnodeEvent::Type type, std::string_view path, const Znode& node) {
+void ZnodeTransaction::RecordEvent(ZnodeEvent::Type type, std::string_view path, const Znode& node) {
   changed_ = true;
-  run_.znode_feed.Note(type, path, tree_.AclOf(node));
+  run_.znode_feed.RecordEvent(type, path, tree_.AclOf(node));
 }
 
 void ZnodeTransaction::Commit() {
@@ -221,7 +221,7 @@ void ZnodeTransaction::Commit() {
 
 void ZnodeTransaction::Rollback() {
   tree_.Rollback();
-  if (!QUORATE_BUG(zk_failed_multi_fires)) run_.znode_feed.ForgetEvents();
+  if (!QUORATE_BUG(zk_failed_multi_fires)) run_.znode_feed.DiscardEvents();
 }
 
 }  // namespace quorate::coord

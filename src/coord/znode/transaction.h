@@ -39,10 +39,10 @@ class ZnodeTransaction {
   ZnodeCode PresentToken(std::string_view digits);
 
   // The znode, if the caller has that permission on it.
-  ZnodeCode Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node);
+  ZnodeCode FindAuthorized(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node);
   bool IsFenced(std::string_view path);
-  void Stamp(Znode* node) const;
-  void Note(ZnodeEvent::Type type, std::string_view path, const Znode& node);
+  void StampModified(Znode* node) const;
+  void RecordEvent(ZnodeEvent::Type type, std::string_view path, const Znode& node);
 
   const Execution& run_;
   ZnodeTree& tree_;

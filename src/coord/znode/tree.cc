@@ -10,14 +10,14 @@ namespace {
 
 constexpr std::size_t kUndoLogCapacityMax = 256;  // places, for the next command
 
-template <class Journal>
-void ClearJournal(Journal* journal) {
-  journal->clear();
-  if (journal->capacity() > kUndoLogCapacityMax) journal->shrink_to_fit();
+template <class UndoLog>
+void ClearUndoLog(UndoLog* undo_log) {
+  undo_log->clear();
+  if (undo_log->capacity() > kUndoLogCapacityMax) undo_log->shrink_to_fit();
 }
 
 template <class Set>
-void SetMember(Set* set, typename Set::value_type value, bool member) {
+void SetMembership(Set* set, typename Set::value_type value, bool member) {
   if (member) {
     set->insert(std::move(value));
   } else {
@@ -27,27 +27,27 @@ void SetMember(Set* set, typename Set::value_type value, bool member) {
 
 }  // namespace
 
-const ZnodeTree::Family& ZnodeTree::FamilyOf(std::string_view path) const {
-  const auto found = families_.find(StemOf(path));
-  return found == families_.end() ? no_family_ : *found->second;
+const ZnodeTree::Directory& ZnodeTree::DirectoryOf(std::string_view path) const {
+  const auto found = directories_.find(ChildPrefixOf(path));
+  return found == directories_.end() ? empty_directory_ : *found->second;
 }
 
 // That of `path` and all below it, parents first.
 template <class Visit>
-void ZnodeTree::ForEachFamilyFrom(std::string_view path, Visit visit) const {
+void ZnodeTree::ForEachDirectoryFrom(std::string_view path, Visit visit) const {
   visit(path, ChildrenOf(path));
   const std::string prefix = ChildOf(path, "");
-  for (auto at = families_.lower_bound(prefix); at != families_.end() && at->first.starts_with(prefix); ++at) {
-    visit(at->first, at->second->children);
+  for (auto it = directories_.lower_bound(prefix); it != directories_.end() && it->first.starts_with(prefix); ++it) {
+    visit(it->first, it->second->children);
   }
 }
 
 template <class Change>
-void ZnodeTree::ChangeFamily(std::string_view path, Change change) {
-  auto found = families_.find(StemOf(path));
-  if (found == families_.end()) found = families_.emplace(StemOf(path), std::make_unique<Family>()).first;
+void ZnodeTree::UpdateDirectory(std::string_view path, Change change) {
+  auto found = directories_.find(ChildPrefixOf(path));
+  if (found == directories_.end()) found = directories_.emplace(ChildPrefixOf(path), std::make_unique<Directory>()).first;
   change(*found->second);
-  if (!found->second->counts && found->second->children.empty()) families_.erase(found);
+  if (!found->second->counts && found->second->children.empty()) directories_.erase(found);
 }
 
 ZnodeTree::ZnodeTree(Tables& tables) : tables_(tables), acls_(tables) {
@@ -68,12 +68,12 @@ bool ZnodeTree::Load(std::string_view key, std::string_view row) {
     case ZnodeRow::kNode: {
       const std::optional<Znode> node = DecodeZnode(row);
       if (!node || !acls_.Has(node->acl) || !IsValidPath(rest) || (rest != "/" && !Find(ParentOf(rest)))) return false;
-      Place(rest, PackedZnode(LastPartOf(rest), row));
+      ExchangeInMemory(rest, PackedZnode(BaseNameOf(rest), row));
       return true;
     }
     case ZnodeRow::kParent: {
       const std::optional<ChildCounts> counts = DecodeFieldsRow<ChildCounts>(row);
-      ChangeFamily(rest, [&](Family& family) { family.counts = counts; });
+      UpdateDirectory(rest, [&](Directory& directory) { directory.counts = counts; });
       return counts && Find(rest);
     }
     case ZnodeRow::kSession: {
@@ -89,21 +89,21 @@ bool ZnodeTree::Load(std::string_view key, std::string_view row) {
 // ---- reading
 
 std::optional<Znode> ZnodeTree::Find(std::string_view path) const {
-  if (StemOf(path).empty()) return root_ ? std::optional(root_.Unpack()) : std::nullopt;
+  if (ChildPrefixOf(path).empty()) return root_ ? std::optional(root_.Unpack()) : std::nullopt;
   if (!path.starts_with('/') || path.starts_with("//")) return std::nullopt;
   const Children& siblings = ChildrenOf(ParentOf(path));
-  const auto found = siblings.find(LastPartOf(path));
+  const auto found = siblings.find(BaseNameOf(path));
   return found == siblings.end() ? std::nullopt : std::optional(found->Unpack());
 }
 
 ChildCounts ZnodeTree::CountsOf(std::string_view path, const Znode& node) const {
-  return FamilyOf(path).counts.value_or(ChildCounts{0, node.czxid});
+  return DirectoryOf(path).counts.value_or(ChildCounts{0, node.czxid});
 }
 
 ZnodeStat ZnodeTree::StatOf(std::string_view path, const Znode& node) const {
-  const Family& family = FamilyOf(path);
-  const ChildCounts counts = family.counts.value_or(ChildCounts{0, node.czxid});
-  const auto children = static_cast<std::int32_t>(family.children.size());
+  const Directory& directory = DirectoryOf(path);
+  const ChildCounts counts = directory.counts.value_or(ChildCounts{0, node.czxid});
+  const auto children = static_cast<std::int32_t>(directory.children.size());
   return {.czxid = node.czxid,
           .mzxid = node.mzxid,
           .ctime = node.ctime,
@@ -122,11 +122,11 @@ std::string_view ZnodeTree::NearestWithChild(std::string_view path, std::string_
   std::vector<std::string_view> prefixes;
   for (std::size_t end = 0; end < path.size();) prefixes.push_back(path.substr(0, end = path.find('/', end + 1)));
   auto prefix =
-      std::ranges::partition_point(prefixes, [this](std::string_view one) { return !ChildrenOf(one).empty(); });
+      std::ranges::partition_point(prefixes, [this](std::string_view candidate) { return !ChildrenOf(candidate).empty(); });
   if (prefix == prefixes.begin()) return {};
-  for (const Family* family = &FamilyOf(*std::prev(prefix)); family->parent != nullptr; family = family->parent) {
+  for (const Directory* directory = &DirectoryOf(*std::prev(prefix)); directory->parent != nullptr; directory = directory->parent) {
     --prefix;
-    if (family->children.contains(name)) return *prefix;
+    if (directory->children.contains(name)) return *prefix;
   }
   return {};
 }
@@ -134,7 +134,7 @@ std::string_view ZnodeTree::NearestWithChild(std::string_view path, std::string_
 std::vector<std::string> ZnodeTree::Subtree(std::string_view path) const {
   if (path.empty() || !Find(path)) return {};
   std::vector<std::string> paths{std::string(path)};
-  ForEachFamilyFrom(path, [&](std::string_view parent, const Children& children) {
+  ForEachDirectoryFrom(path, [&](std::string_view parent, const Children& children) {
     for (const PackedZnode& child : children) paths.push_back(ChildOf(parent, child.name()));
   });
   std::reverse(paths.begin(), paths.end());
@@ -144,55 +144,55 @@ std::vector<std::string> ZnodeTree::Subtree(std::string_view path) const {
 std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
   const auto owner = static_cast<std::int64_t>(session.value);
   std::vector<std::string> paths;
-  for (auto at = ephemerals_.lower_bound({owner, ""}); at != ephemerals_.end() && at->first == owner; ++at) {
-    paths.push_back(at->second);
+  for (auto it = ephemerals_.lower_bound({owner, ""}); it != ephemerals_.end() && it->first == owner; ++it) {
+    paths.push_back(it->second);
   }
   return paths;
 }
 
 // ---- changing
 
-void ZnodeTree::Account(std::string_view path, const PackedZnode& packed, int change, Family* siblings) {
+void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings) {
   if (!packed) return;
   const Znode node = packed.Unpack();
-  size_ += change;
-  bytes_ += change * (path.size() + packed.row().size());
-  for (Family* family = siblings; family != nullptr; family = family->parent) {
-    family->below.count += change;
-    family->below.bytes += change * std::ssize(node.data);
+  size_ += sign;
+  bytes_ += sign * (path.size() + packed.row().size());
+  for (Directory* directory = siblings; directory != nullptr; directory = directory->parent) {
+    directory->below.count += sign;
+    directory->below.bytes += sign * std::ssize(node.data);
   }
-  acls_.CountUse(node.acl, change);
-  if (node.lifetime == Lifetime::kTtl) ttl_nodes_ += change;
+  acls_.AdjustRefCount(node.acl, sign);
+  if (node.lifetime == Lifetime::kTtl) ttl_nodes_ += sign;
   if (node.lifetime == Lifetime::kEphemeral) {
-    SetMember(&ephemerals_, {node.owner, std::string(path)}, change > 0);
+    SetMembership(&ephemerals_, {node.owner, std::string(path)}, sign > 0);
   } else if (node.lifetime != Lifetime::kPersistent) {
-    SetMember(&mortals_, std::string(path), change > 0);
+    SetMembership(&reapable_paths_, std::string(path), sign > 0);
   }
 }
 
-PackedZnode ZnodeTree::Place(std::string_view path, PackedZnode node) {
-  const auto swap_with = [&](const PackedZnode& there, Family* siblings) {
-    Account(path, there, -1, siblings);
-    Account(path, node, +1, siblings);
-    there.Swap(node);
+PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node) {
+  const auto swap_with = [&](const PackedZnode& existing, Directory* siblings) {
+    UpdateAccounting(path, existing, -1, siblings);
+    UpdateAccounting(path, node, +1, siblings);
+    existing.Swap(node);
   };
   if (path == "/") {
     swap_with(root_, nullptr);
     return node;
   }
   const std::string_view parent = ParentOf(path);
-  ChangeFamily(parent, [&](Family& family) {
-    if (family.children.empty() && parent != "/")
-      family.parent = families_.find(StemOf(ParentOf(parent)))->second.get();
-    const std::string_view name = LastPartOf(path);
-    const auto at = family.children.lower_bound(name);
-    if (at == family.children.end() || PackedZnode::ByName()(name, *at)) {
-      Account(path, node, +1, &family);
-      family.children.insert(at, std::exchange(node, {}));
+  UpdateDirectory(parent, [&](Directory& directory) {
+    if (directory.children.empty() && parent != "/")
+      directory.parent = directories_.find(ChildPrefixOf(ParentOf(parent)))->second.get();
+    const std::string_view name = BaseNameOf(path);
+    const auto it = directory.children.lower_bound(name);
+    if (it == directory.children.end() || PackedZnode::ByName()(name, *it)) {
+      UpdateAccounting(path, node, +1, &directory);
+      directory.children.insert(it, std::exchange(node, {}));
       return;
     }
-    swap_with(*at, &family);
-    if (!*at) family.children.erase(at);
+    swap_with(*it, &directory);
+    if (!*it) directory.children.erase(it);
   });
   return node;
 }
@@ -206,41 +206,41 @@ void ZnodeTree::WriteRow(std::string key, std::string_view before, std::string_v
 
 PackedZnode ZnodeTree::Exchange(std::string_view path, PackedZnode node) {
   const std::string_view row = node ? node.row() : "";
-  PackedZnode before = Place(path, std::move(node));
+  PackedZnode before = ExchangeInMemory(path, std::move(node));
   WriteRow(RowKey(ZnodeRow::kNode, path), before ? before.row() : "", row);
   return before;
 }
 
 std::optional<ChildCounts> ZnodeTree::Exchange(std::string_view path, std::optional<ChildCounts> counts) {
   std::optional<ChildCounts> before;
-  ChangeFamily(path, [&](Family& family) { before = std::exchange(family.counts, counts); });
+  UpdateDirectory(path, [&](Directory& directory) { before = std::exchange(directory.counts, counts); });
   WriteRow(RowKey(ZnodeRow::kParent, path), before ? EncodeFieldsRow(*before) : "",
            counts ? EncodeFieldsRow(*counts) : "");
   return before;
 }
 
 void ZnodeTree::Put(std::string_view path, const Znode& node) {
-  nodes_before_.emplace_back(path, Exchange(path, PackedZnode(LastPartOf(path), EncodeZnode(node))));
+  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode(BaseNameOf(path), EncodeZnode(node))));
 }
 
 void ZnodeTree::SetCounts(std::string_view path, ChildCounts counts) {
-  counts_before_.emplace_back(path, Exchange(path, counts));
+  counts_undo_log_.emplace_back(path, Exchange(path, counts));
 }
 
 void ZnodeTree::Erase(std::string_view path) {
-  if (FamilyOf(path).counts) counts_before_.emplace_back(path, Exchange(path, std::nullopt));
-  nodes_before_.emplace_back(path, Exchange(path, PackedZnode()));
+  if (DirectoryOf(path).counts) counts_undo_log_.emplace_back(path, Exchange(path, std::nullopt));
+  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode()));
 }
 
 void ZnodeTree::Commit() {
-  ClearJournal(&nodes_before_);
-  ClearJournal(&counts_before_);
+  ClearUndoLog(&node_undo_log_);
+  ClearUndoLog(&counts_undo_log_);
   acls_.Sweep();
 }
 
 void ZnodeTree::Rollback() {
-  for (auto at = nodes_before_.rbegin(); at != nodes_before_.rend(); ++at) Exchange(at->first, std::move(at->second));
-  for (auto at = counts_before_.rbegin(); at != counts_before_.rend(); ++at) Exchange(at->first, at->second);
+  for (auto it = node_undo_log_.rbegin(); it != node_undo_log_.rend(); ++it) Exchange(it->first, std::move(it->second));
+  for (auto it = counts_undo_log_.rbegin(); it != counts_undo_log_.rend(); ++it) Exchange(it->first, it->second);
   Commit();
 }
 

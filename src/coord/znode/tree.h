@@ -40,11 +40,11 @@ class ZnodeTree {
 
   // Any bytes may be asked for. "" is the root, too.
   std::optional<Znode> Find(std::string_view path) const;
-  const Children& ChildrenOf(std::string_view path) const { return FamilyOf(path).children; }
+  const Children& ChildrenOf(std::string_view path) const { return DirectoryOf(path).children; }
   ChildCounts CountsOf(std::string_view path, const Znode& node) const;
   ZnodeStat StatOf(std::string_view path, const Znode& node) const;
   const std::shared_ptr<const IndexedAcl>& AclOf(const Znode& node) const { return acls_.Get(node.acl); }
-  Usage UsageBelow(std::string_view path) const { return FamilyOf(path).below; }
+  Usage UsageBelow(std::string_view path) const { return DirectoryOf(path).below; }
   // The longest prefix of `path`, other than the root, that is a znode with a child `name`. Empty if there is none.
   std::string_view NearestWithChild(std::string_view path, std::string_view name) const;
   std::vector<std::string> Subtree(std::string_view path) const;  // children before parents, so `path` last
@@ -53,7 +53,7 @@ class ZnodeTree {
   // Returns true if a znode has an ACL, apart from the built-in one of /zookeeper/config. Takes constant time.
   bool HasAcls() const;
   const Ephemerals& ephemerals() const { return ephemerals_; }
-  const Paths& mortals() const { return mortals_; }  // containers and TTL nodes
+  const Paths& reapable_paths() const { return reapable_paths_; }  // containers and TTL nodes
   bool has_ttl_nodes() const { return ttl_nodes_ > 0; }
   const Passwords& sessions() const { return passwords_; }
   std::uint64_t size() const { return size_; }
@@ -75,24 +75,24 @@ class ZnodeTree {
   void SetImporting(bool importing);
 
  private:
-  struct Family {
+  struct Directory {
     std::optional<ChildCounts> counts;
     Children children;
     Usage below;               // of all descendants
-    Family* parent = nullptr;  // Null for the root. Valid only while there are children.
+    Directory* parent = nullptr;  // Null for the root. Valid only while there are children.
   };
-  using Families =
-      absl::btree_map<std::string, std::unique_ptr<Family>, std::less<>>;  // by StemOf the parent; none is empty
+  using Directories =
+      absl::btree_map<std::string, std::unique_ptr<Directory>, std::less<>>;  // by StemOf the parent; none is empty
 
   bool Load(std::string_view key, std::string_view row);
-  const Family& FamilyOf(std::string_view path) const;
+  const Directory& DirectoryOf(std::string_view path) const;
   template <class Visit>
-  void ForEachFamilyFrom(std::string_view path, Visit visit) const;
+  void ForEachDirectoryFrom(std::string_view path, Visit visit) const;
   template <class Change>
-  void ChangeFamily(std::string_view path, Change change);
-  void Account(std::string_view path, const PackedZnode& packed, int change, Family* siblings);
+  void UpdateDirectory(std::string_view path, Change change);
+  void UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings);
   // Each returns what was there. The first changes memory alone.
-  PackedZnode Place(std::string_view path, PackedZnode node);
+  PackedZnode ExchangeInMemory(std::string_view path, PackedZnode node);
   PackedZnode Exchange(std::string_view path, PackedZnode node);
   std::optional<ChildCounts> Exchange(std::string_view path, std::optional<ChildCounts> counts);
   void WriteRow(std::string key, std::string_view before, std::string_view after);  // empty: no row
@@ -100,15 +100,15 @@ class ZnodeTree {
   Tables& tables_;
   Acls acls_;
   PackedZnode root_;
-  Families families_;
-  const Family no_family_ = {};
+  Directories directories_;
+  const Directory empty_directory_ = {};
   Ephemerals ephemerals_;
-  Paths mortals_;
+  Paths reapable_paths_;
   Passwords passwords_;
   std::uint64_t size_ = 0, bytes_ = 0, ttl_nodes_ = 0;
   bool importing_ = false;
-  std::vector<std::pair<std::string, PackedZnode>> nodes_before_;
-  std::vector<std::pair<std::string, std::optional<ChildCounts>>> counts_before_;
+  std::vector<std::pair<std::string, PackedZnode>> node_undo_log_;
+  std::vector<std::pair<std::string, std::optional<ChildCounts>>> counts_undo_log_;
 };
 
 }  // namespace quorate::coord

@@ -46,7 +46,7 @@ struct AclId {
 struct AclEntry {
   static constexpr std::uint32_t kRead = 1, kWrite = 2, kCreate = 4, kDelete = 8, kAdmin = 16, kAll = 31;
   std::uint32_t permissions = 0;
-  AclId who;
+  AclId id;
   auto operator<=>(const AclEntry&) const = default;
 };
 using Acl = std::vector<AclEntry>;  // empty: anyone may do anything, as with nearly all znodes
@@ -150,11 +150,11 @@ struct ImportedZnode {
 };
 // One step of taking over another server's tree. From the first to the last no session is opened.
 struct ImportZnodes {
-  bool begins = false;             // the tree is as new, or what an import left unfinished, which goes
+  bool is_first_step = false;             // the tree is as new, or what an import left unfinished, which goes
   std::vector<std::string> erase;  // each with all below it
   std::vector<ImportedZnode> put;  // then these, parents first
   std::vector<OpenZnodeSession> sessions;
-  Revision ends_at = 0;  // not 0: the last step. The revision is lifted to it, and ephemerals without a session go
+  Revision final_zxid = 0;  // not 0: the last step. The revision is lifted to it, and ephemerals without a session go
 };
 struct ZnodesChanged {
   std::uint64_t count = 0;

@@ -17,12 +17,12 @@ namespace {
 using OpType = ZnodeOp::Type;
 constexpr SessionId kOwner(77);
 
-ZnodeOp Creation(std::string path, Lifetime lifetime = Lifetime::kPersistent) {
+ZnodeOp CreateOp(std::string path, Lifetime lifetime = Lifetime::kPersistent) {
   return {.type = OpType::kCreate, .path = std::move(path), .lifetime = lifetime, .limit = 5'000};
 }
 
-struct Znodes : MachineHarness {
-  explicit Znodes(bool open = true) {
+struct ZnodeHarness : MachineHarness {
+  explicit ZnodeHarness(bool open = true) {
     Apply(RaiseFeatureLevel{kFeatureLevelMax, {}});
     if (open) Apply(OpenZnodeSession{kOwner, 10'000, "password"});
   }
@@ -53,11 +53,11 @@ struct Znodes : MachineHarness {
       EXPECT_EQ(tree().UsageBelow(path).count, walked.count) << path;
       EXPECT_EQ(tree().UsageBelow(path).bytes, walked.bytes) << path;
     }
-    for (const auto count : {tree().size(), tree().bytes(), tree().ephemerals().size(), tree().mortals().size()})
+    for (const auto count : {tree().size(), tree().bytes(), tree().ephemerals().size(), tree().reapable_paths().size()})
       out.Put64(count);
     return out.str();
   }
-  void Lead() {
+  void BecomeLeader() {
     consensus::Leadership leadership;
     leadership.role = consensus::Role::kLeader;
     machine().OnLeadership(leadership, time_ns);
@@ -71,9 +71,9 @@ struct Znodes : MachineHarness {
 TEST(ZnodesTest, AMultiThatFailsLeavesNothingAndMemoryIsAViewOfTheRows) {
   int failed_late = 0;
   EXPECT_TRUE(rc::check([&failed_late] {
-    Znodes znodes;
+    ZnodeHarness znodes;
     const std::uint64_t bytes = znodes.tree().bytes();
-    const auto draw = [] { return *rc::gen::resize(rc::kNominalSize, rc::gen::exec(any::OpOnZnode)); };
+    const auto draw = [] { return *rc::gen::resize(rc::kNominalSize, rc::gen::exec(any::ZnodeOperation)); };
     for (int step = 0; step < 25; ++step) {
       const ZnodeOp first = draw();
       const std::string before = znodes.Dump();
@@ -94,19 +94,19 @@ TEST(ZnodesTest, AMultiThatFailsLeavesNothingAndMemoryIsAViewOfTheRows) {
 }
 
 TEST(ZnodesTest, WhatTravelsFromTheFormerConnectionIsRefused) {
-  Znodes znodes;
+  ZnodeHarness znodes;
   znodes.Apply(AttachZnodeSession{kOwner, 10'000});
   znodes.Reopen();
-  EXPECT_EQ(ReasonOf(znodes.ApplyIn(kOwner, 1, WriteZnodes{{Creation("/old")}}).status), Reason::kSessionTurnTaken);
-  znodes.Write({Creation("/new")});
+  EXPECT_EQ(ReasonOf(znodes.ApplyIn(kOwner, 1, WriteZnodes{{CreateOp("/old")}}).status), Reason::kSessionTurnTaken);
+  znodes.Write({CreateOp("/new")});
   EXPECT_EQ(znodes.Paths(), "/new ");
 }
 
 TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
-  Znodes znodes;
+  ZnodeHarness znodes;
   znodes.time_ns = 9 * kSecond;
-  znodes.Write({Creation("/e", Lifetime::kEphemeral)});
-  znodes.Lead();
+  znodes.Write({CreateOp("/e", Lifetime::kEphemeral)});
+  znodes.BecomeLeader();
   EXPECT_EQ(znodes->Due(10 * kSecond).size(), 1U) << "which is lost";
   znodes.RunPeriodicTasksAt(11);
   znodes.RunPeriodicTasksAt(20);
@@ -117,11 +117,11 @@ TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
 }
 
 TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
-  Znodes znodes;
-  znodes.Lead();
-  znodes.Write({Creation("/unused", Lifetime::kContainer), Creation("/used", Lifetime::kContainer),
-                Creation("/used/e", Lifetime::kEphemeral), Creation("/old", Lifetime::kTtl),
-                Creation("/written", Lifetime::kTtl)});
+  ZnodeHarness znodes;
+  znodes.BecomeLeader();
+  znodes.Write({CreateOp("/unused", Lifetime::kContainer), CreateOp("/used", Lifetime::kContainer),
+                CreateOp("/used/e", Lifetime::kEphemeral), CreateOp("/old", Lifetime::kTtl),
+                CreateOp("/written", Lifetime::kTtl)});
   znodes.Apply(ReapZnodes{{"/unused", "/used", "/used/e", "/old", "/"}});
   EXPECT_EQ(znodes.Paths(), "/old /unused /used /written /used/e ");
   znodes.time_ns = 58 * kSecond;
@@ -132,7 +132,7 @@ TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
 }
 
 TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
-  Znodes znodes;
+  ZnodeHarness znodes;
   znodes.Apply(AddGuard{"l", GuardedKeyOf("/a")});
   EXPECT_TRUE(znodes.Delete(std::string(1, '\0'), std::string(1, '\0')).status.ok());
   znodes.Apply(AddGuard{"keys", ""});
@@ -143,18 +143,18 @@ TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
   acquire.call = 1;
   const Revision token = std::get<TicketState>(znodes.Apply(acquire).body).ticket.token;
   const ZnodeOp fence{.path = "/chroot/quorate-fence-" + std::to_string(token)};
-  EXPECT_EQ(znodes.Write({Creation("/ab")}), ZnodeCode::kOk);
-  EXPECT_EQ(znodes.Write({fence, Creation("/a"), Creation("/a/b")}), ZnodeCode::kOk);
-  EXPECT_EQ(znodes.Write({Creation("/a/c")}), ZnodeCode::kNoAuth);
+  EXPECT_EQ(znodes.Write({CreateOp("/ab")}), ZnodeCode::kOk);
+  EXPECT_EQ(znodes.Write({fence, CreateOp("/a"), CreateOp("/a/b")}), ZnodeCode::kOk);
+  EXPECT_EQ(znodes.Write({CreateOp("/a/c")}), ZnodeCode::kNoAuth);
   for (const OpType type : {OpType::kDelete, OpType::kDeleteTree, OpType::kSetData, OpType::kSetAcl}) {
     EXPECT_EQ(znodes.Write({{.type = type, .path = "/a/b", .limit = 1}}), ZnodeCode::kNoAuth);
   }
   znodes.Apply(BreakLock{"l", 0, "who", "why"});
-  EXPECT_EQ(znodes.Write({fence, Creation("/a/c")}), ZnodeCode::kBadVersion);
+  EXPECT_EQ(znodes.Write({fence, CreateOp("/a/c")}), ZnodeCode::kBadVersion);
 }
 
 TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
-  Znodes znodes(false);
+  ZnodeHarness znodes(false);
   const auto node = [](const char* path, std::int64_t owner, std::int32_t created) {
     const Lifetime lifetime = owner == 0 ? Lifetime::kPersistent : Lifetime::kEphemeral;
     return ImportedZnode{path, "", false, {}, lifetime, 0, {.cversion = created, .ephemeral_owner = owner}};
@@ -175,7 +175,7 @@ TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
 
 // Members of two builds must end with one hash, so the built-in znodes stay.
 TEST(ZnodesTest, ARefusedImportIntoAnEmptyTreeLeavesTheBuiltInZnodesAndNothingElse) {
-  Znodes refused(false), built_in_only(false);
+  ZnodeHarness refused(false), built_in_only(false);
   const auto node = [](const char* path) { return ImportedZnode{path, "x", false, {}, Lifetime::kPersistent, 0, {}}; };
   EXPECT_FALSE(refused.Apply(ImportZnodes{true, {}, {node("/"), node("/a"), node("//a")}, {}}).status.ok());
   EXPECT_TRUE(built_in_only.Apply(SetZnodeConfig{"", 12345}).status.ok());

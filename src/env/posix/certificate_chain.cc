@@ -26,7 +26,7 @@ struct ConstraintsDeleter {
   void operator()(NAME_CONSTRAINTS* constraints) const { NAME_CONSTRAINTS_free(constraints); }
 };
 
-std::string DateOf(const ASN1_TIME* time) {
+std::string FormatDate(const ASN1_TIME* time) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> text(BIO_new(BIO_s_mem()), &BIO_free);
   ASN1_TIME_print_ex(text.get(), time, ASN1_DTFLGS_ISO8601);
   char* data = nullptr;
@@ -34,23 +34,23 @@ std::string DateOf(const ASN1_TIME* time) {
   return std::string(data, static_cast<std::size_t>(std::max(length, 0L)));
 }
 
-bool SignedBySelf(const X509* certificate) {
+bool IsSelfSigned(const X509* certificate) {
   return X509_NAME_cmp(X509_get_subject_name(certificate), X509_get_issuer_name(certificate)) == 0;
 }
 
-class Search {
+class ChainSearch {
  public:
-  Search(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules)
-      : handshake_(handshake), user_(user), rules_(rules) {}
+  ChainSearch(X509_STORE_CTX* handshake, CertificateRole role, const ChainRules& rules)
+      : handshake_(handshake), role_(role), rules_(rules) {}
 
   CertificateRefusal Run() {
-    X509* const own = X509_STORE_CTX_get0_cert(handshake_);
-    CertificateRefusal refusal = VerifyCertificate(own, QuotedSubject(own));
+    X509* const leaf = X509_STORE_CTX_get0_cert(handshake_);
+    CertificateRefusal refusal = VerifyCertificate(leaf, QuotedSubject(leaf));
     if (refusal.refused()) return refusal;
-    chain_ = {own};
-    const Candidates trusted = Trusted(X509_get_subject_name(own));
-    for (X509* same : *trusted) {
-      if (X509_cmp(same, own) == 0) return VerifyExtendedKeyUsage();
+    chain_ = {leaf};
+    const Candidates trusted = FindTrusted(X509_get_subject_name(leaf));
+    for (X509* candidate : *trusted) {
+      if (X509_cmp(candidate, leaf) == 0) return VerifyExtendedKeyUsage();
     }
     return Extend();
   }
@@ -62,7 +62,7 @@ class Search {
     const std::vector<X509*>& operator*() const { return all; }
   };
 
-  Candidates Trusted(const X509_NAME* name) {
+  Candidates FindTrusted(const X509_NAME* name) {
     Candidates found;
     found.stack.reset(X509_STORE_CTX_get1_certs(handshake_, name));
     for (int i = 0; i < sk_X509_num(found.stack.get()); ++i) found.all.push_back(sk_X509_value(found.stack.get(), i));
@@ -74,29 +74,29 @@ class Search {
   CertificateRefusal Extend() {
     const X509_NAME* const issuer = X509_get_issuer_name(chain_.back());
     CertificateRefusal refusal = UnknownIssuer(chain_.back());
-    const Candidates trusted = Trusted(issuer);
+    const Candidates trusted = FindTrusted(issuer);
     for (X509* candidate : *trusted) {
-      if (Try(candidate, &Search::VerifyCompleteChain, &refusal)) return {};
+      if (TryIssuer(candidate, &ChainSearch::VerifyCompleteChain, &refusal)) return {};
     }
     const STACK_OF(X509)* const presented = X509_STORE_CTX_get0_untrusted(handshake_);
     for (int i = 0; i < sk_X509_num(presented); ++i) {
       X509* const candidate = sk_X509_value(presented, i);
-      if (X509_NAME_cmp(X509_get_subject_name(candidate), issuer) == 0 && Try(candidate, &Search::Extend, &refusal)) {
+      if (X509_NAME_cmp(X509_get_subject_name(candidate), issuer) == 0 && TryIssuer(candidate, &ChainSearch::Extend, &refusal)) {
         return {};
       }
     }
     return refusal;
   }
 
-  bool Try(X509* candidate, CertificateRefusal (Search::*next)(), CertificateRefusal* refusal) {
+  bool TryIssuer(X509* candidate, CertificateRefusal (ChainSearch::*next)(), CertificateRefusal* refusal) {
     const auto is_same = [candidate](const X509* other) { return X509_cmp(candidate, other) == 0; };
-    if (++candidates_ > kCandidatesMax || std::any_of(chain_.begin(), chain_.end(), is_same)) return false;
+    if (++candidates_tried_ > kCandidatesMax || std::any_of(chain_.begin(), chain_.end(), is_same)) return false;
     chain_.push_back(candidate);
-    CertificateRefusal found = (this->*next)();
+    CertificateRefusal result = (this->*next)();
     chain_.pop_back();
-    if (!found.refused()) return true;
-    const bool tells_more = found.code != X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
-    if (tells_more || refusal->code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY) *refusal = std::move(found);
+    if (!result.refused()) return true;
+    const bool more_specific = result.code != X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
+    if (more_specific || refusal->code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY) *refusal = std::move(result);
     return false;
   }
 
@@ -105,7 +105,7 @@ class Search {
   CertificateRefusal VerifyCompleteChain() {
     for (std::size_t i = chain_.size() - 1; i > 0; --i) {
       if (X509_verify(chain_[i - 1], X509_get0_pubkey(chain_[i])) != 1) {
-        return OtherKey(chain_[i - 1], i + 1 == chain_.size());
+        return IssuerKeyMismatch(chain_[i - 1], i + 1 == chain_.size());
       }
       CertificateRefusal refusal = VerifyIssuer(i);
       if (refusal.refused()) return refusal;
@@ -125,10 +125,10 @@ class Search {
     const ASN1_TIME* const end = X509_get0_notAfter(certificate);
     if (X509_cmp_current_time(begin) >= 0) {  // 0: it is no time
       return {X509_V_ERR_CERT_NOT_YET_VALID,
-              name + " begins on " + DateOf(begin) + ": is the clock of this machine right?"};
+              name + " begins on " + FormatDate(begin) + ": is the clock of this machine right?"};
     }
     if (X509_cmp_current_time(end) <= 0) {
-      return {X509_V_ERR_CERT_HAS_EXPIRED, name + " ended on " + DateOf(end) + ": renew it"};
+      return {X509_V_ERR_CERT_HAS_EXPIRED, name + " ended on " + FormatDate(end) + ": renew it"};
     }
     X509_REVOKED* entry = nullptr;
     if (rules_.revoked != nullptr &&
@@ -139,27 +139,27 @@ class Search {
   }
 
   // Whether the chain's certificate `at` may have signed the one before it, whose signature is his.
-  CertificateRefusal VerifyIssuer(std::size_t at) const {
-    X509* const issuer = chain_[at];
+  CertificateRefusal VerifyIssuer(std::size_t index) const {
+    X509* const issuer = chain_[index];
     const std::string name = "the CA " + QuotedSubject(issuer);
-    const std::string signed_one = " signed " + QuotedSubject(chain_[at - 1]);
-    CertificateRefusal refusal = VerifyCertificate(issuer, name + ", which" + signed_one + ",");
+    const std::string signed_clause = " signed " + QuotedSubject(chain_[index - 1]);
+    CertificateRefusal refusal = VerifyCertificate(issuer, name + ", which" + signed_clause + ",");
     if (refusal.refused()) return refusal;
-    if (!IsCa(issuer, at + 1 == chain_.size())) {
+    if (!IsCa(issuer, index + 1 == chain_.size())) {
       return {X509_V_ERR_INVALID_CA,
-              QuotedSubject(issuer) + signed_one + " and is no CA: its basicConstraints lack CA:TRUE"};
+              QuotedSubject(issuer) + signed_clause + " and is no CA: its basicConstraints lack CA:TRUE"};
     }
     if ((X509_get_key_usage(issuer) & KU_KEY_CERT_SIGN) == 0) {
-      return {X509_V_ERR_INVALID_CA, name + signed_one + " and may not: its keyUsage lacks keyCertSign"};
+      return {X509_V_ERR_INVALID_CA, name + signed_clause + " and may not: its keyUsage lacks keyCertSign"};
     }
-    const std::span<X509* const> below(chain_.data(), at);
-    const auto between = std::count_if(below.begin() + 1, below.end(), [](X509* ca) { return !SignedBySelf(ca); });
-    if (const long most = X509_get_pathlen(issuer); most >= 0 && between > most) {
-      return {X509_V_ERR_PATH_LENGTH_EXCEEDED, name + " allows " + std::to_string(most) +
-                                                   " CAs below it (pathlen), and there are " + std::to_string(between)};
+    const std::span<X509* const> below(chain_.data(), index);
+    const auto intermediates = std::count_if(below.begin() + 1, below.end(), [](X509* ca) { return !IsSelfSigned(ca); });
+    if (const long max_path_length = X509_get_pathlen(issuer); max_path_length >= 0 && intermediates > max_path_length) {
+      return {X509_V_ERR_PATH_LENGTH_EXCEEDED, name + " allows " + std::to_string(max_path_length) +
+                                                   " CAs below it (pathlen), and there are " + std::to_string(intermediates)};
     }
     if (!IsStrong(below.back(), issuer)) {
-      return {X509_V_ERR_CA_MD_TOO_WEAK, name + signed_one +
+      return {X509_V_ERR_CA_MD_TOO_WEAK, name + signed_clause +
                                              " in a way that can be forged (SHA-1, MD5 or a key below 1024 bits): "
                                              "issue it anew, with SHA-256"};
     }
@@ -185,7 +185,7 @@ class Search {
         static_cast<NAME_CONSTRAINTS*>(X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
     if (allowed == nullptr) return {};
     for (X509* below : all_below) {
-      if (below != all_below.front() && SignedBySelf(below)) continue;  // RFC 5280, 6.1.3: renewed ones
+      if (below != all_below.front() && IsSelfSigned(below)) continue;  // RFC 5280, 6.1.3: renewed ones
       const int verdict = NAME_CONSTRAINTS_check(below, allowed.get());
       if (verdict != X509_V_OK) {
         return {verdict, name + " may not sign for the names of " + QuotedSubject(below) + " (its nameConstraints)"};
@@ -196,7 +196,7 @@ class Search {
 
   // Each certificate that lists what it is for must list this.
   CertificateRefusal VerifyExtendedKeyUsage() const {
-    const bool client = user_ == CertificateUser::kClient;
+    const bool client = role_ == CertificateRole::kClient;
     const std::uint32_t wanted = XKU_ANYEKU | (client ? XKU_SSL_CLIENT : XKU_SSL_SERVER | XKU_SGC);
     for (X509* certificate : chain_) {
       if ((X509_get_extended_key_usage(certificate) & wanted) != 0) continue;
@@ -211,40 +211,40 @@ class Search {
   CertificateRefusal UnknownIssuer(const X509* last) const {
     const std::string name = QuotedSubject(last);
     const std::string trusted =
-        rules_.trusted.empty() ? "the system's list of CAs, as no file of CAs was given," : rules_.trusted;
+        rules_.ca_file.empty() ? "the system's list of CAs, as no file of CAs was given," : rules_.ca_file;
     return {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
-            SignedBySelf(last) ? name + " is signed by itself, and " + trusted + " does not have it: add it there"
+            IsSelfSigned(last) ? name + " is signed by itself, and " + trusted + " does not have it: add it there"
                                : name + " is signed by " + QuotedIssuer(last) + ", and " + trusted +
                                      " has no such CA: add it there, or the CAs in between to the certificate's file"};
   }
 
-  CertificateRefusal OtherKey(const X509* certificate, bool than_trusted) const {
-    const std::string trusted = rules_.trusted.empty() ? "the system's list of CAs" : rules_.trusted;
+  CertificateRefusal IssuerKeyMismatch(const X509* certificate, bool issuer_is_trusted) const {
+    const std::string trusted = rules_.ca_file.empty() ? "the system's list of CAs" : rules_.ca_file;
     return {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
             QuotedSubject(certificate) + " is signed by a CA that is called " + QuotedIssuer(certificate) +
                 " but has another key than the one of that name in " +
-                (than_trusted ? trusted : "the certificate's own file") + ": add it there, beside the other"};
+                (issuer_is_trusted ? trusted : "the certificate's own file") + ": add it there, beside the other"};
   }
 
   X509_STORE_CTX* const handshake_;
-  const CertificateUser user_;
+  const CertificateRole role_;
   const ChainRules& rules_;
   std::vector<X509*> chain_;  // the other end's own first
-  int candidates_ = 0;
+  int candidates_tried_ = 0;
 };
 
 }  // namespace
 
-CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules) {
+CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateRole role, const ChainRules& rules) {
   ERR_set_mark();
-  CertificateRefusal refusal = Search(handshake, user, rules).Run();
+  CertificateRefusal refusal = ChainSearch(handshake, role, rules).Run();
   ERR_pop_to_mark();  // of signatures that were tried with the wrong key
   return refusal;
 }
 
-void ForgetKeyUsage(X509* certificate) {
-  const int at = X509_get_ext_by_NID(certificate, NID_key_usage, -1);
-  if (at >= 0) X509_EXTENSION_free(X509_delete_ext(certificate, at));
+void RemoveKeyUsage(X509* certificate) {
+  const int index = X509_get_ext_by_NID(certificate, NID_key_usage, -1);
+  if (index >= 0) X509_EXTENSION_free(X509_delete_ext(certificate, index));
 }
 
 }  // namespace quorate::env

@@ -18,25 +18,25 @@ namespace quorate::env {
 // Why a certificate is not taken.
 struct CertificateRefusal {
   int code = X509_V_OK;  // OpenSSL's, which becomes an alert for the other end; X509_V_OK: it is taken
-  std::string why;       // for people: whose certificate, what is wrong with it, what to change
+  std::string reason;       // for people: whose certificate, what is wrong with it, what to change
 
   bool refused() const { return code != X509_V_OK; }
 };
 
-enum class CertificateUser { kClient, kServer };
+enum class CertificateRole { kClient, kServer };
 
 struct ChainRules {
-  std::string trusted;  // the file of the CAs, for people; empty: the system's
+  std::string ca_file;  // the file of the CAs, for people; empty: the system's
   // No certificate of a chain is on it. As in etcd the serial number decides: a list that has expired, or that another
   // CA signed, counts as well. May be null.
-  RevokedPtr revoked;
+  CrlPtr revoked;
 };
 
 // `handshake` has the certificate, what came with it, and the store of whom this end trusts.
-CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules);
+CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateRole role, const ChainRules& rules);
 
 // OpenSSL neither signs with a key on an elliptic curve nor believes it when keyUsage lacks digitalSignature; Go does
 // not look. To be called before OpenSSL looks for the first time; the certificate's own bytes stay as they are.
-void ForgetKeyUsage(X509* certificate);
+void RemoveKeyUsage(X509* certificate);
 
 }  // namespace quorate::env

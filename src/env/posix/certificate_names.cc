@@ -27,9 +27,9 @@ std::string_view Text(const ASN1_STRING* string) {
           static_cast<std::size_t>(ASN1_STRING_length(string))};
 }
 
-std::string LastOf(const X509_NAME* name, int kind) {
+std::string LastAttribute(const X509_NAME* name, int nid) {
   int last = -1;
-  for (int at = -1; (at = X509_NAME_get_index_by_NID(name, kind, at)) >= 0;) last = at;
+  for (int at = -1; (at = X509_NAME_get_index_by_NID(name, nid, at)) >= 0;) last = at;
   if (last < 0) return {};
   unsigned char* text = nullptr;
   const int length = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, last)));
@@ -53,67 +53,67 @@ std::string Quoted(const std::string& text) {
 }
 
 std::string QuotedName(const X509_NAME* name) {
-  std::string text = LastOf(name, NID_commonName);
-  if (text.empty()) text = LastOf(name, NID_organizationName);
+  std::string text = LastAttribute(name, NID_commonName);
+  if (text.empty()) text = LastAttribute(name, NID_organizationName);
   return text.empty() ? "" : Quoted(text);
 }
 
 char Lower(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
 }
-bool SameName(std::string_view a, std::string_view b) {
+bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) { return Lower(x) == Lower(y); });
 }
 
 // What a name of the DNS may look like where a wildcard is to count: letters, digits, '-' and '_' in labels.
 bool IsHostName(std::string_view name) {
-  char before = '.';
+  char previous = '.';
   for (const char c : name) {
     const char low = Lower(c);
-    const bool inside = (low >= 'a' && low <= 'z') || (c >= '0' && c <= '9') || c == '_' || (c == '-' && before != '.');
-    if (!inside && (c != '.' || before == '.')) return false;
-    before = c;
+    const bool is_label_char = (low >= 'a' && low <= 'z') || (c >= '0' && c <= '9') || c == '_' || (c == '-' && previous != '.');
+    if (!is_label_char && (c != '.' || previous == '.')) return false;
+    previous = c;
   }
-  return before != '.';
+  return previous != '.';
 }
 
-bool Matches(std::string_view pattern, std::string_view host) {
-  if (SameName(pattern, host)) return !pattern.empty();
+bool MatchesPattern(std::string_view pattern, std::string_view host) {
+  if (EqualsIgnoreCase(pattern, host)) return !pattern.empty();
   if (host.ends_with('.')) host.remove_suffix(1);
   if (!IsHostName(host)) return false;
-  if (pattern != "*" && !pattern.starts_with("*.")) return IsHostName(pattern) && SameName(pattern, host);
+  if (pattern != "*" && !pattern.starts_with("*.")) return IsHostName(pattern) && EqualsIgnoreCase(pattern, host);
   const std::string_view domain = host.substr(std::min(host.find('.'), host.size()));
-  return SameName(pattern.substr(1), domain);
+  return EqualsIgnoreCase(pattern.substr(1), domain);
 }
 
 // An IPv4 address may be written as one of IPv6.
-ip::address Plain(const ip::address& address) {
+ip::address UnmapIpv4(const ip::address& address) {
   const bool mapped = address.is_v6() && address.to_v6().is_v4_mapped();
   return mapped ? ip::make_address_v4(ip::v4_mapped, address.to_v6()) : address;
 }
 
-std::optional<ip::address> AddressOf(std::string_view bytes) {
-  ip::address_v4::bytes_type four;
-  ip::address_v6::bytes_type sixteen;
-  if (bytes.size() == four.size()) {
-    std::copy(bytes.begin(), bytes.end(), four.begin());
-    return ip::address_v4(four);
+std::optional<ip::address> AddressFromBytes(std::string_view bytes) {
+  ip::address_v4::bytes_type v4_bytes;
+  ip::address_v6::bytes_type v6_bytes;
+  if (bytes.size() == v4_bytes.size()) {
+    std::copy(bytes.begin(), bytes.end(), v4_bytes.begin());
+    return ip::address_v4(v4_bytes);
   }
-  if (bytes.size() != sixteen.size()) return std::nullopt;
-  std::copy(bytes.begin(), bytes.end(), sixteen.begin());
-  return Plain(ip::address_v6(sixteen));
+  if (bytes.size() != v6_bytes.size()) return std::nullopt;
+  std::copy(bytes.begin(), bytes.end(), v6_bytes.begin());
+  return UnmapIpv4(ip::address_v6(v6_bytes));
 }
 
 }  // namespace
 
 std::string CommonName(const X509* certificate) {
-  return LastOf(X509_get_subject_name(certificate), NID_commonName);
+  return LastAttribute(X509_get_subject_name(certificate), NID_commonName);
 }
 
 std::string QuotedSubject(const X509* certificate) {
   std::string name = QuotedName(X509_get_subject_name(certificate));
   if (!name.empty()) return name;
-  const std::string hosts = HostsOf(certificate);
+  const std::string hosts = FormatAltNames(certificate);
   return hosts.empty() ? "without a name" : Quoted(hosts);
 }
 
@@ -122,7 +122,7 @@ std::string QuotedIssuer(const X509* certificate) {
   return name.empty() ? "a CA without a name" : name;
 }
 
-bool NamesHost(const X509* certificate, const std::string& host) {
+bool MatchesHost(const X509* certificate, const std::string& host) {
   const NamesPtr names = AlternativeNames(certificate);
   boost::system::error_code not_numeric;
   const std::size_t scope = host.find('%');
@@ -130,17 +130,17 @@ bool NamesHost(const X509* certificate, const std::string& host) {
   const bool is_name = not_numeric || scope != std::string::npos;  // etcd finds an address with a scope only there
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type == GEN_DNS && is_name && Matches(Text(name->d.dNSName), host)) return true;
-    if (name->type == GEN_IPADD && !not_numeric && AddressOf(Text(name->d.iPAddress)) == Plain(address)) return true;
+    if (name->type == GEN_DNS && is_name && MatchesPattern(Text(name->d.dNSName), host)) return true;
+    if (name->type == GEN_IPADD && !not_numeric && AddressFromBytes(Text(name->d.iPAddress)) == UnmapIpv4(address)) return true;
   }
   return false;
 }
 
-bool NamesMember(const X509* certificate, const std::string& host) {
-  return HostsOf(certificate).empty() ? SameName(CommonName(certificate), host) : NamesHost(certificate, host);
+bool MatchesHostOrCommonName(const X509* certificate, const std::string& host) {
+  return FormatAltNames(certificate).empty() ? EqualsIgnoreCase(CommonName(certificate), host) : MatchesHost(certificate, host);
 }
 
-std::string HostsOf(const X509* certificate) {
+std::string FormatAltNames(const X509* certificate) {
   const NamesPtr names = AlternativeNames(certificate);
   std::string text;
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
@@ -150,7 +150,7 @@ std::string HostsOf(const X509* certificate) {
     if (name->type == GEN_DNS) {
       text.append("DNS:").append(Text(name->d.dNSName));
     } else {
-      const std::optional<ip::address> address = AddressOf(Text(name->d.iPAddress));
+      const std::optional<ip::address> address = AddressFromBytes(Text(name->d.iPAddress));
       text += "IP:" + (address ? address->to_string() : "?");
     }
   }

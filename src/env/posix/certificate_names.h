@@ -19,11 +19,11 @@ std::string QuotedIssuer(const X509* certificate);
 // Go's rules: an address is looked for among the addresses alone, a name among the DNS names alone; the common name
 // counts for nothing. "*" stands for one whole label, the first. Of an IPv6 address the scope is left out
 // ("fe80::1%eth0"): it is this machine's own, and no certificate's address has one.
-bool NamesHost(const X509* certificate, const std::string& host);
+bool MatchesHost(const X509* certificate, const std::string& host);
 // The same, but without any alternative name the common name counts: ZooKeeper's manual makes certificates so.
-bool NamesMember(const X509* certificate, const std::string& host);
+bool MatchesHostOrCommonName(const X509* certificate, const std::string& host);
 
 // "DNS:localhost, IP:127.0.0.1": what NamesHost looks at, as the certificate has it; empty without any.
-std::string HostsOf(const X509* certificate);
+std::string FormatAltNames(const X509* certificate);
 
 }  // namespace quorate::env

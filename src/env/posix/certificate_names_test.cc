@@ -22,11 +22,11 @@ class CertificateNamesTest : public ::testing::Test {
 // What Go's VerifyHostname says; where a comment tells of etcd, its word differs.
 TEST_F(CertificateNamesTest, HostsAreFoundAsGoFindsThem) {
   struct Case {
-    const char* named;
+    const char* alt_names;
     const char* host;
-    bool found;
+    bool matches;
   };
-  for (const Case& one : {
+  for (const Case& test_case : {
            Case{"DNS:localhost", "localhost", true},
            {"DNS:LocalHost", "lOCALhOST", true},
            {"DNS:localhost", "localhost.", true},
@@ -55,7 +55,7 @@ TEST_F(CertificateNamesTest, HostsAreFoundAsGoFindsThem) {
            {"DNS:fe80::1%eth0", "fe80::1%eth0", true},
            {"email:localhost", "localhost", false},
        }) {
-    EXPECT_EQ(NamesHost(Issue("localhost", one.named).get(), one.host), one.found) << one.named << " " << one.host;
+    EXPECT_EQ(MatchesHost(Issue("localhost", test_case.alt_names).get(), test_case.host), test_case.matches) << test_case.alt_names << " " << test_case.host;
   }
 }
 
@@ -63,8 +63,8 @@ TEST_F(CertificateNamesTest, WhatAStrangerWroteStaysInOneLineOfTheLog) {
   const CertificatePtr certificate = Issue("a\nb\"c", "DNS:localhost,IP:::1");
   EXPECT_EQ(QuotedSubject(certificate.get()), "\"a?b?c\"");
   EXPECT_EQ(QuotedIssuer(certificate.get()), "\"test CA\"");
-  EXPECT_EQ(HostsOf(certificate.get()), "DNS:localhost, IP:::1");
-  EXPECT_LT(HostsOf(Issue("a", "DNS:" + std::string(5'000, 'x')).get()).size(), 210u);
+  EXPECT_EQ(FormatAltNames(certificate.get()), "DNS:localhost, IP:::1");
+  EXPECT_LT(FormatAltNames(Issue("a", "DNS:" + std::string(5'000, 'x')).get()).size(), 210u);
 }
 
 }  // namespace

@@ -57,10 +57,10 @@ Handshake& HandshakeOf(SSL* ssl) {
 }
 
 // PEM or DER, as etcd takes both.
-RevokedPtr ReadRevoked(const std::string& path) {
+CrlPtr ReadRevoked(const std::string& path) {
   const std::unique_ptr<BIO, OpensslDeleter> file(BIO_new_file(path.c_str(), "rb"));
   if (file == nullptr) return nullptr;
-  RevokedPtr read(PEM_read_bio_X509_CRL(file.get(), nullptr, nullptr, nullptr));
+  CrlPtr read(PEM_read_bio_X509_CRL(file.get(), nullptr, nullptr, nullptr));
   if (read == nullptr && BIO_seek(file.get(), 0) == 0) read.reset(d2i_X509_CRL_bio(file.get(), nullptr));
   return read;
 }
@@ -75,15 +75,15 @@ bool Allows(const std::string& names, Fits fits) {
 
 CertificateRefusal JudgeNames(const CertificateRules& rules, const std::string& dialled, const X509* own) {
   const std::string name = QuotedSubject(own);
-  if (!dialled.empty() && !(rules.members ? NamesMember : NamesHost)(own, dialled)) {
-    const std::string hosts = HostsOf(own);
+  if (!dialled.empty() && !(rules.members ? MatchesHostOrCommonName : MatchesHost)(own, dialled)) {
+    const std::string hosts = FormatAltNames(own);
     const char* const none = rules.members ? "it has none" : "it has none, and its common name does not count";
     return {X509_V_ERR_HOSTNAME_MISMATCH,
             name + " does not name " + dialled + " among its subject alternative names (" +
                 (hosts.empty() ? none : hosts) + "): issue it anew with that name, or use one that it has"};
   }
   const bool allowed = Allows(rules.name, [&](const std::string& one) { return CommonName(own) == one; }) &&
-                       Allows(rules.host, [&](const std::string& one) { return NamesHost(own, one); });
+                       Allows(rules.host, [&](const std::string& one) { return MatchesHost(own, one); });
   if (allowed) return {};
   return {X509_V_ERR_CERT_REJECTED,
           name + " does not have the name that this end allows: " +
@@ -95,16 +95,16 @@ CertificateRefusal JudgeNames(const CertificateRules& rules, const std::string& 
 int Verify(X509_STORE_CTX* shown, void* kept) {
   auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx()));
   X509* const own = X509_STORE_CTX_get0_cert(shown);
-  ForgetKeyUsage(own);
+  RemoveKeyUsage(own);
   if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) return 1;
   const auto& rules = *static_cast<const CertificateRules*>(kept);
   const bool accepts = SSL_is_server(ssl) == 1;
   CertificateRefusal refusal =
-      VerifyChain(shown, accepts ? CertificateUser::kClient : CertificateUser::kServer, rules.chain);
+      VerifyChain(shown, accepts ? CertificateRole::kClient : CertificateRole::kServer, rules.chain);
   if (!refusal.refused()) refusal = JudgeNames(rules, accepts ? "" : HandshakeOf(ssl).host, own);
   if (!refusal.refused()) return 1;
   X509_STORE_CTX_set_error(shown, refusal.code);
-  HandshakeOf(ssl).refusal = std::string(X509_verify_cert_error_string(refusal.code)) + ": " + refusal.why;
+  HandshakeOf(ssl).refusal = std::string(X509_verify_cert_error_string(refusal.code)) + ": " + refusal.reason;
   return 0;
 }
 
@@ -115,7 +115,7 @@ Status SetCertificateRules(const TlsOptions& options, SSL_CTX* context) {
   rules->name = options.allowed_name;
   rules->host = options.allowed_host;
   rules->members = options.hosts == TlsOptions::Hosts::kMembers;
-  rules->chain.trusted = options.ca_file;
+  rules->chain.ca_file = options.ca_file;
   if (!options.revoked_file.empty()) {
     rules->chain.revoked = ReadRevoked(options.revoked_file);
     ERR_clear_error();

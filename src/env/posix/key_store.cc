@@ -14,7 +14,7 @@ namespace quorate::env {
 namespace {
 
 constexpr std::string_view kJksMagic{"\xfe\xed\xfe\xed\0\0\0\2", 8};
-constexpr std::string_view kJksSealWords = "Mighty Aphrodite";  // the format's own
+constexpr std::string_view kJksDigestSalt = "Mighty Aphrodite";  // the format's own
 constexpr std::size_t kJksKeyEntry = 1;
 constexpr std::size_t kHashBytes = SHA_DIGEST_LENGTH;
 
@@ -22,8 +22,8 @@ Status WrongPassword() {
   return Status::InvalidArgument("the password is wrong, or the file is damaged");
 }
 
-Status Convert(const std::string& why) {
-  return Status::InvalidArgument(why +
+Status NeedsConversion(const std::string& reason) {
+  return Status::InvalidArgument(reason +
                                  ": convert it with Java 17 or later: keytool -importkeystore -srckeystore FILE "
                                  "-destkeystore NEW.p12 -deststoretype PKCS12");
 }
@@ -41,7 +41,7 @@ std::string Sha1(const std::string& bytes) {
   return hash;
 }
 
-std::string InUtf16(const std::string& text) {
+std::string ToUtf16(const std::string& text) {
   int length = 0;
   unsigned char* const wide = OPENSSL_utf82uni(text.c_str(), -1, nullptr, &length);
   if (wide == nullptr) return {};
@@ -50,7 +50,7 @@ std::string InUtf16(const std::string& text) {
   return bytes;
 }
 
-std::size_t Number(Reader& in, int bytes) {
+std::size_t ReadBigEndian(Reader& in, int bytes) {
   std::size_t number = 0;
   for (; bytes > 0; --bytes) number = number << 8 | in.Get8();
   return number;
@@ -62,78 +62,78 @@ KeyPtr OpenJksKey(std::string_view der, const std::string& secret) {
   if (info == nullptr) return nullptr;
   const ASN1_OCTET_STRING* octets = nullptr;
   X509_SIG_get0(info.get(), nullptr, &octets);
-  const std::string sealed(octets->data, octets->data + octets->length);
-  if (sealed.size() < 2 * kHashBytes) return nullptr;
-  std::string pad = sealed.substr(0, kHashBytes);
-  std::string key = sealed.substr(kHashBytes, sealed.size() - 2 * kHashBytes);
+  const std::string encrypted(octets->data, octets->data + octets->length);
+  if (encrypted.size() < 2 * kHashBytes) return nullptr;
+  std::string pad = encrypted.substr(0, kHashBytes);
+  std::string key = encrypted.substr(kHashBytes, encrypted.size() - 2 * kHashBytes);
   for (std::size_t i = 0; i < key.size(); ++i) {
     if (i % kHashBytes == 0) pad = Sha1(pad.insert(0, secret));
     key[i] = static_cast<char>(key[i] ^ pad[i % kHashBytes]);
   }
-  return KeyPtr(sealed.ends_with(Sha1(secret + key)) ? Decode(d2i_AutoPrivateKey, key) : nullptr);
+  return KeyPtr(encrypted.ends_with(Sha1(secret + key)) ? Decode(d2i_AutoPrivateKey, key) : nullptr);
 }
 
 Result<KeyStore> ParseJks(std::string_view file, const std::string& password) {
-  const std::string secret = InUtf16(password);
+  const std::string secret = ToUtf16(password);
   KeyStore store;
   Reader in(file.substr(kJksMagic.size()));
-  for (std::size_t entries = Number(in, 4); entries > 0 && in.ok(); --entries) {
-    const bool has_key = Number(in, 4) == kJksKeyEntry;
-    in.GetRaw(Number(in, 2) + 8);  // its alias and its time
-    KeyPtr key = has_key ? OpenJksKey(in.GetRaw(Number(in, 4)), secret) : nullptr;
+  for (std::size_t entries = ReadBigEndian(in, 4); entries > 0 && in.ok(); --entries) {
+    const bool has_key = ReadBigEndian(in, 4) == kJksKeyEntry;
+    in.GetRaw(ReadBigEndian(in, 2) + 8);  // its alias and its time
+    KeyPtr key = has_key ? OpenJksKey(in.GetRaw(ReadBigEndian(in, 4)), secret) : nullptr;
     if (store.key == nullptr) store.key = std::move(key);
-    for (std::size_t chain = has_key ? Number(in, 4) : 1; chain > 0 && in.ok(); --chain) {
-      in.GetRaw(Number(in, 2));  // "X.509"
-      if (store.certificates.emplace_back(Decode(d2i_X509, in.GetRaw(Number(in, 4)))) == nullptr) in.Fail();
+    for (std::size_t chain = has_key ? ReadBigEndian(in, 4) : 1; chain > 0 && in.ok(); --chain) {
+      in.GetRaw(ReadBigEndian(in, 2));  // "X.509"
+      if (store.certificates.emplace_back(Decode(d2i_X509, in.GetRaw(ReadBigEndian(in, 4)))) == nullptr) in.Fail();
     }
   }
   if (!in.ok()) return Status::InvalidArgument("the file is damaged");
   file.remove_suffix(in.rest().size());
   // Certificates can be read without a password, and people rely on it.
-  if (!password.empty() && in.rest() != Sha1(std::string(secret).append(kJksSealWords).append(file)))
+  if (!password.empty() && in.rest() != Sha1(std::string(secret).append(kJksDigestSalt).append(file)))
     return WrongPassword();
   return store;
 }
 
 Result<KeyStore> ParsePkcs12(std::string_view file, const std::string& password) {
-  const std::unique_ptr<PKCS12, void (*)(PKCS12*)> whole(Decode(d2i_PKCS12, file), PKCS12_free);
-  if (whole == nullptr) return Convert("it is neither PEM nor PKCS12 nor JKS");
+  const std::unique_ptr<PKCS12, void (*)(PKCS12*)> pkcs12(Decode(d2i_PKCS12, file), PKCS12_free);
+  if (pkcs12 == nullptr) return NeedsConversion("it is neither PEM nor PKCS12 nor JKS");
   EVP_PKEY* key = nullptr;
-  STACK_OF(X509)* all = nullptr;
-  if (PKCS12_parse(whole.get(), password.c_str(), &key, nullptr, &all) != 1) {
+  STACK_OF(X509)* certificates = nullptr;
+  if (PKCS12_parse(pkcs12.get(), password.c_str(), &key, nullptr, &certificates) != 1) {
     if (ERR_GET_REASON(ERR_peek_last_error()) == PKCS12_R_MAC_VERIFY_FAILURE) return WrongPassword();
-    return Convert("its cipher is too old (RC2), or its key has a password of its own");
+    return NeedsConversion("its cipher is too old (RC2), or its key has a password of its own");
   }
   KeyStore store{KeyPtr(key), {}};
-  while (X509* const next = sk_X509_shift(all)) store.certificates.emplace_back(next);
-  sk_X509_free(all);
+  while (X509* const next = sk_X509_shift(certificates)) store.certificates.emplace_back(next);
+  sk_X509_free(certificates);
   return store;
 }
 
-Result<KeyStore> ReadPem(std::string_view what, const std::string& path, std::string password) {
-  const Result<std::string> text = ReadPemFile(what, path);
+Result<KeyStore> ReadPem(std::string_view description, const std::string& path, std::string password) {
+  const Result<std::string> text = ReadPemFile(description, path);
   if (!text.ok()) return text.status();
-  Result<std::vector<CertificatePtr>> all = ReadCertificates(what, path);
-  if (!all.ok()) return all.status();
+  Result<std::vector<CertificatePtr>> certificates = ReadCertificates(description, path);
+  if (!certificates.ok()) return certificates.status();
   const std::unique_ptr<BIO, OpensslDeleter> in(BIO_new_mem_buf(text->data(), static_cast<int>(text->size())));
   KeyPtr key(PEM_read_bio_PrivateKey(in.get(), nullptr, nullptr, password.data()));
   ERR_clear_error();
-  return KeyStore{std::move(key), *std::move(all)};
+  return KeyStore{std::move(key), *std::move(certificates)};
 }
 
 }  // namespace
 
-Result<KeyStore> ReadKeyStore(std::string_view what, const std::string& path, const std::string& password) {
-  const auto bad = [&](const std::string& why) {
-    return Status::InvalidArgument(std::string(what) + " " + path + ": " + why);
+Result<KeyStore> ReadKeyStore(std::string_view description, const std::string& path, const std::string& password) {
+  const auto invalid = [&](const std::string& reason) {
+    return Status::InvalidArgument(std::string(description) + " " + path + ": " + reason);
   };
   const Result<std::string> file = ReadWholeFile(path);
-  if (!file.ok()) return bad(file.status().message());
-  if (file->find('\0') == std::string::npos || file->starts_with("\xff\xfe")) return ReadPem(what, path, password);
+  if (!file.ok()) return invalid(file.status().message());
+  if (file->find('\0') == std::string::npos || file->starts_with("\xff\xfe")) return ReadPem(description, path, password);
   Result<KeyStore> store = file->starts_with(kJksMagic) ? ParseJks(*file, password) : ParsePkcs12(*file, password);
   ERR_clear_error();
-  if (!store.ok()) return bad(store.status().message());
-  if (store->certificates.empty()) return bad("there is no certificate in it");
+  if (!store.ok()) return invalid(store.status().message());
+  if (store->certificates.empty()) return invalid("there is no certificate in it");
   return store;
 }
 

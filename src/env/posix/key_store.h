@@ -19,6 +19,6 @@ struct KeyStore {
 };
 
 // INVALID_ARGUMENT begins with `what` and the file's name, and never has the password.
-Result<KeyStore> ReadKeyStore(std::string_view what, const std::string& path, const std::string& password);
+Result<KeyStore> ReadKeyStore(std::string_view description, const std::string& path, const std::string& password);
 
 }  // namespace quorate::env

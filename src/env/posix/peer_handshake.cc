@@ -78,7 +78,7 @@ std::string EncodePeerHello(const PeerHello& hello) {
   if (hello.found) {
     w.PutVarint(*hello.found);
     w.Put64(hello.start);
-    PutPastStarts(hello.starts, &w);
+    PutStartHistory(hello.starts, &w);
   }
   return std::move(w).Take();
 }
@@ -99,7 +99,7 @@ std::optional<PeerHello> DecodePeerHello(std::string_view input) {
   if (r.ok() && !r.AtEnd()) {
     hello.found = r.GetVarint();
     hello.start = r.Get64();
-    hello.starts = GetPastStarts(&r);
+    hello.starts = GetStartHistory(&r);
   }
   if (!r.ok() || hello.version_min > hello.version_max || hello.protocol.size() > kProtocolNameMax) return std::nullopt;
   return hello;
@@ -130,9 +130,9 @@ std::optional<PeerRejection> CheckPeerHello(const PeerHello& mine, const PeerHel
   if (seen->directory != 0 && theirs.directory != seen->directory) return PeerRejection::kOtherDirectory;
   if (!theirs.incarnation) return PeerRejection::kStaleIncarnation;
   switch (CheckIncarnation(seen->lives, {theirs.incarnation, theirs.found, theirs.start, theirs.starts})) {
-    case PeerVerdict::kWelcome:
+    case PeerVerdict::kAccepted:
       return std::nullopt;
-    case PeerVerdict::kOver:
+    case PeerVerdict::kStale:
       return PeerRejection::kStaleIncarnation;
     case PeerVerdict::kRolledBack:
       return PeerRejection::kSetBack;

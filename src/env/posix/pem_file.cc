@@ -12,12 +12,12 @@ namespace {
 constexpr std::string_view kBlanks = " \t\r\v\f";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
-Status Bad(std::string why) {
-  return Status::InvalidArgument(std::move(why));
+Status InvalidPem(std::string reason) {
+  return Status::InvalidArgument(std::move(reason));
 }
 
-Status InFile(std::string_view what, const std::string& path, const std::string& why) {
-  return Bad(std::string(what) + " " + path + ": " + why);
+Status InvalidPemFile(std::string_view description, const std::string& path, const std::string& reason) {
+  return InvalidPem(std::string(description) + " " + path + ": " + reason);
 }
 
 std::string_view Trim(std::string_view line) {
@@ -30,14 +30,14 @@ int NoPassword(char*, int, int, void*) {
   return 0;  // a server asks nobody
 }
 
-std::unique_ptr<BIO, OpensslDeleter> TextOf(const std::string& text) {
+std::unique_ptr<BIO, OpensslDeleter> MemoryBio(const std::string& text) {
   return std::unique_ptr<BIO, OpensslDeleter>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
 }
 
 std::string LastError() {
-  const char* const words = ERR_reason_error_string(ERR_peek_last_error());
+  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
   ERR_clear_error();
-  return words == nullptr ? "" : std::string(" (") + words + ")";
+  return reason == nullptr ? "" : std::string(" (") + reason + ")";
 }
 
 }  // namespace
@@ -45,21 +45,21 @@ std::string LastError() {
 Result<std::string> ReadWholeFile(const std::string& path) {
   Result<std::string> bytes = ReadFileBytes(path);
   if (bytes.ok()) return bytes;
-  const Status& why = bytes.status();
-  return Bad("cannot be read: " + (why.code() == StatusCode::kNotFound ? "no such file" : why.message()));
+  const Status& status = bytes.status();
+  return InvalidPem("cannot be read: " + (status.code() == StatusCode::kNotFound ? "no such file" : status.message()));
 }
 
-Result<std::string> TidyPem(std::string_view text) {
+Result<std::string> NormalizePem(std::string_view text) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  if (text.empty()) return Bad("it is empty");
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) return Bad("it is in UTF-16: save it as UTF-8");
+  if (text.empty()) return InvalidPem("it is empty");
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) return InvalidPem("it is in UTF-16: save it as UTF-8");
   if (text.find("-----BEGIN ") == std::string_view::npos) {
     const bool binary = text.front() == '\x30';  // a sequence of ASN.1
-    return Bad(binary ? "it is no PEM but binary (DER or PKCS #12): openssl x509, pkey or pkcs12 turn it into PEM"
+    return InvalidPem(binary ? "it is no PEM but binary (DER or PKCS #12): openssl x509, pkey or pkcs12 turn it into PEM"
                       : "it is no PEM: there is no line -----BEGIN ...-----");
   }
-  std::string tidy;
-  tidy.reserve(text.size() + 1);
+  std::string pem;
+  pem.reserve(text.size() + 1);
   bool after_header = false;  // there an empty line means something
   while (!text.empty()) {
     const std::string_view rest = text.substr(0, text.find('\n'));
@@ -68,62 +68,62 @@ Result<std::string> TidyPem(std::string_view text) {
     // "cat a.pem b.pem" where a.pem does not end its last line.
     const std::size_t joined = line.find("----------BEGIN ");
     if (joined != std::string_view::npos) {
-      tidy.append(line.substr(0, joined + 5)).append("\n");
+      pem.append(line.substr(0, joined + 5)).append("\n");
       line.remove_prefix(joined + 5);
     }
-    if (!line.empty() || after_header) tidy.append(line).append("\n");
+    if (!line.empty() || after_header) pem.append(line).append("\n");
     after_header = line.find(':') != std::string_view::npos;
   }
-  return tidy;
+  return pem;
 }
 
-Result<std::string> ReadPemFile(std::string_view what, const std::string& path) {
+Result<std::string> ReadPemFile(std::string_view description, const std::string& path) {
   Result<std::string> text = ReadWholeFile(path);
-  if (text.ok()) text = TidyPem(*text);
-  if (!text.ok()) return InFile(what, path, text.status().message());
+  if (text.ok()) text = NormalizePem(*text);
+  if (!text.ok()) return InvalidPemFile(description, path, text.status().message());
   return text;
 }
 
-Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view what, const std::string& path) {
-  const Result<std::string> text = ReadPemFile(what, path);
+Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view description, const std::string& path) {
+  const Result<std::string> text = ReadPemFile(description, path);
   if (!text.ok()) return text.status();
-  const auto reader = TextOf(*text);
+  const auto reader = MemoryBio(*text);
   std::vector<CertificatePtr> found;
   ERR_clear_error();
   while (X509* const next = PEM_read_bio_X509_AUX(reader.get(), nullptr, NoPassword, nullptr)) found.emplace_back(next);
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return InFile(what, path, "certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
+    return InvalidPemFile(description, path, "certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
   }
   ERR_clear_error();
-  if (found.empty()) return InFile(what, path, "there is no certificate in it");
+  if (found.empty()) return InvalidPemFile(description, path, "there is no certificate in it");
   return found;
 }
 
-Result<KeyPtr> ParseKey(const std::string& tidy) {
-  if (tidy.find("-----BEGIN ENCRYPTED PRIVATE KEY-----") != std::string::npos ||
-      tidy.find("Proc-Type: 4,ENCRYPTED") != std::string::npos) {
-    return Bad(
+Result<KeyPtr> ParseKey(const std::string& pem) {
+  if (pem.find("-----BEGIN ENCRYPTED PRIVATE KEY-----") != std::string::npos ||
+      pem.find("Proc-Type: 4,ENCRYPTED") != std::string::npos) {
+    return InvalidPem(
         "the key is encrypted, and nobody is asked for its password: openssl pkey -in FILE -out NEW writes it "
         "without one");
   }
   ERR_clear_error();
-  KeyPtr key(PEM_read_bio_PrivateKey(TextOf(tidy).get(), nullptr, NoPassword, nullptr));
+  KeyPtr key(PEM_read_bio_PrivateKey(MemoryBio(pem).get(), nullptr, NoPassword, nullptr));
   if (key != nullptr) {
     ERR_clear_error();
     return key;
   }
-  const bool has_one =
-      tidy.find(" PRIVATE KEY-----") != std::string::npos || tidy.find("BEGIN PRIVATE KEY") != std::string::npos;
-  const std::string why = LastError();
-  return Bad(has_one ? "the private key in it is damaged, or of a kind that is not known here" + why
+  const bool has_key =
+      pem.find(" PRIVATE KEY-----") != std::string::npos || pem.find("BEGIN PRIVATE KEY") != std::string::npos;
+  const std::string reason = LastError();
+  return InvalidPem(has_key ? "the private key in it is damaged, or of a kind that is not known here" + reason
                      : "there is no private key in it");
 }
 
-Result<KeyPtr> ReadKey(std::string_view what, const std::string& path) {
-  const Result<std::string> text = ReadPemFile(what, path);
+Result<KeyPtr> ReadKey(std::string_view description, const std::string& path) {
+  const Result<std::string> text = ReadPemFile(description, path);
   if (!text.ok()) return text.status();
   Result<KeyPtr> key = ParseKey(*text);
-  if (!key.ok()) return InFile(what, path, key.status().message());
+  if (!key.ok()) return InvalidPemFile(description, path, key.status().message());
   return key;
 }
 

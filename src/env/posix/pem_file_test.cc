@@ -28,7 +28,7 @@ class PemFileTest : public ::testing::Test {
     return std::string(std::istreambuf_iterator<char>(file), {});
   }
   void Write(const std::string& text) const { std::ofstream(File("x.pem"), std::ios::binary) << text; }
-  std::size_t Count(const std::string& text) const {
+  std::size_t CountCertificates(const std::string& text) const {
     Write(text);
     const auto found = ReadCertificates("CA", File("x.pem"));
     return found.ok() ? found->size() : 0;
@@ -49,13 +49,13 @@ class PemFileTest : public ::testing::Test {
 };
 
 TEST_F(PemFileTest, FilesAreReadAsPeopleAndProgramsLeaveThem) {
-  EXPECT_EQ(Count(one_ + two_), 2u);
-  EXPECT_EQ(Count("\xef\xbb\xbf" + one_ + "text: between\n\n\xff\n" + two_ + "\n\nthe end"), 2u);
-  EXPECT_EQ(Count(Replace(one_ + two_, "\n", "\r\n")), 2u);
-  EXPECT_EQ(Count(Replace(one_ + two_, "\n", "\r\r\n")), 2u) << "twice through a Windows program";
-  EXPECT_EQ(Count(Replace(one_ + two_, "\n", " \n\t")), 2u);
-  EXPECT_EQ(Count(one_.substr(0, one_.size() - 1) + two_.substr(0, two_.size() - 1)), 2u) << "no line's end between";
-  EXPECT_EQ(Count(one_ + "-----BEGIN DH PARAMETERS-----\nMAYCAQUCAQI=\n-----END DH PARAMETERS-----\n" + two_), 2u);
+  EXPECT_EQ(CountCertificates(one_ + two_), 2u);
+  EXPECT_EQ(CountCertificates("\xef\xbb\xbf" + one_ + "text: between\n\n\xff\n" + two_ + "\n\nthe end"), 2u);
+  EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", "\r\n")), 2u);
+  EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", "\r\r\n")), 2u) << "twice through a Windows program";
+  EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", " \n\t")), 2u);
+  EXPECT_EQ(CountCertificates(one_.substr(0, one_.size() - 1) + two_.substr(0, two_.size() - 1)), 2u) << "no line's end between";
+  EXPECT_EQ(CountCertificates(one_ + "-----BEGIN DH PARAMETERS-----\nMAYCAQUCAQI=\n-----END DH PARAMETERS-----\n" + two_), 2u);
 }
 
 TEST_F(PemFileTest, WhatCannotBeReadIsSaidInWords) {

@@ -191,8 +191,8 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   const TcpTransportOptions options_;
   const std::uint64_t start_;
   std::map<ReplicaId, std::uint64_t> known_directories_;
-  PeerMemory own_memory_;
-  PeerMemory& memory_;
+  IncarnationTracker own_memory_;
+  IncarnationTracker& memory_;
   std::set<ReplicaId> removed_;
   bool admit_unknown_ = false;
   PosixClock clock_;
@@ -435,7 +435,7 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
     Reader r(frame.payload.view());
     if (std::optional<KnownPeers> known = GetKnownPeers(&r)) {
       known->erase(options_.self);
-      memory_.Learn(*known);
+      memory_.Merge(*known);
     }
   } else if (is(Stage::kAwaitHello, PeerFrameKind::kHello)) {
     OnHello(session, frame);
@@ -452,7 +452,7 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
     OnClosed(connection, "it refused this node: " + std::string(PeerRejectionName(reason)), PeerClose::kLost);
   } else if (is(Stage::kRejected, PeerFrameKind::kConfirm) && session.late) {
     const auto peer = peers_.find(session.late);
-    if (peer != peers_.end() && peer->second.link == nullptr) memory_.Condemn(session.late);
+    if (peer != peers_.end() && peer->second.link == nullptr) memory_.MarkRolledBack(session.late);
   } else if (session.stage != Stage::kRejected) {
     OnClosed(connection, "a frame out of turn", PeerClose::kGarbage);
   }
@@ -500,7 +500,7 @@ std::optional<SeenPeer> TcpTransport::Impl::SeenOf(ReplicaId member) const {
     if (!admit_unknown_) return std::nullopt;
   }
   const auto known = known_directories_.find(member);
-  return SeenPeer{memory_.of(member), known == known_directories_.end() ? 0 : known->second, false};
+  return SeenPeer{memory_.Get(member), known == known_directories_.end() ? 0 : known->second, false};
 }
 
 // Durably, before the first link: what such a peer promises over it, its id is bound to.
@@ -548,7 +548,7 @@ Status TcpTransport::Impl::CheckCertificate(const Session& session, ReplicaId se
   if (found == peers_.end() && removed_.contains(sender)) return Status::Ok();  // it is only told so
   const bool listed = found != peers_.end() && !found->second.guest;
   for (const auto& [id, peer] : peers_) {
-    if ((listed ? id == sender : !peer.guest) && NamesMember(shown, peer.address.host)) return Status::Ok();
+    if ((listed ? id == sender : !peer.guest) && MatchesHostOrCommonName(shown, peer.address.host)) return Status::Ok();
   }
   return Status::InvalidArgument(
       "its certificate " + QuotedSubject(shown) + " does not name " +
@@ -567,7 +567,7 @@ void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
   const auto seen = [this](ReplicaId member) { return SeenOf(member); };
   if (auto reason = CheckPeerHello(MyHello(nullptr), *hello, seen)) {
     // It was removed because it was set back: another may have seen to that before it could be told.
-    const bool set_back = reason == PeerRejection::kRemoved && hello->found && memory_.of(hello->sender).rolled_back;
+    const bool set_back = reason == PeerRejection::kRemoved && hello->found && memory_.Get(hello->sender).rolled_back;
     if (set_back) reason = PeerRejection::kSetBack;
     if (reason == PeerRejection::kSetBack) reason = OnSetBack(*hello);
     if (reason == PeerRejection::kStaleIncarnation && hello->found) session.late = hello->sender;
@@ -680,7 +680,7 @@ void TcpTransport::Impl::Promote(Session& session) {
   const LinkId old = peer.link == nullptr ? LinkId() : peer.link->link;
   if (peer.link != nullptr) Drop(*peer.link);
   peer.feature_level = session.hello.feature_level;
-  memory_.Met(peer.id, {session.hello.incarnation, session.hello.found, session.hello.start, {}});
+  memory_.OnConnected(peer.id, {session.hello.incarnation, session.hello.found, session.hello.start, {}});
   session.told = options_.found.value_or(0);
   if (session.hello.found && options_.found) {
     Writer w;
@@ -716,7 +716,7 @@ PeerRejection TcpTransport::Impl::OnSetBack(const PeerHello& theirs) {
     TellPosition(*peer->second.link);
     return PeerRejection::kStaleIncarnation;
   }
-  memory_.Condemn(theirs.sender);
+  memory_.MarkRolledBack(theirs.sender);
   // Older builds do not know the reason. They stop for this one.
   return theirs.found ? PeerRejection::kSetBack : PeerRejection::kOtherDirectory;
 }
@@ -733,7 +733,7 @@ void TcpTransport::Impl::ShowLife(Session& session) {
 }
 
 void TcpTransport::Impl::Condemn(ReplicaId id) {
-  memory_.Condemn(id);
+  memory_.MarkRolledBack(id);
   executor_.Post(Guarded([this, id] {
     const auto found = peers_.find(id);
     if (found != peers_.end() && found->second.link != nullptr) Lose(*found->second.link, "it was set back");

@@ -515,10 +515,10 @@ TEST_F(TcpTransportTest, WhatThePeersRememberIsToldToWhoeverGetsALink) {
 }
 
 TEST_F(TcpTransportTest, WhoWasSetBackIsTold) {
-  PeerMemory memory({{ReplicaId(2), {Incarnation(5), 30, 40, false}}});
+  IncarnationTracker memory({{ReplicaId(2), {Incarnation(5), 30, 40, false}}});
   for (const std::uint64_t incarnation : {3, 5, 8}) {  // whatever number its start happened to get
     SCOPED_TRACE(incarnation);
-    PeerMemory remembered(memory.all());
+    IncarnationTracker remembered(memory.all());
     TcpTransportOptions one = OptionsOf(1);
     one.memory = &remembered;
     TcpTransportOptions two = OptionsOf(2);
@@ -531,7 +531,7 @@ TEST_F(TcpTransportTest, WhoWasSetBackIsTold) {
     OpenPair(a, b, one, two);
     EXPECT_TRUE(Until([&] { return told; }));
     EXPECT_EQ(a.recorder.ups + b.recorder.ups, 0);
-    EXPECT_TRUE(remembered.of(ReplicaId(2)).rolled_back);
+    EXPECT_TRUE(remembered.Get(ReplicaId(2)).rolled_back);
   }
 }
 

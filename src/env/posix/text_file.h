@@ -11,7 +11,7 @@ namespace quorate::env {
 
 inline Result<std::string> ReadTextFile(const std::string& path) {
   const Result<std::string> bytes = ReadWholeFile(path);
-  return bytes.ok() ? PlainText(*bytes, path) : Status::InvalidArgument(path + " " + bytes.status().message());
+  return bytes.ok() ? NormalizeText(*bytes, path) : Status::InvalidArgument(path + " " + bytes.status().message());
 }
 
 // One word, with any blanks around it.

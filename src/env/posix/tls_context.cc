@@ -116,7 +116,7 @@ Status LoadCertificate(const TlsOptions& options, const std::vector<CertificateP
     return Status::InvalidArgument("key " + options.key_file + ": key values mismatch: it is not the key of " +
                                    QuotedSubject(all->front().get()) + " in " + options.certificate_file);
   }
-  ForgetKeyUsage(own->get());
+  RemoveKeyUsage(own->get());
   if (SSL_CTX_use_certificate(context, own->get()) != 1 || SSL_CTX_use_PrivateKey(context, key->get()) != 1) {
     return NotShown(options.certificate_file);
   }
@@ -136,7 +136,7 @@ Status LoadKeyStore(const std::string& path, const std::string& password, SSL_CT
   }
   for (const CertificatePtr& own : store->certificates) {
     if (X509_check_private_key(own.get(), store->key.get()) != 1) continue;
-    ForgetKeyUsage(own.get());
+    RemoveKeyUsage(own.get());
     if (SSL_CTX_use_cert_and_key(context, own.get(), store->key.get(), nullptr, 1) != 1) return NotShown(path);
     AddChain(own.get(), store->certificates, context);
     return Status::Ok();

@@ -9,8 +9,8 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kTickNs = kNsPerSecond, kFirstTicksNs = 20'000'000;
-constexpr std::uint64_t kCutOffNs = 5 * kNsPerSecond;
+constexpr std::uint64_t kTickNs = kNsPerSecond, kStartupTickNs = 20'000'000;
+constexpr std::uint64_t kIsolationTimeoutNs = 5 * kNsPerSecond;
 constexpr std::size_t kCachedPathsMax = 16'384;
 constexpr std::size_t kRoutePathBytesMax = 48;
 
@@ -38,15 +38,15 @@ const Routes* RoutesAt(std::string_view path) {
 // Nothing: it has a broken escape or a control character.
 std::optional<std::string> PathOf(std::string_view target) {
   std::optional<std::string> path = UnescapeUrl(target.substr(0, target.find('?')), false);
-  const auto control = [](unsigned char byte) { return byte < ' ' || byte == 0x7f; };
-  return path && std::ranges::none_of(*path, control) ? std::move(path) : std::nullopt;
+  const auto is_control = [](unsigned char byte) { return byte < ' ' || byte == 0x7f; };
+  return path && std::ranges::none_of(*path, is_control) ? std::move(path) : std::nullopt;
 }
 
 std::string_view QueryOf(std::string_view target) {  // with its question mark
   return target.substr(std::min(target.find('?'), target.size()));
 }
 
-bool IsClean(const std::string& path) {
+bool IsCleanPath(const std::string& path) {
   return (path.find("//") == path.npos && path.find("/.") == path.npos) || etcd::CleanPath(path) == path;
 }
 
@@ -55,12 +55,12 @@ net::HttpResponse ResponseWithoutRoute(const net::HttpRequest& request) {
   if (!path) return {400, ""};
   if (*path == "/") return {.body = "Consul Agent"};
   const Routes* routes = RoutesAt(*path);
-  if (!IsClean(*path) || (routes == nullptr && RoutesAt(*path + "/") != nullptr)) {
-    const std::string to = EscapeUrl(IsClean(*path) ? *path + "/" : etcd::CleanPath(*path));
+  if (!IsCleanPath(*path) || (routes == nullptr && RoutesAt(*path + "/") != nullptr)) {
+    const std::string location = EscapeUrl(IsCleanPath(*path) ? *path + "/" : etcd::CleanPath(*path));
     return {301,
             "text/html; charset=utf-8",
-            "<a href=\"" + to + "\">Moved Permanently</a>.\n\n",
-            {{"Location", to + std::string(QueryOf(request.target))}}};
+            "<a href=\"" + location + "\">Moved Permanently</a>.\n\n",
+            {{"Location", location + std::string(QueryOf(request.target))}}};
   }
   if (routes == nullptr) return {404, ""};
   std::string allowed = "OPTIONS";
@@ -91,43 +91,43 @@ void Api::Tick() {
   if (group_.view().leader) {
     leader_seen_ns_ = group_.clock.MonotonicNs();
     isolation_notified_ = false;
-    roster_.Reconcile();
-  } else if (cut_off() && !std::exchange(isolation_notified_, true)) {
-    waits_.WakeAll();
+    registrar_.Reconcile();
+  } else if (isolated() && !std::exchange(isolation_notified_, true)) {
+    blocking_queries_.WakeAll();
   }
-  group_.After(roster_.enrolled() ? kTickNs : kFirstTicksNs, [this] { Tick(); });
+  group_.After(registrar_.registered() ? kTickNs : kStartupTickNs, [this] { Tick(); });
 }
 
 std::uint64_t Api::leaderless_ns() const {
   return group_.view().leader ? 0 : group_.clock.MonotonicNs() - leader_seen_ns_ + 1;
 }
 
-bool Api::cut_off() const {
-  return leaderless_ns() > kCutOffNs;
+bool Api::isolated() const {
+  return leaderless_ns() > kIsolationTimeoutNs;
 }
 
 // This member's own state is the cache. The first to ask for something has it confirmed.
 bool Api::TestAndSetCached(std::string_view path) {
-  if (cached_.size() == kCachedPathsMax) cached_.clear();
-  return !cached_.insert(std::hash<std::string_view>()(path)).second;
+  if (cached_paths_.size() == kCachedPathsMax) cached_paths_.clear();
+  return !cached_paths_.insert(std::hash<std::string_view>()(path)).second;
 }
 
 std::unique_ptr<net::HttpHandler> Api::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   ++counts_.requests;
   const std::optional<std::string> path = PathOf(request.target);
-  const Routes* routes = path && IsClean(*path) ? RoutesAt(*path) : nullptr;
+  const Routes* routes = path && IsCleanPath(*path) ? RoutesAt(*path) : nullptr;
   if (routes == nullptr) return nullptr;
   const auto route = std::ranges::find_if(
-      *routes, [&](const Route& one) { return one.method.empty() || one.method == request.method; });
+      *routes, [&](const Route& candidate) { return candidate.method.empty() || candidate.method == request.method; });
   if (route == routes->end()) return nullptr;
   auto call = std::make_shared<Call>(*this, *route, exchange);
   Request& parsed = call->request;
   parsed.name = path->substr(route->path.size());
   if (request.method != "GET") parsed.body = std::move(request.body);
   const std::string_view query = QueryOf(request.target);
-  const Status read = parsed.Read(query.substr(query.empty() ? 0 : 1), request.headers);
+  const Status parse_status = parsed.Parse(query.substr(query.empty() ? 0 : 1), request.headers);
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
-  call->Start(read, parsed.cached && TestAndSetCached(*path));
+  call->Start(parse_status, parsed.cached && TestAndSetCached(*path));
   return std::make_unique<CallHandler>(std::move(call));
 }
 

@@ -32,37 +32,37 @@ class Api final : public net::HttpService {
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;  // no route
 
   const Options& options() const { return options_; }
-  Group& group() { return group_; }
-  Authority& authority() { return authority_; }
-  Roster& roster() { return roster_; }
-  Waits& waits() { return waits_; }
-  Renewals& renewals() { return renewals_; }
+  GroupClient& group() { return group_; }
+  AclResolver& acl_resolver() { return acl_resolver_; }
+  BuiltinRegistrar& registrar() { return registrar_; }
+  BlockingQueries& blocking_queries() { return blocking_queries_; }
+  RenewalBatcher& renewals() { return renewals_; }
   LongReads& long_reads() { return long_reads_; }
   // Small requests have their own pacer, so that they never queue behind lists and large bodies.
   env::Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
   Counts& counts() { return counts_; }
   const Counts& counts() const { return counts_; }
-  std::size_t blocked() const { return waits_.size(); }
+  std::size_t blocked_count() const { return blocking_queries_.size(); }
 
   std::uint64_t leaderless_ns() const;  // at most so long; 0: one is known
-  bool cut_off() const;                 // for longer than an election takes
+  bool isolated() const;                 // for longer than an election takes
 
  private:
   void Tick();
   bool TestAndSetCached(std::string_view path);
 
   const Options options_;
-  Group group_;
-  Authority authority_{options_, group_.clock};
-  Roster roster_{options_, group_};
-  Waits waits_{group_};
-  Renewals renewals_{group_};
+  GroupClient group_;
+  AclResolver acl_resolver_{options_, group_.clock};
+  BuiltinRegistrar registrar_{options_, group_};
+  BlockingQueries blocking_queries_{group_};
+  RenewalBatcher renewals_{group_};
   LongReads long_reads_{group_};
   env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;
   std::uint64_t leader_seen_ns_;
   bool isolation_notified_ = false;
-  std::set<std::size_t> cached_;  // hashes of paths
+  std::set<std::size_t> cached_paths_;  // hashes of paths
 };
 
 }  // namespace quorate::frontend::consul

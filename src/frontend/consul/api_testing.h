@@ -45,8 +45,8 @@ class TestApi {
   const Store& store() const { return member.machine->consul().store(); }
   // Applies `operations` as a log entry.
   Outcome Apply(const Operations& operations) {
-    const auto outcome = member.group.Execute(coord::EncodeCommand({{}, CommandOf(operations)}));
-    return OutcomeOf(std::get<coord::ConsulChanged>(static_cast<coord::CommandOutcome&>(*outcome).body));
+    const auto outcome = member.group.ApplyCommand(coord::EncodeCommand({{}, EncodeOperations(operations)}));
+    return DecodeOutcome(std::get<coord::ConsulChanged>(static_cast<coord::CommandOutcome&>(*outcome).body));
   }
   // Starts a request. `line` is the method, a space, and the target after "/v1/".
   void Open(TestExchange* exchange, const std::string& line, std::string body = {},
@@ -111,24 +111,24 @@ class TestApi {
     options.node = "n1";
     options.txn_operations_max = 65'536;
     options.acl.enabled = true;
-    options.acl.allow = false;
+    options.acl.default_allow = false;
     options.acl.master_token = kMaster;
     return options;
   }
   static host::HostOptions WithoutQuota() {
-    host::HostOptions options = host::OptionsOfThree();
+    host::HostOptions options = host::ThreeMemberOptions();
     options.quota_bytes = std::int64_t{1} << 40;
     return options;
   }
 };
 
 // Returns `count` copies of `pattern`, in which # stands for the number of the copy.
-inline Texts Numbered(std::size_t count, std::string_view pattern) {
-  Texts texts(count);
+inline Strings Numbered(std::size_t count, std::string_view pattern) {
+  Strings strings(count);
   for (std::size_t number = 0; number < count; ++number) {
-    for (const char letter : pattern) letter == '#' ? texts[number] += std::to_string(number) : texts[number] += letter;
+    for (const char ch : pattern) ch == '#' ? strings[number] += std::to_string(number) : strings[number] += ch;
   }
-  return texts;
+  return strings;
 }
 
 inline std::string Repeated(std::size_t count, std::string_view pattern, std::string_view separator = ",") {

@@ -9,7 +9,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
-constexpr std::uint64_t kJitterShare = 16;  // clients allow for it
+constexpr std::uint64_t kJitterDivisor = 16;  // clients allow for it
 constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
 constexpr std::size_t kLoopBudget = 2 << 20;  // a few milliseconds of rendering
 // Members that do not know kLinkedTagsLevel need up to 32 times as much memory to apply it.
@@ -46,31 +46,31 @@ int HttpStatusOf(StatusCode code) {
 
 Call::~Call() {
   if (cancelled_ != nullptr) *cancelled_ = true;
-  api.waits().Remove(this);
+  api.blocking_queries().Remove(this);
   if (timer_ != 0) api.group().executor.Cancel(timer_);
 }
 
 // ---- up to the handler
 
-void Call::Start(const Status& read, bool cache_hit) {
+void Call::Start(const Status& parse_status, bool cache_hit) {
   cache_hit_ = cache_hit;
-  if (const Status fit = read.ok() ? Vet() : read; !fit.ok()) return Finish(fit);
-  const bool helpless = MayBeStale() && (route_.Is(Route::kOpen) || api.leaderless_ns() != 0);
-  if (api.roster().enrolled() || helpless) return Finish(Admit());
-  api.roster().WhenEnrolled(Later(&Call::Admit));
+  if (const Status validation = parse_status.ok() ? Validate() : parse_status; !validation.ok()) return Finish(validation);
+  const bool skip_registration = MayBeStale() && (route_.Is(Route::kNoToken) || api.leaderless_ns() != 0);
+  if (api.registrar().registered() || skip_registration) return Finish(Dispatch());
+  api.registrar().WhenRegistered(BindCallback(&Call::Dispatch));
 }
 
-Status Call::Vet() const {
-  if (route_.Is(Route::kOfAcls) && !options().acl.enabled)
+Status Call::Validate() const {
+  if (route_.Is(Route::kNeedsAcls) && !options().acl.enabled)
     return {StatusCode::kUnauthenticated, "ACL support disabled"};
-  if (route_.unnamed != nullptr && request.name.empty()) return BadRequest(route_.unnamed);
+  if (route_.missing_name_error != nullptr && request.name.empty()) return BadRequest(route_.missing_name_error);
   const std::string& datacenter = request["dc"];
   if (!datacenter.empty() && datacenter != options().datacenter && !route_.path.starts_with("/v1/agent/"))
     return Error("No path to datacenter");
-  return route_.Is(Route::kLarge) ? Status() : LimitBody(kJsonBytesMax, nullptr);
+  return route_.Is(Route::kLargeBody) ? Status() : CheckBodySize(kJsonBytesMax, nullptr);
 }
 
-Status Call::LimitBody(std::uint64_t bytes_max, const char* setting) const {
+Status Call::CheckBodySize(std::uint64_t bytes_max, const char* setting) const {
   if (request.body.size() <= bytes_max) return {};
   return Status::OutOfRange("Request body(" + std::to_string(request.body.size()) +
                             " bytes) too large, max size: " + std::to_string(bytes_max) + " bytes." +
@@ -83,18 +83,18 @@ bool Call::MayBeStale() const {
          (request.stale_ns_max == 0 || api.leaderless_ns() <= request.stale_ns_max);
 }
 
-Status Call::Admit() {
-  return MayBeStale() || (route_.Is(Route::kBlind) && !options().acl.enabled) ? Run() : RunConfirmed();
+Status Call::Dispatch() {
+  return MayBeStale() || (route_.Is(Route::kBlindWrite) && !options().acl.enabled) ? Run() : RunAfterBarrier();
 }
 
-Status Call::RunConfirmed() {
-  confirmed_ = true;
-  api.group().Barrier(Later(&Call::Run));
+Status Call::RunAfterBarrier() {
+  barrier_requested_ = true;
+  api.group().Barrier(BindCallback(&Call::Run));
   return {};
 }
 
-bool Call::Confirms() {
-  return !confirmed_ && RunConfirmed().ok();
+bool Call::WaitForBarrier() {
+  return !barrier_requested_ && RunAfterBarrier().ok();
 }
 
 // Whether the cost of the handler is known to be low, whatever the state holds.
@@ -115,55 +115,55 @@ Status Call::Run() {
 
 Status Call::RunHandler() {
   headers_.clear();
-  if (!route_.Is(Route::kOpen)) {
-    auto found = api.authority().RightsOf(store(), request.token);
+  if (!route_.Is(Route::kNoToken)) {
+    auto found = api.acl_resolver().RightsOf(store(), request.token);
     // It may have been made a moment ago, through another member.
-    if (!found.ok()) return confirmed_ || api.leaderless_ns() != 0 ? found.status() : RunConfirmed();
+    if (!found.ok()) return barrier_requested_ || api.leaderless_ns() != 0 ? found.status() : RunAfterBarrier();
     rights_ = *std::move(found);
   }
   return route_.handler(*this);
 }
 
-std::function<void(const Status&)> Call::Later(std::function<Status(Call&)> then) {
+std::function<void(const Status&)> Call::BindCallback(std::function<Status(Call&)> then) {
   return [weak = weak_from_this(), then = std::move(then)](const Status& status) {
     if (const auto call = weak.lock()) call->Finish(status.ok() ? then(*call) : status);
   };
 }
 
-Status Call::Need(Level level, Resource resource, std::string_view name) const {
-  return rights().May(level, resource, name) ? Status() : Denied();
+Status Call::Authorize(AccessLevel level, Resource resource, std::string_view name) const {
+  return rights().Allows(level, resource, name) ? Status() : Denied();
 }
 
 // ---- waiting
 
-bool Call::Blocks(const Texts& topics) {
+bool Call::BlockIfUnchanged(const Strings& topics) {
   Index index = 0;
   for (const std::string& topic : topics) index = std::max(index, IndexOf(store(), topic));
-  return Blocks(index, topics, false);
+  return BlockIfUnchanged(index, topics, false);
 }
 
-bool Call::Blocks(Index index, const Texts& topics, bool as_prefixes) {
-  if (index <= request.index && Awaits(topics, as_prefixes)) return true;
-  IndexHeaders(index);
+bool Call::BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes) {
+  if (index <= request.index && WaitForChange(topics, as_prefixes)) return true;
+  AddIndexHeaders(index);
   return false;
 }
 
 // That nothing has changed in all that time is said only behind a new barrier.
-bool Call::Awaits(const Texts& topics, bool as_prefixes) {
-  if (over_) return false;
-  api.waits().Add(this, topics, as_prefixes);
+bool Call::WaitForChange(const Strings& topics, bool as_prefixes) {
+  if (wait_expired_) return false;
+  api.blocking_queries().Add(this, topics, as_prefixes);
   rights_.reset();  // They can be large, and the next run of the handler looks them up again.
   if (timer_ != 0) return true;
   timer_ =
-      api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterShare), [this] {
-        over_ = true;
-        if (api.waits().Remove(this)) Finish(Admit());
+      api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterDivisor), [this] {
+        wait_expired_ = true;
+        if (api.blocking_queries().Remove(this)) Finish(Dispatch());
       });
   return true;
 }
 
 void Call::OnWoken() {
-  Finish(api.cut_off() && !MayBeStale() ? Error("No cluster leader") : RunHandler());
+  Finish(api.isolated() && !MayBeStale() ? Error("No cluster leader") : RunHandler());
 }
 
 // ---- writing
@@ -171,14 +171,14 @@ void Call::OnWoken() {
 bool Call::ReserveResponse(std::uint64_t bytes) {
   if (bytes <= net::kLargeAnswerBytes) return true;
   if (!HasCapacity()) {
-    exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
+    exchange_.WhenRoom(net::AnswerSize::kLarge, [retry = BindCallback(&Call::Run)] { retry({}); });
     return false;
   }
   exchange_.Reserve(bytes);
   return reserved_ = true;
 }
 
-Status Call::Propose(const Operations& operations, Then then) {
+Status Call::Propose(const Operations& operations, OutcomeHandler then) {
   std::vector<Revision> fences;
   for (const std::string& text : request.All("fence")) {
     const Result<std::uint64_t> token = ParseUnsigned(text);
@@ -192,12 +192,12 @@ Status Call::Propose(const Operations& operations, Then then) {
         "quorate: until the cluster's upgrade is complete, the checks of one request copy at most 4 MiB of tags: see "
         "`quorate upgrade`");
   }
-  coord::ChangeConsul change = CommandOf(operations);
+  coord::ChangeConsul change = EncodeOperations(operations);
   if (change.operations.size() > kCommandBytesMax)
     return Status::OutOfRange("quorate: one request writes at most 16 MiB");
-  const int repeats = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
-  wrote_ = true;
-  api.group().Write(std::move(change), fences, repeats,
+  const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
+  proposed_ = true;
+  api.group().Write(std::move(change), fences, retries,
                     [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
                       if (const auto call = weak.lock())
                         call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
@@ -205,47 +205,47 @@ Status Call::Propose(const Operations& operations, Then then) {
   return {};
 }
 
-Status Call::Write(const Operations& operations, Then then) {
+Status Call::Write(const Operations& operations, OutcomeHandler then) {
   return Propose(operations, [then = std::move(then)](Call& call, const Outcome& outcome) {
-    return outcome.failures.empty() ? then(call, outcome) : Error(outcome.failures[0].text);
+    return outcome.failures.empty() ? then(call, outcome) : Error(outcome.failures[0].message);
   });
 }
 
 // ---- answering
 
-Call::Then Call::RespondWithId(std::string id) {
-  return [id = std::move(id)](Call& call, const Outcome&) { return call.Json(Output().Object().Text("ID", id)); };
+Call::OutcomeHandler Call::RespondWithId(std::string id) {
+  return [id = std::move(id)](Call& call, const Outcome&) { return call.SendJson(Output().Object().Text("ID", id)); };
 }
 
-void Call::Header(const char* name, std::string value) {
+void Call::AddHeader(const char* name, std::string value) {
   if (headers_.empty()) headers_.reserve(4);
   headers_.emplace_back(name, std::move(value));
 }
 
-void Call::LeaderHeaders() {
+void Call::AddLeaderHeaders() {
   const std::uint64_t leaderless_ns = api.leaderless_ns();
-  Header("X-Consul-Knownleader", leaderless_ns == 0 ? "true" : "false");
-  Header("X-Consul-Lastcontact", std::to_string(leaderless_ns / 1'000'000));
+  AddHeader("X-Consul-Knownleader", leaderless_ns == 0 ? "true" : "false");
+  AddHeader("X-Consul-Lastcontact", std::to_string(leaderless_ns / 1'000'000));
 }
 
-void Call::IndexHeaders(Index index) {
-  if (route_.Is(Route::kDiscovery)) Header("X-Consul-Effective-Consistency", request.consistency());
-  Header("X-Consul-Index", std::to_string(index));
-  LeaderHeaders();
-  if (request.cached) Header("X-Cache", cache_hit_ ? "HIT" : "MISS");
-  if (cache_hit_) Header("Age", std::to_string(api.leaderless_ns() / kNsPerSecond));
+void Call::AddIndexHeaders(Index index) {
+  if (route_.Is(Route::kDiscovery)) AddHeader("X-Consul-Effective-Consistency", request.consistency());
+  AddHeader("X-Consul-Index", std::to_string(index));
+  AddLeaderHeaders();
+  if (request.cached) AddHeader("X-Cache", cache_hit_ ? "HIT" : "MISS");
+  if (cache_hit_) AddHeader("Age", std::to_string(api.leaderless_ns() / kNsPerSecond));
 }
 
-Status Call::Json(std::string json, int status) {
-  return request.Has("pretty") ? Json(Output().Raw({}, json), status) : Send(status, kJsonType, std::move(json));
+Status Call::SendJson(std::string json, int status) {
+  return request.Has("pretty") ? SendJson(Output().Raw({}, json), status) : Send(status, kJsonType, std::move(json));
 }
 
-Status Call::Json(Output& out, int status) {
+Status Call::SendJson(Output& out, int status) {
   if (request.Has("pretty")) out.Indent();
   return out.full() ? ResponseTooLarge() : Send(status, kJsonType, out.Take());
 }
 
-Status Call::RenderJson(Renderer render, RenderQueue queue, Rendered then) {
+Status Call::RenderJson(Renderer render, RenderQueue queue, OutputHandler then) {
   if (!request.Has("pretty")) return Render(std::move(render), queue, std::move(then));
   const auto indented = [render = std::make_shared<Renderer>(std::move(render))](Output& out) {
     RETURN_IF_ERROR((*render)(out));
@@ -255,17 +255,17 @@ Status Call::RenderJson(Renderer render, RenderQueue queue, Rendered then) {
   return Render(indented, queue, std::move(then));
 }
 
-Status Call::Render(Renderer render, RenderQueue queue, Rendered then) {
+Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
   if (!std::exchange(has_turn_, false)) {
     Output out(kLoopBudget);
     RETURN_IF_ERROR(render(out));
     if (!out.full()) return then(*this, out);
     if (!api.long_reads().IsIdle(queue) || !HasCapacity()) {
-      if (!wrote_) {
+      if (!proposed_) {
         AwaitTurn(queue, &Call::RunHandler);
       } else {  // The write must not be repeated. The renderer owns its outcome, and points to no record.
-        AwaitTurn(queue, [render = std::make_shared<Renderer>(std::move(render)), queue, then](Call& same) {
-          return same.Render(std::move(*render), queue, then);
+        AwaitTurn(queue, [render = std::make_shared<Renderer>(std::move(render)), queue, then](Call& resumed) {
+          return resumed.Render(std::move(*render), queue, then);
         });
       }
       return {};
@@ -285,12 +285,12 @@ Status Call::Render(Renderer render, RenderQueue queue, Rendered then) {
 
 // While the port holds too many unsent answers, a call gives up its turn and queues again when there is space.
 void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
-  api.long_reads().Await(queue, [weak = weak_from_this(), queue, resume = std::move(resume)] {
+  api.long_reads().Enqueue(queue, [weak = weak_from_this(), queue, resume = std::move(resume)] {
     const auto call = weak.lock();
     if (call == nullptr) return;
     if (!call->HasCapacity()) {
       return call->exchange_.WhenRoom(net::AnswerSize::kLarge, [weak, queue, resume] {
-        if (const auto same = weak.lock()) same->AwaitTurn(queue, resume);
+        if (const auto requeued = weak.lock()) requeued->AwaitTurn(queue, resume);
       });
     }
     call->has_turn_ = true;
@@ -301,9 +301,9 @@ void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
 
 // A large answer for which there is no room is not kept, but made again when there is.
 Status Call::Send(int status, const char* type, std::string body) {
-  if (!wrote_ && !capacity_checked_ && body.size() > net::kLargeAnswerBytes &&
+  if (!proposed_ && !capacity_checked_ && body.size() > net::kLargeAnswerBytes &&
       !exchange_.HasRoom(net::AnswerSize::kLarge)) {
-    exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
+    exchange_.WhenRoom(net::AnswerSize::kLarge, [retry = BindCallback(&Call::Run)] { retry({}); });
   } else {
     exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
   }
@@ -315,7 +315,7 @@ void Call::Finish(const Status& status) {
   const int code = HttpStatusOf(status.code());
   api.counts().denied += code == 403 ? 1 : 0;
   api.counts().failed += code == 500 ? 1 : 0;
-  Header("X-Content-Type-Options", "nosniff");
+  AddHeader("X-Content-Type-Options", "nosniff");
   exchange_.Respond({.status = code, .body = status.message(), .headers = std::exchange(headers_, {})});
 }
 

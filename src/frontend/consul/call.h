@@ -22,14 +22,14 @@ namespace quorate::frontend::consul {
 
 inline constexpr char kJsonType[] = "application/json";
 
-class Call final : public std::enable_shared_from_this<Call>, private Waits::Waiter {
+class Call final : public std::enable_shared_from_this<Call>, private BlockingQueries::Waiter {
  public:
-  using Then = std::function<Status(Call&, const Outcome&)>;
-  using Rendered = std::function<Status(Call&, Output&)>;
+  using OutcomeHandler = std::function<Status(Call&, const Outcome&)>;
+  using OutputHandler = std::function<Status(Call&, Output&)>;
 
-  Call(Api& of, const Route& route, net::HttpExchange& exchange) : api(of), route_(route), exchange_(exchange) {}
+  Call(Api& owner, const Route& route, net::HttpExchange& exchange) : api(owner), route_(route), exchange_(exchange) {}
   ~Call() override;
-  void Start(const Status& read, bool cache_hit);
+  void Start(const Status& parse_status, bool cache_hit);
 
   const Store& store() const { return api.group().store(); }
   const Options& options() const { return api.options(); }
@@ -37,42 +37,42 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   const std::shared_ptr<const Rights>& shared_rights() const { return rights_; }                    // for a renderer
   const std::string& node() const { return request.node.empty() ? options().node : request.node; }  // the agent's
   std::string peer() const { return exchange_.peer(); }
-  Status Need(Level level, Resource resource, std::string_view name = {}) const;
-  Status LimitBody(std::uint64_t bytes_max, const char* setting) const;
+  Status Authorize(AccessLevel level, Resource resource, std::string_view name = {}) const;
+  Status CheckBodySize(std::uint64_t bytes_max, const char* setting) const;
 
   // True: the handler returns, and runs again. Else the answer will bear the topics' index.
-  bool Blocks(About about, std::string_view name = {}) { return Blocks({TopicOf(about, name)}); }
-  bool Blocks(const Texts& topics);
-  bool Blocks(Index index, const Texts& topics, bool as_prefixes);
-  bool Awaits(const Texts& topics, bool as_prefixes = false);  // their next change, unless the time is over
-  bool Confirms();  // of a blind route that finds that it reads: the same, for a barrier
+  bool BlockIfUnchanged(TopicKind about, std::string_view name = {}) { return BlockIfUnchanged({TopicOf(about, name)}); }
+  bool BlockIfUnchanged(const Strings& topics);
+  bool BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes);
+  bool WaitForChange(const Strings& topics, bool as_prefixes = false);  // their next change, unless the time is over
+  bool WaitForBarrier();  // of a blind route that finds that it reads: the same, for a barrier
 
   // Reserves space among the port's unsent answers for the outcome of a write, which cannot be dropped and built again.
   // Returns false if there is none: the handler returns, and runs again when there is.
   bool ReserveResponse(std::uint64_t bytes);
-  Status Propose(const Operations& operations, Then then);
-  Status Write(const Operations& operations, Then then);  // a failure is the answer
-  static Status RespondTrue(Call& call, const Outcome&) { return call.Json("true"); }
+  Status Propose(const Operations& operations, OutcomeHandler then);
+  Status Write(const Operations& operations, OutcomeHandler then);  // a failure is the answer
+  static Status RespondTrue(Call& call, const Outcome&) { return call.SendJson("true"); }
   static Status RespondEmpty(Call& call, const Outcome&) { return call.Send(200); }
-  static Then RespondWithId(std::string id);
-  std::function<void(const Status&)> Later(std::function<Status(Call&)> then);
+  static OutcomeHandler RespondWithId(std::string id);
+  std::function<void(const Status&)> BindCallback(std::function<Status(Call&)> then);
 
-  void Header(const char* name, std::string value);
-  void LeaderHeaders();
-  void IndexHeaders(Index index);
-  Status Json(std::string json, int status = 200);
-  Status Json(Output& out, int status = 200);
+  void AddHeader(const char* name, std::string value);
+  void AddLeaderHeaders();
+  void AddIndexHeaders(Index index);
+  Status SendJson(std::string json, int status = 200);
+  Status SendJson(Output& out, int status = 200);
   Status Send(int status, const char* type = "", std::string body = {});
 
   // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. Unless the
   // call has written, the handler may instead run again from its beginning.
-  Status Render(Renderer render, RenderQueue queue, Rendered then);
+  Status Render(Renderer render, RenderQueue queue, OutputHandler then);
   // Like Render, for JSON. It applies ?pretty, and by default answers with status 200.
-  Status RenderJson(Renderer render, RenderQueue queue = RenderQueue::kPlain, Rendered then = SendJson);
-  static Status SendJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
+  Status RenderJson(Renderer render, RenderQueue queue = RenderQueue::kPlain, OutputHandler then = SendRenderedJson);
+  static Status SendRenderedJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
   // Answers with an array, for which `show(out, item)` writes each item. `show` is subject to the rules of a Renderer.
-  template <class Item, class Shower>
-  Status RenderArray(std::vector<Item> items, Shower write_item) {
+  template <class Item, class ItemWriter>
+  Status RenderArray(std::vector<Item> items, ItemWriter write_item) {
     return RenderJson([items = std::move(items), write_item = std::move(write_item)](Output& out) {
       out.Array();
       for (auto item = items.begin(); item != items.end() && !out.full(); ++item) write_item(out, *item);
@@ -85,13 +85,13 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
 
  private:
   void OnWoken() override;
-  Status Vet() const;
+  Status Validate() const;
   bool MayBeStale() const;
-  Status Admit();
+  Status Dispatch();
   bool IsSmall() const;
   Status Run();
   Status RunHandler();
-  Status RunConfirmed();
+  Status RunAfterBarrier();
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
@@ -104,7 +104,7 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   std::shared_ptr<std::atomic<bool>> cancelled_;  // of its renderer in the background
   bool has_turn_ = false, reserved_ = false;
   bool capacity_checked_ = false;  // before the answer was built in the background
-  bool cache_hit_ = false, confirmed_ = false, over_ = false, wrote_ = false;
+  bool cache_hit_ = false, barrier_requested_ = false, wait_expired_ = false, proposed_ = false;
 };
 
 }  // namespace quorate::frontend::consul

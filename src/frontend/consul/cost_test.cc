@@ -75,8 +75,8 @@ void AddQueries(std::size_t n, Operations* all) {
   }
 }
 
-std::unique_ptr<TestApi> MakeWorld(std::size_t n) {
-  auto world = std::make_unique<TestApi>();
+std::unique_ptr<TestApi> MakeServer(std::size_t n) {
+  auto server = std::make_unique<TestApi>();
   Operations all;
   AddCatalog(n, "big", &all);
   AddFatService(n, "other", &all);
@@ -87,26 +87,26 @@ std::unique_ptr<TestApi> MakeWorld(std::size_t n) {
     all.push_back(Op(Verb::kSet, Session{.id = id, .node = "big"}));
     all.push_back(Op(Verb::kLock, Entry{"k/" + id + "/x", id, 0, id}));
     all.push_back(Op(Verb::kSet, Node{.name = id, .address = "192.0.2.9"}));
-    all.push_back(Op(Verb::kSet, Check{.node = id, .id = kSerfHealth, .status = kPassing, .by_agent = true}));
-    all.push_back(Op(Verb::kSet, Note{kCoordinateNote + id, R"({"Vec":[1,2,3,4,5,6,7,8]})"}));
+    all.push_back(Op(Verb::kSet, Check{.node = id, .id = kSerfHealth, .status = kPassing, .run_by_agent = true}));
+    all.push_back(Op(Verb::kSet, Note{kCoordinateNotePrefix + id, R"({"Vec":[1,2,3,4,5,6,7,8]})"}));
     all.push_back(Op(Verb::kSet, Service{"n1", id, "local", {id}}));
     all.push_back(Op(Verb::kSet, Check{"n1", id, id, kPassing}));
   }
   all.push_back(Op(Verb::kSet, Event{"e", "e", "", "", "s", "absent"}));
-  EXPECT_TRUE(world->Apply(all).failures.empty());
-  return world;
+  EXPECT_TRUE(server->Apply(all).failures.empty());
+  return server;
 }
 
-struct Row {
+struct RouteCase {
   std::string line;
   std::string body = {};
   int status = 200;
-  Operations before = {};  // applied first, and not measured
+  Operations setup = {};  // applied first, and not measured
   std::string token = TestApi::kMaster;
 };
-using Rows = std::vector<Row>;
+using RouteCases = std::vector<RouteCase>;
 
-Rows KeyAndSessionRows(std::size_t n) {
+RouteCases KeyAndSessionCases(std::size_t n) {
   Operations tree, holder{Op(Verb::kSet, Session{.id = kDoomedId, .node = "big"})};
   for (const std::string& key : Numbered(n, "t/#")) tree.push_back(Op(Verb::kSet, Entry{key}));
   for (const std::string& key : Numbered(n, "h/#")) holder.push_back(Op(Verb::kLock, Entry{key, "", 0, kDoomedId}));
@@ -135,7 +135,7 @@ Rows KeyAndSessionRows(std::size_t n) {
   };
 }
 
-Rows CatalogRows(std::size_t n) {
+RouteCases CatalogCases(std::size_t n) {
   Operations doomed{Op(Verb::kDelete, Node{"new"})}, passing;
   AddCatalog(n, "doomed", &doomed);
   AddFatService(n, "doomed", &doomed);
@@ -171,7 +171,7 @@ Rows CatalogRows(std::size_t n) {
   };
 }
 
-Rows AgentRows(std::size_t n) {
+RouteCases AgentCases(std::size_t n) {
   Operations fat{Op(Verb::kDelete, Service{"n1", "fat"})};
   AddFatService(n, "n1", &fat);
   const std::string registration = R"({"Name":"fat","Tags":[)" + Repeated(kTagsPerN * n, R"("")") + R"(],"Checks":[)" +
@@ -208,7 +208,7 @@ Rows AgentRows(std::size_t n) {
   };
 }
 
-Rows AclRows(std::size_t n) {
+RouteCases AclCases(std::size_t n) {
   const std::string links = "[" + Repeated(n, R"({"ID":"a#"})") + "]";
   const std::string policy = R"({"Name":"new","Rules":")" + RulesOfSize(n) + "\"}";
   const std::string role = R"({"Name":"new","Policies":)" + links + "}";
@@ -247,15 +247,15 @@ Rows AclRows(std::size_t n) {
   };
 }
 
-Rows OtherRows(std::size_t n) {
+RouteCases OtherCases(std::size_t n) {
   const std::string query = R"({"Name":"new","Template":{"Type":"name_prefix_match"},"Service":{"Service":")" +
                             Repeated(n, "${name.full}") + "\"}}";
   const Operations stored{Op(Verb::kSet, PreparedQuery{.id = kDoomedId, .name = "new"})};
   Operations imports;
   AddCatalog(n, "imported", &imports);
-  Operations forgotten = imports;
-  for (Operation& one : imports) one.verb = Verb::kImport;
-  for (Operation& one : forgotten) one.verb = Verb::kForget;
+  Operations erasures = imports;
+  for (Operation& operation : imports) operation.verb = Verb::kImport;
+  for (Operation& operation : erasures) operation.verb = Verb::kErase;
   return {
       {"GET query"},
       {"PUT query/" + kDoomedId, query, 200, stored},
@@ -270,76 +270,76 @@ Rows OtherRows(std::size_t n) {
       {"GET snapshot"},
       {"PUT snapshot", std::string(n, 'x'), 500},  // Its operations are measured below.
       {"GET quorate/import"},
-      {"PUT quorate/import", CommandOf(imports).operations, 200, forgotten},
-      {"PUT quorate/import", CommandOf(forgotten).operations, 200, imports},
+      {"PUT quorate/import", EncodeOperations(imports).operations, 200, erasures},
+      {"PUT quorate/import", EncodeOperations(erasures).operations, 200, imports},
   };
 }
 
 // The rows run in this order, and some rely on what earlier ones wrote.
-Rows AllRows(std::size_t n) {
-  Rows all;
-  for (const Rows& rows : {KeyAndSessionRows(n), CatalogRows(n), AgentRows(n), AclRows(n), OtherRows(n)})
-    all.insert(all.end(), rows.begin(), rows.end());
+RouteCases AllCases(std::size_t n) {
+  RouteCases all;
+  for (const RouteCases& cases : {KeyAndSessionCases(n), CatalogCases(n), AgentCases(n), AclCases(n), OtherCases(n)})
+    all.insert(all.end(), cases.begin(), cases.end());
   return all;
 }
 
 class ConsulCostTest : public testing::Test {
  protected:
-  static TestApi& World(std::size_t n) {
-    static std::map<std::size_t, std::unique_ptr<TestApi>> worlds;
-    std::unique_ptr<TestApi>& world = worlds[n];
-    if (world == nullptr) world = MakeWorld(n);
-    return *world;
+  static TestApi& ServerOfSize(std::size_t n) {
+    static std::map<std::size_t, std::unique_ptr<TestApi>> servers;
+    std::unique_ptr<TestApi>& server = servers[n];
+    if (server == nullptr) server = MakeServer(n);
+    return *server;
   }
 };
 
 TEST_F(ConsulCostTest, EveryRouteHasARow) {
-  const Rows rows = AllRows(1);
+  const RouteCases cases = AllCases(1);
   for (const Routes& routes :
        {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
         EventRoutes(), QueryRoutes(), AclRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
     for (const Route& route : routes) {
       if (route.method.empty()) continue;  // It answers 501.
       const std::string line = std::string(route.method) + " " + std::string(route.path.substr(4));
-      const auto reaches = [&line](const Row& row) {
-        return line.ends_with('/') ? row.line.starts_with(line) : row.line.substr(0, row.line.find('?')) == line;
+      const auto covers_route = [&line](const RouteCase& route_case) {
+        return line.ends_with('/') ? route_case.line.starts_with(line) : route_case.line.substr(0, route_case.line.find('?')) == line;
       };
-      EXPECT_TRUE(std::ranges::any_of(rows, reaches)) << line;
+      EXPECT_TRUE(std::ranges::any_of(cases, covers_route)) << line;
     }
   }
 }
 
 TEST_F(ConsulCostTest, RequestWithoutRightsCostsTheSameWhateverTheStateHolds) {
-  for (const Row& row : AllRows(kN)) {
-    EXPECT_TRUE(CostStaysFlat(kN, [&row](std::size_t n) {
-      TestApi& world = World(n);
-      const int proposals = world.member.group.proposals;
-      const Cost cost = MeasureCost([&] { EXPECT_NE(world.RoundTrip(row.line, row.body, "").status, 0); });
-      EXPECT_EQ(world.member.group.proposals, proposals) << row.line.substr(0, 80);
+  for (const RouteCase& route_case : AllCases(kN)) {
+    EXPECT_TRUE(CostStaysFlat(kN, [&route_case](std::size_t n) {
+      TestApi& server = ServerOfSize(n);
+      const int proposals = server.member.group.proposals;
+      const Cost cost = MeasureCost([&] { EXPECT_NE(server.RoundTrip(route_case.line, route_case.body, "").status, 0); });
+      EXPECT_EQ(server.member.group.proposals, proposals) << route_case.line.substr(0, 80);
       return cost;
-    })) << row.line.substr(0, 80);
+    })) << route_case.line.substr(0, 80);
   }
 }
 
 TEST_F(ConsulCostTest, EveryRouteCostsInProportionToItsRequestAndData) {
-  const std::map<std::size_t, Rows> rows{{kN, AllRows(kN)}, {10 * kN, AllRows(10 * kN)}};
-  for (std::size_t at = 0; at < rows.at(kN).size(); ++at) {
-    SCOPED_TRACE(rows.at(kN)[at].line.substr(0, 80));
+  const std::map<std::size_t, RouteCases> cases{{kN, AllCases(kN)}, {10 * kN, AllCases(10 * kN)}};
+  for (std::size_t i = 0; i < cases.at(kN).size(); ++i) {
+    SCOPED_TRACE(cases.at(kN)[i].line.substr(0, 80));
     EXPECT_TRUE(CostGrowsLinearly(kN, [&](std::size_t n) {
-      TestApi& world = World(n);
-      const Row& row = rows.at(n)[at];
-      EXPECT_TRUE(world.Apply(row.before).failures.empty());
-      world.RunUntilIdle();
+      TestApi& server = ServerOfSize(n);
+      const RouteCase& route_case = cases.at(n)[i];
+      EXPECT_TRUE(server.Apply(route_case.setup).failures.empty());
+      server.RunUntilIdle();
       net::HttpResponse response;
-      const Cost cost = MeasureCost([&] { response = world.RoundTrip(row.line, row.body, row.token); });
-      EXPECT_EQ(response.status, row.status) << response.body.substr(0, 200);
+      const Cost cost = MeasureCost([&] { response = server.RoundTrip(route_case.line, route_case.body, route_case.token); });
+      EXPECT_EQ(response.status, route_case.status) << response.body.substr(0, 200);
       return cost;
     }));
   }
 }
 
 Cost CostOfApplying(std::size_t n, const Operations& operations) {
-  TestApi world;
+  TestApi server;
   Operations all;
   AddCatalog(n, "big", &all);
   AddFatService(n, "big", &all);
@@ -347,9 +347,9 @@ Cost CostOfApplying(std::size_t n, const Operations& operations) {
     all.push_back(Op(Verb::kSet, Session{.id = id, .node = "big", .checks = {"c0", "f0"}}));
     all.push_back(Op(Verb::kLock, Entry{id, id, 0, id}));
   }
-  EXPECT_TRUE(world.Apply(all).failures.empty());
-  world.member.clock.now_ns += host::kSecond;
-  return MeasureCost([&] { EXPECT_TRUE(world.Apply(operations).failures.empty()); });
+  EXPECT_TRUE(server.Apply(all).failures.empty());
+  server.member.clock.now_ns += host::kSecond;
+  return MeasureCost([&] { EXPECT_TRUE(server.Apply(operations).failures.empty()); });
 }
 
 TEST_F(ConsulCostTest, OperationsWithoutARouteOfTheirOwnCostInProportionToTheirData) {
@@ -363,7 +363,7 @@ TEST_F(ConsulCostTest, OperationsWithoutARouteOfTheirOwnCostInProportionToTheirD
          return Op(Verb::kRenew, Check{"big", "f" + number});
        }},
       {"expire",
-       [](auto& number) { return Op(Verb::kExpire, Timer{TimerOf(Timed::kCheck, OnNode("big", "f" + number))}); }},
+       [](auto& number) { return Op(Verb::kExpire, Timer{TimerName(TimerKind::kCheck, NodeScopedKey("big", "f" + number))}); }},
       {"set node", [](auto& number) { return Op(Verb::kSet, Node{.name = "big", .address = number}); }},
       {"unlock",
        [](auto& number) {
@@ -371,7 +371,7 @@ TEST_F(ConsulCostTest, OperationsWithoutARouteOfTheirOwnCostInProportionToTheirD
        }},
       {"restore",
        [](auto& number) {
-         return number == "0" ? Op(Verb::kClear, Mark()) : Op(Verb::kImport, Entry{number, std::string(2'000, 'v')});
+         return number == "0" ? Op(Verb::kClear, TopicMark()) : Op(Verb::kImport, Entry{number, std::string(2'000, 'v')});
        }},
   };
   for (const auto& [name, make] : operations) {
@@ -385,51 +385,51 @@ TEST_F(ConsulCostTest, OperationsWithoutARouteOfTheirOwnCostInProportionToTheirD
 
 TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(kN, [](std::size_t n) {
-    TestApi world;
+    TestApi server;
     const std::string stem(10 * kN, 'a');
     Operations tree;
     for (const std::string& key : Numbered(n, stem + "#")) tree.push_back(Op(Verb::kSet, Entry{key}));
-    world.Apply(tree);
+    server.Apply(tree);
     std::list<TestExchange> queries(n);
     std::size_t length = 0;
-    for (TestExchange& query : queries) world.Open(&query, "GET kv/" + stem.substr(0, length++) + "b?keys&index=999");
-    world.RunUntilIdle();
-    EXPECT_EQ(world.api.blocked(), n);
-    return MeasureCost([&] { world.Apply({Op(Verb::kDeleteTree, Entry{"a"})}); });
+    for (TestExchange& query : queries) server.Open(&query, "GET kv/" + stem.substr(0, length++) + "b?keys&index=999");
+    server.RunUntilIdle();
+    EXPECT_EQ(server.api.blocked_count(), n);
+    return MeasureCost([&] { server.Apply({Op(Verb::kDeleteTree, Entry{"a"})}); });
   }));
 }
 
 // Such a log entry stores the tags once for each check. It must not need much more memory than those rows.
 TEST_F(ConsulCostTest, EntryBelowTheLinkedTagsLevelNeedsAFewTimesTheSizeOfItsRows) {
-  TestApi world(kLinkedTagsLevel - 1);
-  const Texts tags(15'000);
+  TestApi server(kLinkedTagsLevel - 1);
+  const Strings tags(15'000);
   Operations all{Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};
   for (const std::string& id : Numbered(40, "c#"))
     all.push_back(Op(Verb::kRedefine, Check{.node = "n1", .id = id, .service_id = "fat"}));
-  const Cost cost = MeasureCost([&] { EXPECT_TRUE(world.Apply(all).failures.empty()); });
-  EXPECT_EQ(world.store().Find<Check>(OnNode("n1", "c39"))->service_tags, TextList(tags));
+  const Cost cost = MeasureCost([&] { EXPECT_TRUE(server.Apply(all).failures.empty()); });
+  EXPECT_EQ(server.store().Find<Check>(NodeScopedKey("n1", "c39"))->service_tags, PackedStrings(tags));
   EXPECT_LT(cost.peak_bytes, 12 * 40 * 15'000);
 }
 
 TEST_F(ConsulCostTest, FilterOnChecksHoldsOneCheckAtATime) {
   const auto peak_at = [](std::size_t checks) {
-    TestApi world;
-    Operations all{Op(Verb::kSet, Service{"n1", "fat", "fat", Texts(5'000)})};
+    TestApi server;
+    Operations all{Op(Verb::kSet, Service{"n1", "fat", "fat", Strings(5'000)})};
     for (const std::string& id : Numbered(checks, "c#"))
       all.push_back(Op(Verb::kSet, Check{.node = "n1", .id = id, .service_id = "fat"}));
-    world.Apply(all);
+    server.Apply(all);
     return MeasureCost(
-               [&] { EXPECT_EQ(world.RoundTrip("GET health/service/fat?filter=x+in+Checks.ServiceTags").body, "[]"); })
+               [&] { EXPECT_EQ(server.RoundTrip("GET health/service/fat?filter=x+in+Checks.ServiceTags").body, "[]"); })
         .peak_bytes;
   };
-  const std::int64_t few = peak_at(4);
-  EXPECT_LE(peak_at(40), 2 * few);
+  const std::int64_t small_peak = peak_at(4);
+  EXPECT_LE(peak_at(40), 2 * small_peak);
 }
 
 TEST_F(ConsulCostTest, ExpensivePatternsCostTheEventLoopNoMoreThanCheapOnes) {
   EXPECT_TRUE(CostStaysFlat(20, [](std::size_t patterns) {
-    TestApi world;
-    world.Apply({Op(Verb::kSet, Service{.node = "n1", .id = "a", .name = "a", .address = std::string(5'000, '0')})});
+    TestApi server;
+    server.Apply({Op(Verb::kSet, Service{.node = "n1", .id = "a", .name = "a", .address = std::string(5'000, '0')})});
     const std::string filter = Repeated(patterns, "ServiceAddress matches `(.?){300}[0-7].{20}z`", " or ");
     // The length of the filter is the same at both sizes.
     const std::string padding = Repeated(200 - patterns, "ServiceAddress == `(.?){300}[0-7].{20}z`", " or ");
@@ -437,10 +437,10 @@ TEST_F(ConsulCostTest, ExpensivePatternsCostTheEventLoopNoMoreThanCheapOnes) {
     const std::string line =
         "GET catalog/services?filter=" + EscapeUrl(filter + (padding.empty() ? "" : " or ") + padding);
     const Cost cost = MeasureCost([&] {
-      world.Open(&exchange, line);
-      world.member.executor.RunDue();
+      server.Open(&exchange, line);
+      server.member.executor.RunDue();
     });
-    EXPECT_EQ(world.background.size(), 1U);
+    EXPECT_EQ(server.background.size(), 1U);
     return cost;
   }));
 }

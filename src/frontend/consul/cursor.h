@@ -8,27 +8,27 @@
 
 namespace quorate::frontend::consul {
 
-class Cursor {
+class Lexer {
  public:
-  explicit Cursor(std::string_view text) : text_(text), rest_(text) {}
+  explicit Lexer(std::string_view text) : text_(text), rest_(text) {}
 
   bool AtEnd();
-  bool Consume(std::string_view sign);
+  bool Consume(std::string_view symbol);
   bool ConsumeWord(std::string_view word);
-  void Expect(std::string_view sign);
+  void Expect(std::string_view symbol);
   bool AtQuote();
-  std::string Word(std::string_view also = {});  // letters, digits, _ and these
-  std::string Text(std::string_view also = {});  // in quotes or backquotes, or a word
+  std::string ReadWord(std::string_view extra_chars = {});  // letters, digits, _ and these
+  std::string ReadString(std::string_view extra_chars = {});  // in quotes or backquotes, or a word
 
-  void Fail(std::string why);
-  void Miss(std::string_view what);  // says where
-  const std::string& fault() const { return fault_; }
+  void Fail(std::string reason);
+  void FailExpected(std::string_view expected);  // says where
+  const std::string& error() const { return error_; }
 
  private:
-  std::string_view NextWord(std::string_view also);
+  std::string_view PeekWord(std::string_view extra_chars);
 
   std::string_view text_, rest_;
-  std::string fault_;
+  std::string error_;
 };
 
 }  // namespace quorate::frontend::consul

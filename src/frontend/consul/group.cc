@@ -7,7 +7,7 @@
 namespace quorate::frontend::consul {
 namespace {
 
-Status InConsulsWords(const Status& status) {
+Status ToConsulError(const Status& status) {
   switch (coord::ReasonOf(status)) {
     case coord::Reason::kNoLeader:
     case coord::Reason::kNotReady:
@@ -29,39 +29,39 @@ Status InConsulsWords(const Status& status) {
 }
 
 Status StatusOf(const Result<coord::CommandOutcome>& outcome) {
-  return InConsulsWords(outcome.ok() ? outcome->status : outcome.status());
+  return ToConsulError(outcome.ok() ? outcome->status : outcome.status());
 }
 
 }  // namespace
 
-Group::View Group::view() const {
-  const coord::ClusterView now = backend.cluster();
-  return {now.self, now.leader, now.term, static_cast<Index>(now.revision)};
+GroupClient::View GroupClient::view() const {
+  const coord::ClusterView cluster = backend.cluster();
+  return {cluster.self, cluster.leader, cluster.term, static_cast<Index>(cluster.revision)};
 }
 
-void Group::Barrier(std::function<void(const Status&)> done) {
-  backend.ReadBarrier({}, [done = std::move(done), alive = std::weak_ptr(alive_)](const Status& passed) {
-    if (!alive.expired()) done(InConsulsWords(coord::MayHaveHappened(passed) ? coord::errors::NoLeader() : passed));
+void GroupClient::Barrier(std::function<void(const Status&)> done) {
+  backend.ReadBarrier({}, [done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
+    if (!alive.expired()) done(ToConsulError(coord::MayHaveHappened(status) ? coord::errors::NoLeader() : status));
   });
 }
 
-void Group::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int repeats, Done done) {
-  coord::ChangeConsul again = repeats > 0 ? change : coord::ChangeConsul();
+void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done) {
+  coord::ChangeConsul retry_change = retries > 0 ? change : coord::ChangeConsul();
   coord::Command command{{}, std::move(change)};
   for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
   backend.Propose({}, std::move(command),
-                  [this, again = std::move(again), fences, repeats, done = std::move(done),
+                  [this, retry_change = std::move(retry_change), fences, retries, done = std::move(done),
                    alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
                     if (alive.expired()) return;
-                    if (repeats > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
-                      return Write(again, fences, repeats - 1, done);
+                    if (retries > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
+                      return Write(retry_change, fences, retries - 1, done);
                     if (const Status status = StatusOf(outcome); !status.ok()) return done(status);
-                    done(OutcomeOf(std::get<coord::ConsulChanged>(outcome->body)));
+                    done(DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body)));
                   });
 }
 
 // In nobody's name: where etcd's users are asked for, this port changes no members.
-void Group::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
+void GroupClient::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
   backend.Propose(
       {}, {{}, coord::RemoveMember{member}},
       [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
@@ -69,7 +69,7 @@ void Group::RemoveMember(ReplicaId member, std::function<void(const Status&)> do
       });
 }
 
-void Group::After(std::uint64_t delay_ns, std::function<void()> task) {
+void GroupClient::After(std::uint64_t delay_ns, std::function<void()> task) {
   auto guarded = [task = std::move(task), alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) task();
   };

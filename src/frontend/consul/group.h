@@ -39,7 +39,7 @@ enum class RenderQueue : std::uint8_t { kPlain, kPatterns };
 // All of it outlives the API.
 struct ApiContext {
   coord::Backend& backend;
-  Feed& feed;
+  ChangeFeed& feed;
   env::Executor& executor;
   const env::Clock& clock;
   env::Random& random;
@@ -49,7 +49,7 @@ struct ApiContext {
   std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) { task(); };
 };
 
-class Group : public ApiContext {
+class GroupClient : public ApiContext {
  public:
   struct View {
     ReplicaId self, leader;  // 0: none is known
@@ -58,13 +58,13 @@ class Group : public ApiContext {
   };
   using Done = std::function<void(const Result<Outcome>&)>;
 
-  explicit Group(ApiContext context) : ApiContext(std::move(context)) {}
+  explicit GroupClient(ApiContext context) : ApiContext(std::move(context)) {}
 
   const Store& store() const { return feed.store(); }
   View view() const;
   void Barrier(std::function<void(const Status&)> done);
   // `repeats`: how often it is proposed again when the leader is lost; for what may happen twice.
-  void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int repeats, Done done);
+  void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done);
   void RemoveMember(ReplicaId member, std::function<void(const Status&)> done);
   void After(std::uint64_t delay_ns, std::function<void()> task);
 

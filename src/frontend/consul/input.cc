@@ -13,10 +13,10 @@ namespace {
 
 constexpr std::string_view kEmptyValues[] = {"null", "\"\"", "false", "0", "[]", "{}"};
 
-bool IsCalled(std::string_view quoted, const char* name) {
-  for (const unsigned char letter : quoted.substr(1, quoted.size() - 2)) {
-    if (letter == '_') continue;
-    if (*name == '\0' || std::tolower(letter) != std::tolower(*name)) return false;
+bool NameMatches(std::string_view quoted, const char* name) {
+  for (const unsigned char ch : quoted.substr(1, quoted.size() - 2)) {
+    if (ch == '_') continue;
+    if (*name == '\0' || std::tolower(ch) != std::tolower(*name)) return false;
     ++name;
   }
   return *name == '\0';
@@ -36,23 +36,23 @@ Status Input::status(const char* prefix) const {
   return error_.empty() ? Status() : BadRequest(prefix + error_);
 }
 
-void Value::Fail(std::string why) const {
-  if (input_->error_.empty()) input_->error_ = std::move(why);
+void Value::Fail(std::string reason) const {
+  if (input_->error_.empty()) input_->error_ = std::move(reason);
 }
 
-void Value::Mismatch(const char* type) const {
+void Value::FailTypeMismatch(const char* type) const {
   constexpr const char* kKinds[] = {"null", "bool", "bool", "number", "string", "array", "object"};
   Fail(std::string("json: cannot unmarshal ") + kKinds[static_cast<std::size_t>(kind())] + " into Go " +
        (*name_ == '\0' ? "value" : "struct field .") + name_ + " of type " + type);
 }
 
-bool Value::Is(json::Kind wanted, const char* type) const {
-  if (*this && kind() != wanted) Mismatch(type);
+bool Value::ExpectKind(json::Kind wanted, const char* type) const {
+  if (*this && kind() != wanted) FailTypeMismatch(type);
   return kind() == wanted;
 }
 
 std::string_view Value::raw() const {
-  return given() ? input_->document_.TextOf(*node_) : std::string_view();
+  return is_present() ? input_->document_.TextOf(*node_) : std::string_view();
 }
 
 // Of an object the names; each one's value follows it.
@@ -67,10 +67,10 @@ std::vector<std::uint32_t> Value::Children() const {
 
 Value Value::operator[](const char* name) const {
   Value found(input_, nullptr, name);
-  if (!Is(json::Kind::kObject, "struct")) return found;
+  if (!ExpectKind(json::Kind::kObject, "struct")) return found;
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
-    if (!IsCalled(document.TextOf(document.nodes[at]), name)) continue;
+    if (!NameMatches(document.TextOf(document.nodes[at]), name)) continue;
     input_->accessed_[at] = true;
     found.node_ = &document.nodes[at + 1];
   }
@@ -89,9 +89,9 @@ std::optional<Value> Value::Member(std::string_view name) const {
   return std::nullopt;
 }
 
-void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
+void Value::RejectUnknownFields(std::initializer_list<const char*> ignored) const {
   if (kind() != json::Kind::kObject) return;
-  for (const char* name : passed_over) (*this)[name];
+  for (const char* name : ignored) (*this)[name];
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
     // Newer clients send the fields of newer servers, empty.
@@ -103,13 +103,13 @@ void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
 
 std::vector<Value> Value::Items() const {
   std::vector<Value> items;
-  if (!Is(json::Kind::kArray, "slice")) return items;
+  if (!ExpectKind(json::Kind::kArray, "slice")) return items;
   for (const std::uint32_t at : Children()) items.push_back({input_, &input_->document_.nodes[at], name_});
   return items;
 }
 
 std::vector<std::pair<std::string, Value>> Value::Members() const {
-  if (!Is(json::Kind::kObject, "map")) return {};
+  if (!ExpectKind(json::Kind::kObject, "map")) return {};
   const json::Document& document = input_->document_;
   std::map<std::string, Value> members;
   for (const std::uint32_t at : Children()) {
@@ -120,7 +120,7 @@ std::vector<std::pair<std::string, Value>> Value::Members() const {
 }
 
 std::string Value::Text() const {
-  return Is(json::Kind::kString, "string") ? json::Unescape(raw()) : std::string();
+  return ExpectKind(json::Kind::kString, "string") ? json::Unescape(raw()) : std::string();
 }
 
 std::string Value::Base64() const {
@@ -129,16 +129,16 @@ std::string Value::Base64() const {
   return bytes;
 }
 
-bool Value::Flag() const {
-  return kind() != json::Kind::kFalse && Is(json::Kind::kTrue, "bool");
+bool Value::Bool() const {
+  return kind() != json::Kind::kFalse && ExpectKind(json::Kind::kTrue, "bool");
 }
 
 template <class Type>
 Type Value::Numeric(const char* type) const {
   Type number = 0;
-  if (!Is(json::Kind::kNumber, type)) return number;
+  if (!ExpectKind(json::Kind::kNumber, type)) return number;
   const auto [end, error] = std::from_chars(raw().begin(), raw().end(), number);
-  if (error != std::errc() || end != raw().end()) Mismatch(type);
+  if (error != std::errc() || end != raw().end()) FailTypeMismatch(type);
   return number;
 }
 
@@ -150,12 +150,12 @@ std::uint64_t Value::Unsigned() const {
   return Numeric<std::uint64_t>("uint64");
 }
 
-double Value::Real() const {
+double Value::Double() const {
   return Numeric<double>("float64");
 }
 
 std::uint64_t Value::Duration() const {
-  if (kind() != json::Kind::kString) return static_cast<std::uint64_t>(std::clamp(Real(), 0.0, 9e18));
+  if (kind() != json::Kind::kString) return static_cast<std::uint64_t>(std::clamp(Double(), 0.0, 9e18));
   if (raw() == "\"\"") return 0;
   const Result<std::int64_t> ns = ParseGoDuration(Text());
   if (!ns.ok()) Fail(ns.status().message());
@@ -164,14 +164,14 @@ std::uint64_t Value::Duration() const {
 
 std::int64_t Value::Time() const {
   const std::optional<std::int64_t> ns = *this ? ParseTime(Text()) : 0;
-  if (!ns) Mismatch("time.Time");
+  if (!ns) FailTypeMismatch("time.Time");
   return ns.value_or(0);
 }
 
-Texts Value::List() const {
-  Texts texts;
-  for (const Value& item : Items()) texts.push_back(item.Text());
-  return texts;
+Strings Value::List() const {
+  Strings strings;
+  for (const Value& item : Items()) strings.push_back(item.Text());
+  return strings;
 }
 
 Pairs Value::Map() const {

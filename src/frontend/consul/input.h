@@ -24,7 +24,7 @@ class Input;
 class Value {
  public:
   explicit operator bool() const { return node_ != nullptr && node_->kind != json::Kind::kNull; }
-  bool given() const { return node_ != nullptr; }  // if only as null
+  bool is_present() const { return node_ != nullptr; }  // if only as null
   json::Kind kind() const { return node_ == nullptr ? json::Kind::kNull : node_->kind; }
   std::string_view raw() const;
 
@@ -35,24 +35,24 @@ class Value {
 
   std::string Text() const;
   std::string Base64() const;
-  bool Flag() const;
+  bool Bool() const;
   std::int64_t Number() const;
   std::uint64_t Unsigned() const;
-  double Real() const;
+  double Double() const;
   std::uint64_t Duration() const;  // Go's text, or nanoseconds; one below zero is 0
   std::int64_t Time() const;       // RFC 3339, as nanoseconds since 1970
-  Texts List() const;
+  Strings List() const;
   Pairs Map() const;
 
   // Fails on a member that nobody has asked for, unless it is one of these.
-  void NoOthers(std::initializer_list<const char*> passed_over = {}) const;
-  void Fail(std::string why) const;
+  void RejectUnknownFields(std::initializer_list<const char*> ignored = {}) const;
+  void Fail(std::string reason) const;
 
  private:
   friend class Input;
   Value(Input* input, const json::Node* node, const char* name) : input_(input), node_(node), name_(name) {}
-  bool Is(json::Kind kind, const char* type) const;
-  void Mismatch(const char* type) const;
+  bool ExpectKind(json::Kind kind, const char* type) const;
+  void FailTypeMismatch(const char* type) const;
   std::vector<std::uint32_t> Children() const;
   template <class Type>
   Type Numeric(const char* type) const;

@@ -13,7 +13,7 @@ struct LongReads::ReturnPath {
   LongReads* owner = nullptr;
 };
 
-LongReads::LongReads(Group& group) : group_(group), return_path_(std::make_shared<ReturnPath>()) {
+LongReads::LongReads(GroupClient& group) : group_(group), return_path_(std::make_shared<ReturnPath>()) {
   return_path_->owner = this;
 }
 
@@ -23,29 +23,29 @@ LongReads::~LongReads() {
 }
 
 bool LongReads::IsIdle(RenderQueue queue) const {
-  const Queue& queue = queues_.at(static_cast<std::size_t>(queue));
-  return !queue.running && queue.waiting.empty();
+  const QueueState& state = queues_.at(static_cast<std::size_t>(queue));
+  return !state.running && state.waiting.empty();
 }
 
-void LongReads::Await(RenderQueue queue, std::function<void()> turn) {
+void LongReads::Enqueue(RenderQueue queue, std::function<void()> on_turn) {
   const bool idle = IsIdle(queue);
-  QueueOf(queue).waiting.push_back(std::move(turn));
+  StateOf(queue).waiting.push_back(std::move(on_turn));
   if (idle) ScheduleNext(queue);
 }
 
 void LongReads::ScheduleNext(RenderQueue queue) {
   group_.After(0, [this, queue] {
-    Queue& queue = QueueOf(queue);
-    if (queue.running || queue.waiting.empty()) return;
-    const std::function<void()> turn = std::move(queue.waiting.front());
-    queue.waiting.pop_front();
-    turn();
-    if (!queue.running) ScheduleNext(queue);
+    QueueState& state = StateOf(queue);
+    if (state.running || state.waiting.empty()) return;
+    const std::function<void()> on_turn = std::move(state.waiting.front());
+    state.waiting.pop_front();
+    on_turn();
+    if (!state.running) ScheduleNext(queue);
   });
 }
 
 void LongReads::Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done) {
-  QueueOf(queue).running = true;
+  StateOf(queue).running = true;
   group_.run_in_background(queue, [queue, path = return_path_, pin = group_.store().Pin(), render = std::move(render),
                                   cancelled = std::move(cancelled), done = std::move(done)]() mutable {
     auto out = std::make_shared<Output>(cancelled.get());
@@ -55,7 +55,7 @@ void LongReads::Start(RenderQueue queue, Renderer render, std::shared_ptr<const 
     path->owner->group_.executor.Post(
         [queue, path, pin = std::move(pin), cancelled, out, status, done = std::move(done)] {
           if (path->owner == nullptr) return;
-          path->owner->QueueOf(queue).running = false;
+          path->owner->StateOf(queue).running = false;
           path->owner->ScheduleNext(queue);
           done(status, *out);
         });

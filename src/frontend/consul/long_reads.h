@@ -31,29 +31,29 @@ class LongReads {
  public:
   using Done = std::function<void(const Status&, Output&)>;
 
-  explicit LongReads(Group& group);
+  explicit LongReads(GroupClient& group);
   ~LongReads();
 
   // Returns true if no read runs in the lane or waits for it.
   bool IsIdle(RenderQueue queue) const;
   // Calls `turn` later, after all earlier reads of the lane have finished. `turn` may call Start once.
-  void Await(RenderQueue queue, std::function<void()> turn);
+  void Enqueue(RenderQueue queue, std::function<void()> on_turn);
   // Runs `render` in the background, and then calls `done`. Setting `*cancelled` stops the renderer early.
   // REQUIRES that the lane is idle, or that it is the caller's turn.
   void Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done);
 
  private:
-  struct Queue {
+  struct QueueState {
     std::list<std::function<void()>> waiting;
     bool running = false;
   };
   struct ReturnPath;
 
-  Queue& QueueOf(RenderQueue queue) { return queues_.at(static_cast<std::size_t>(queue)); }
+  QueueState& StateOf(RenderQueue queue) { return queues_.at(static_cast<std::size_t>(queue)); }
   void ScheduleNext(RenderQueue queue);
 
-  Group& group_;
-  std::array<Queue, 2> queues_;
+  GroupClient& group_;
+  std::array<QueueState, 2> queues_;
   const std::shared_ptr<ReturnPath> return_path_;
 };
 

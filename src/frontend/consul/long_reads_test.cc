@@ -20,30 +20,30 @@ class ConsulLongReadTest : public testing::Test {
  protected:
   ConsulLongReadTest() {
     for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, '\0'));
-    world.Apply({Op(Verb::kSet, Node{.name = "slow", .address = std::string(500, 'a') + "z"})});
+    server.Apply({Op(Verb::kSet, Node{.name = "slow", .address = std::string(500, 'a') + "z"})});
   }
-  void Set(const std::string& key, std::string value) { world.Apply({Op(Verb::kSet, Entry{key, std::move(value)})}); }
+  void Set(const std::string& key, std::string value) { server.Apply({Op(Verb::kSet, Entry{key, std::move(value)})}); }
   TestExchange& Open(const std::string& line, std::string body = {}) {
-    world.Open(&exchanges.emplace_back(), line, std::move(body));
-    world.member.executor.RunDue();
+    server.Open(&exchanges.emplace_back(), line, std::move(body));
+    server.member.executor.RunDue();
     return exchanges.back();
   }
   std::ptrdiff_t ResponseCount() const {
-    return std::ranges::count_if(exchanges, [](const TestExchange& one) { return one.result.has_value(); });
+    return std::ranges::count_if(exchanges, [](const TestExchange& exchange) { return exchange.result.has_value(); });
   }
 
-  TestApi world;
+  TestApi server;
   std::list<TestExchange> exchanges;
 };
 
 TEST_F(ConsulLongReadTest, ListShowsTheStateAtItsStartAlthoughTheRecordsAreReplaced) {
-  const net::HttpResponse before = world.RoundTrip(kLongList);
+  const net::HttpResponse before = server.RoundTrip(kLongList);
   const TestExchange& list = Open(kLongList);
-  ASSERT_EQ(world.background.size(), 1U);
+  ASSERT_EQ(server.background.size(), 1U);
   Set("big/0", "changed");
-  world.Apply({Op(Verb::kDeleteTree, Entry{"big/"})});
+  server.Apply({Op(Verb::kDeleteTree, Entry{"big/"})});
   for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, 'x'));  // reuses freed memory
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_TRUE(list.result->body == before.body);
   EXPECT_EQ(list.result->headers, before.headers);
 }
@@ -64,15 +64,15 @@ TEST_F(ConsulLongReadTest, RendererMayOutliveTheApiAndTheStore) {
 
 TEST_F(ConsulLongReadTest, ListsRunOneAtATimeAndPatternsDoNotDelayThem) {
   const TestExchange& slow = Open(kSlowFilter);
-  ASSERT_EQ(world.background.size(), 1U);
-  const std::function<void()> matching = std::move(world.background.front());
-  world.background.clear();
+  ASSERT_EQ(server.background.size(), 1U);
+  const std::function<void()> matching = std::move(server.background.front());
+  server.background.clear();
   for (int client = 0; client < 3; ++client) Open(kLongList);
-  EXPECT_EQ(world.background.size(), 1U);
-  world.RunUntilIdle();
+  EXPECT_EQ(server.background.size(), 1U);
+  server.RunUntilIdle();
   EXPECT_EQ(ResponseCount(), 3);
   matching();
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_THAT(slow.result->body, HasSubstr(R"("Node":"slow")"));
 }
 
@@ -82,80 +82,80 @@ TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
   running.handler.reset();
   queued.handler.reset();
   starved.has_capacity = false;
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_EQ(ResponseCount(), 1);
   starved.has_capacity = true;
   starved.on_capacity();
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_TRUE(starved.result->body == last.result->body);
 }
 
 TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
   Open(kLongList);
-  const int proposals = world.member.group.proposals;
+  const int proposals = server.member.group.proposals;
   const TestExchange& txn =
       Open("PUT txn", R"([{"KV":{"Verb":"cas","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
   EXPECT_FALSE(txn.result);
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_EQ(txn.result->status, 200);
   EXPECT_THAT(txn.result->body, HasSubstr("big/4"));
-  EXPECT_EQ(world.member.group.proposals, proposals + 1);
+  EXPECT_EQ(server.member.group.proposals, proposals + 1);
 }
 
 TEST_F(ConsulLongReadTest, TransactionThatReadsMuchIsProposedOnlyWithSpaceForItsAnswer) {
-  const int proposals = world.member.group.proposals;
+  const int proposals = server.member.group.proposals;
   TestExchange txn;
   txn.has_capacity = false;
-  world.Open(&txn, "PUT txn", R"([{"KV":{"Verb":"set","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
-  world.RunUntilIdle();
-  ASSERT_EQ(world.member.group.proposals, proposals);
+  server.Open(&txn, "PUT txn", R"([{"KV":{"Verb":"set","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
+  server.RunUntilIdle();
+  ASSERT_EQ(server.member.group.proposals, proposals);
   txn.has_capacity = true;
   txn.on_capacity();
   EXPECT_GE(txn.reserved, 2'000'000U);
   txn.has_capacity = false;  // Its own reservation may have filled the port.
-  world.RunUntilIdle();
+  server.RunUntilIdle();
   ASSERT_TRUE(txn.result);
   EXPECT_THAT(txn.result->body, HasSubstr("big/4"));
 }
 
 TEST_F(ConsulLongReadTest, EventFiredWhileTheListIsBuiltIsNotMissed) {
-  world.Apply({Op(Verb::kSet, Event{"1", "old", "", std::string(300, 'x')})});
+  server.Apply({Op(Verb::kSet, Event{"1", "old", "", std::string(300, 'x')})});
   const TestExchange& list = Open("GET event/list?index=1");
-  ASSERT_EQ(world.background.size(), 1U);
-  world.Apply({Op(Verb::kSet, Event{"2", "new"})});
-  world.RunUntilIdle();
+  ASSERT_EQ(server.background.size(), 1U);
+  server.Apply({Op(Verb::kSet, Event{"2", "new"})});
+  server.RunUntilIdle();
   ASSERT_TRUE(list.result);
   EXPECT_THAT(list.result->body, HasSubstr(R"("Name":"new")"));
 }
 
 TEST_F(ConsulLongReadTest, LongInvalidPatternIsStillRefused) {
-  const net::HttpResponse response = world.RoundTrip("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
+  const net::HttpResponse response = server.RoundTrip("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
   EXPECT_EQ(response.status, 500);
   EXPECT_THAT(response.body, HasSubstr("Failed to compile regular expression"));
 }
 
 TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
-  world.clock.step_ns = 1'000'000;
-  for (int client = 0; client < 100; ++client) world.Open(&exchanges.emplace_back(), "GET kv/?keys&stale");
+  server.clock.step_ns = 1'000'000;
+  for (int client = 0; client < 100; ++client) server.Open(&exchanges.emplace_back(), "GET kv/?keys&stale");
   TestExchange small;
-  world.Open(&small, "GET kv/absent?stale");
+  server.Open(&small, "GET kv/absent?stale");
   EXPECT_TRUE(small.result);
-  for (std::ptrdiff_t before = 0; before < 100; world.member.executor.RunFirst()) {
+  for (std::ptrdiff_t before = 0; before < 100; server.member.executor.RunFirst()) {
     ASSERT_LE(ResponseCount() - std::exchange(before, ResponseCount()), 5);
   }
 }
 
 TEST(ConsulWaitsTest, PrefixQueryIsWokenByEachChangeOfTheSameKey) {
-  TestApi world;
+  TestApi server;
   TestExchange unrelated;
-  world.Open(&unrelated, "GET kv/z?keys&index=999");
+  server.Open(&unrelated, "GET kv/z?keys&index=999");
   for (const std::string& value : Numbered(2, "#")) {
     TestExchange query;
-    world.Open(&query, "GET kv/a/?keys&index=" + std::to_string(world.member.machine->revision()));
-    world.RunUntilIdle();
+    server.Open(&query, "GET kv/a/?keys&index=" + std::to_string(server.member.machine->revision()));
+    server.RunUntilIdle();
     EXPECT_FALSE(query.result);
-    world.Apply({Op(Verb::kSet, Entry{"a", value}), Op(Verb::kSet, Entry{"a/b", value})});
-    world.RunUntilIdle();
+    server.Apply({Op(Verb::kSet, Entry{"a", value}), Op(Verb::kSet, Entry{"a/b", value})});
+    server.RunUntilIdle();
     EXPECT_TRUE(query.result);
   }
 }
@@ -166,65 +166,65 @@ std::string RegistrationWithTag(const std::string& tag, std::size_t checks) {
 }
 
 TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) {
-  TestApi world;
+  TestApi server;
   const std::string large(kCopiedTagBytesMax, 'x');
-  ASSERT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 1)).status, 200);
-  EXPECT_TRUE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
+  ASSERT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 1)).status, 200);
+  EXPECT_TRUE(HasLinkedTags(*server.store().Find<Check>(NodeScopedKey("n1", "c0"))));
   for (const std::string& tag : {large, std::string("small")}) {
     const std::string shown = R"("ServiceTags":[")" + tag + "\"]";
     for (const char* path : {"health/service/fat?filter=Checks.ServiceTags+is+not+empty", "health/checks/fat",
                              "health/node/n1", "health/state/any", "agent/checks", "agent/health/service/id/fat"}) {
-      EXPECT_THAT(world.RoundTrip(std::string("GET ") + path).body, HasSubstr(shown)) << path;
+      EXPECT_THAT(server.RoundTrip(std::string("GET ") + path).body, HasSubstr(shown)) << path;
     }
-    EXPECT_THAT(world.RoundTrip("PUT txn", R"([{"Check":{"Verb":"get","Check":{"Node":"n1","CheckID":"c0"}}}])").body,
+    EXPECT_THAT(server.RoundTrip("PUT txn", R"([{"Check":{"Verb":"get","Check":{"Node":"n1","CheckID":"c0"}}}])").body,
                 HasSubstr(shown));
-    world.Apply({Op(Verb::kSet, Service{"n1", "fat", "fat", {"small"}})});
-    for (const std::string& topic : {TopicOf(About::kChecks), TopicOf(About::kNodeChecks, "n1")})
-      EXPECT_EQ(IndexOf(world.store(), topic), IndexOf(world.store(), TopicOf(About::kServices)));
+    server.Apply({Op(Verb::kSet, Service{"n1", "fat", "fat", {"small"}})});
+    for (const std::string& topic : {TopicOf(TopicKind::kChecks), TopicOf(TopicKind::kNodeChecks, "n1")})
+      EXPECT_EQ(IndexOf(server.store(), topic), IndexOf(server.store(), TopicOf(TopicKind::kServices)));
   }
 }
 
 TEST(ConsulTagsTest, BelowTheLevelALargeProductIsRefusedBeforeItIsProposed) {
-  TestApi world(kLinkedTagsLevel - 1);
+  TestApi server(kLinkedTagsLevel - 1);
   const std::string large(100'000, 'x');
-  EXPECT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
-  EXPECT_FALSE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
-  const int proposals = world.member.group.proposals;
-  EXPECT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
+  EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
+  EXPECT_FALSE(HasLinkedTags(*server.store().Find<Check>(NodeScopedKey("n1", "c0"))));
+  const int proposals = server.member.group.proposals;
+  EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
   const std::string checks =
       Repeated(50, R"({"Check":{"Verb":"set","Check":{"Node":"n1","Name":"#","ServiceID":"fat"}}})");
-  EXPECT_EQ(world.RoundTrip("PUT txn", "[" + checks + "]").status, 413);
-  EXPECT_EQ(world.member.group.proposals, proposals);
+  EXPECT_EQ(server.RoundTrip("PUT txn", "[" + checks + "]").status, 413);
+  EXPECT_EQ(server.member.group.proposals, proposals);
 }
 
 TEST(ConsulTagsTest, OverlongLengthPrefixIsStoredInItsShortestForm) {
-  Packed packed = Pack(Service{.tags = {"tag"}});
+  PackedRecord packed = Pack(Service{.tags = {"tag"}});
   const std::string shortest = packed.bytes;
   packed.bytes.replace(packed.bytes.find("\x03tag"), 1, std::string("\x83\x00", 2));
   EXPECT_EQ(Pack(Unpack<Service>(packed).value()).bytes, shortest);
 }
 
 TEST(ConsulLimitsTest, FailuresThatQuoteALargeRecordStopTheList) {
-  TestApi world;
-  world.Apply({Op(Verb::kSet, Node{"n", "id", std::string(1 << 20, 'a')}),
+  TestApi server;
+  server.Apply({Op(Verb::kSet, Node{"n", "id", std::string(1 << 20, 'a')}),
                Op(Verb::kSet, Check{"n", kSerfHealth, "", kPassing})});
-  EXPECT_EQ(world.Apply(Operations(1'000, Op(Verb::kSet, Node{"n", "other"}))).failures.size(), 65U);
+  EXPECT_EQ(server.Apply(Operations(1'000, Op(Verb::kSet, Node{"n", "other"}))).failures.size(), 65U);
 }
 
 TEST(ConsulLimitsTest, TemplateIsRefusedIfItCouldGrowBeyondItsLimit) {
   PreparedQuery query{.template_type = "name_prefix_match", .service = Repeated(1'024, "${name.full}", "")};
   const std::string longest(kNameBytesMax, 'n');
-  EXPECT_TRUE(CheckTemplate(query).ok());
+  EXPECT_TRUE(ValidateTemplate(query).ok());
   EXPECT_TRUE(FillTemplate(query, longest).ok());
   query.near = "${name.full}";
-  EXPECT_THAT(CheckTemplate(query).message(), HasSubstr("1,024 placeholders"));
+  EXPECT_THAT(ValidateTemplate(query).message(), HasSubstr("1,024 placeholders"));
   EXPECT_TRUE(FillTemplate(query, "short").ok());  // An earlier version may have stored it.
   EXPECT_THAT(FillTemplate(query, longest).status().message(), HasSubstr("at most 1 MiB"));
 }
 
 TEST(ConsulLimitsTest, TemplateIsRefusedIfItsRegexpIsTooComplex) {
   const auto accepts = [](std::string regexp) {
-    return CheckTemplate({.template_type = "name_prefix_match", .regexp = std::move(regexp)}).ok();
+    return ValidateTemplate({.template_type = "name_prefix_match", .regexp = std::move(regexp)}).ok();
   };
   EXPECT_TRUE(accepts(R"(^geo-db-(.{1,63})-([a-z0-9-]{1,63})\.([^\-]+?)$)"));
   EXPECT_FALSE(accepts("(.?){900}"));

@@ -19,7 +19,7 @@ inline constexpr std::size_t kNameBytesMax = 1'024;  // names and ids are copied
 
 struct AclOptions {
   bool enabled = false;
-  bool allow = true;  // what no rule speaks of
+  bool default_allow = true;  // what no rule speaks of
   bool key_list_policy = false;
   std::string master_token, default_token;
 };
@@ -35,7 +35,7 @@ struct Options {
   std::uint64_t txn_bytes_max = 512 << 10;
   std::uint64_t txn_operations_max = 128;
   AclOptions acl;
-  bool removes_members = false;  // by /v1/operator; not those of a space
+  bool can_remove_members = false;  // by /v1/operator; not those of a space
 };
 
 }  // namespace quorate::frontend::consul

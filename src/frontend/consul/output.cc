@@ -7,17 +7,17 @@
 namespace quorate::frontend::consul {
 namespace {
 
-bool NeedsNoEscape(char letter) {
-  return letter >= ' ' && letter <= '~' && letter != '"' && letter != '\\' && letter != '<' && letter != '>' &&
-         letter != '&';
+bool NeedsNoEscape(char ch) {
+  return ch >= ' ' && ch <= '~' && ch != '"' && ch != '\\' && ch != '<' && ch != '>' &&
+         ch != '&';
 }
 
 // Returns how many bytes its first character has.
 std::size_t AppendEscaped(std::string_view text, std::string* out) {
-  constexpr std::string_view kShort = "\"\\\n\r\t", kLetters = "\"\\nrt";
+  constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt";
   const json::Utf8 first = json::DecodeUtf8(text);
-  if (const std::size_t at = kShort.find(text[0]); at != std::string_view::npos) {
-    *out += {'\\', kLetters[at]};
+  if (const std::size_t at = kEscaped.find(text[0]); at != std::string_view::npos) {
+    *out += {'\\', kEscapeLetters[at]};
   } else if (!first.valid || first.code < 0x7f || first.code == 0x2028 || first.code == 0x2029) {
     out->append("\\u").append(HexOf(std::string{static_cast<char>(first.code >> 8), static_cast<char>(first.code)}));
   } else {
@@ -41,18 +41,18 @@ Output& Output::Raw(Name name, std::string_view json) {
 }
 
 Output& Output::Object(Name name) {
-  open_ += '}';
+  pending_brackets_ += '}';
   return Raw(name, "{");
 }
 
 Output& Output::Array(Name name) {
-  open_ += ']';
+  pending_brackets_ += ']';
   return Raw(name, "[");
 }
 
 Output& Output::End() {
-  text_ += open_.back();
-  open_.pop_back();
+  text_ += pending_brackets_.back();
+  pending_brackets_.pop_back();
   return *this;
 }
 
@@ -88,14 +88,14 @@ Output& Output::Base64(Name name, std::string_view bytes) {
   return *this;
 }
 
-Output& Output::List(Name name, const Texts& texts, std::string_view if_empty) {
-  if (texts.empty()) return Raw(name, if_empty);
+Output& Output::List(Name name, const Strings& strings, std::string_view if_empty) {
+  if (strings.empty()) return Raw(name, if_empty);
   Array(name);
-  for (const std::string& text : texts) Text({}, text);
+  for (const std::string& text : strings) Text({}, text);
   return End();
 }
 
-Output& Output::Tags(Name name, const TextList& tags, std::string_view if_empty) {
+Output& Output::Tags(Name name, const PackedStrings& tags, std::string_view if_empty) {
   if (tags.empty() || full()) return Raw(name, if_empty);
   Array(name);
   for (const std::string_view tag : tags) Text({}, tag);
@@ -110,11 +110,11 @@ Output& Output::Map(Name name, const Pairs& pairs, std::string_view if_empty) {
 }
 
 std::string Output::Take() {
-  while (!open_.empty()) End();
+  while (!pending_brackets_.empty()) End();
   return std::move(text_);
 }
 
-bool Output::Spend(std::uint64_t work) {
+bool Output::ChargeWork(std::uint64_t work) {
   if (budgeted_) {
     stopped_ = stopped_ || work > bytes_max_;
     if (!stopped_) bytes_max_ -= work;
@@ -126,8 +126,8 @@ bool Output::Spend(std::uint64_t work) {
 
 void Output::Indent() {
   if (full()) return;
-  const std::string whole = Take();
-  const std::string_view json = whole;
+  const std::string compact = Take();
+  const std::string_view json = compact;
   text_.clear();
   std::size_t depth = 0;
   char last = ' ';

@@ -29,13 +29,13 @@ class Output {
 
   Output& Raw(Name name, std::string_view json);
   Output& Text(Name name, std::string_view text);
-  Output& TextIfAny(Name name, std::string_view text) { return text.empty() ? *this : Text(name, text); }
-  Output& Flag(Name name, bool value) { return Raw(name, value ? "true" : "false"); }
+  Output& TextIfNotEmpty(Name name, std::string_view text) { return text.empty() ? *this : Text(name, text); }
+  Output& Bool(Name name, bool value) { return Raw(name, value ? "true" : "false"); }
   Output& Number(Name name, std::uint64_t value);
   Output& Signed(Name name, std::int64_t value);
   Output& Base64(Name name, std::string_view bytes);  // null if empty
-  Output& List(Name name, const Texts& texts, std::string_view if_empty = "[]");
-  Output& Tags(Name name, const TextList& tags, std::string_view if_empty = "[]");
+  Output& List(Name name, const Strings& strings, std::string_view if_empty = "[]");
+  Output& Tags(Name name, const PackedStrings& tags, std::string_view if_empty = "[]");
   Output& Map(Name name, const Pairs& pairs, std::string_view if_empty = "null");
   template <class Record>
   Output& Indexes(const Record& record) {
@@ -44,7 +44,7 @@ class Output {
 
   // Reports work that adds no output, before it is done. One unit costs about as much as writing one byte. If the
   // result is false, the output is full and the work must be skipped.
-  bool Spend(std::uint64_t work);
+  bool ChargeWork(std::uint64_t work);
   // Ends what is open, and reformats the text with line breaks and indentation.
   void Indent();
 
@@ -53,7 +53,7 @@ class Output {
 
  private:
   std::string text_;
-  std::string open_;  // the brackets that are owed
+  std::string pending_brackets_;  // the brackets that are owed
   std::size_t bytes_max_ = 256 << 20;
   const std::atomic<bool>* cancelled_ = nullptr;
   bool budgeted_ = false, stopped_ = false;

@@ -19,23 +19,23 @@ Record WithIndexes(Value json, Record record) {
 }
 
 // Go's client sends some under two names.
-std::uint64_t EitherDuration(Value json, const char* name, const char* other) {
-  return std::max(json[name].Duration(), json[other].Duration());
+std::uint64_t EitherDuration(Value json, const char* name, const char* alias) {
+  return std::max(json[name].Duration(), json[alias].Duration());
 }
 
-Definition ParseDefinition(Value json) {
+CheckDefinition ParseDefinition(Value json) {
   for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "UDP", "H2PING", "OSService"}) {
     if (!json[name] || json[name].raw() == "\"\"" || json[name].raw() == "[]") continue;
     json.Fail(std::string("quorate runs no scripts, and no check with ") + name +
               ": use HTTP, TCP, GRPC, TTL or an alias");
   }
-  Definition how{.http = json["HTTP"].Text(),
+  CheckDefinition definition{.http = json["HTTP"].Text(),
                  .method = json["Method"].Text(),
                  .body = json["Body"].Text(),
-                 .tls_skip_verify = json["TLSSkipVerify"].Flag(),
+                 .tls_skip_verify = json["TLSSkipVerify"].Bool(),
                  .tcp = json["TCP"].Text(),
                  .grpc = json["GRPC"].Text(),
-                 .grpc_tls = json["GRPCUseTLS"].Flag(),
+                 .grpc_tls = json["GRPCUseTLS"].Bool(),
                  .alias_node = json["AliasNode"].Text(),
                  .alias_service = json["AliasService"].Text(),
                  .interval_ns = EitherDuration(json, "Interval", "IntervalDuration"),
@@ -43,35 +43,35 @@ Definition ParseDefinition(Value json) {
                  .ttl_ns = json["TTL"].Duration(),
                  .deregister_after_ns =
                      EitherDuration(json, "DeregisterCriticalServiceAfter", "DeregisterCriticalServiceAfterDuration"),
-                 .success_before = json["SuccessBeforePassing"].Number(),
-                 .failures_before = json["FailuresBeforeCritical"].Number(),
+                 .successes_before_passing = json["SuccessBeforePassing"].Number(),
+                 .failures_before_critical = json["FailuresBeforeCritical"].Number(),
                  .output_max = json["OutputMaxSize"].Number()};
   for (const auto& [name, values] : json["Header"].Members()) {
     if (name.size() > kMetaKeyBytesMax) {
       json.Fail("the name of a header is too long");
       break;
     }
-    for (std::string& value : values.List()) how.header.push_back({name, std::move(value)});
+    for (std::string& value : values.List()) definition.header.push_back({name, std::move(value)});
   }
   if (std::string name = ParseName(json["TLSServerName"]);
-      !name.empty() && (how.grpc_tls || Lower(how.http).starts_with("https:")))
-    how.header.push_back({kServerNameField, std::move(name)});
-  return how;
+      !name.empty() && (definition.grpc_tls || Lower(definition.http).starts_with("https:")))
+    definition.header.push_back({kServerNameField, std::move(name)});
+  return definition;
 }
 
-Status CheckDefinition(const Definition& how) {
-  const auto invalid = [](const std::string& why) { return BadRequest("Invalid check: " + why); };
-  const bool calls = !how.http.empty() || !how.tcp.empty() || !how.grpc.empty();
-  const bool alias = !how.alias_node.empty() || !how.alias_service.empty();
-  if (how.interval_ns != 0 && how.ttl_ns != 0) return invalid("Interval and TTL cannot both be specified");
-  if (calls && how.interval_ns == 0) return invalid("Interval must be > 0 for Script, HTTP, or TCP checks");
-  if (calls && alias) return invalid("Interval cannot be set for Alias checks");
-  if (alias && how.ttl_ns != 0) return invalid("TTL must be not be set for Alias checks");
-  if (!calls && !alias && how.ttl_ns == 0) return invalid("TTL must be > 0 for TTL checks");
-  return how.output_max < 0 ? invalid("MaxOutputMaxSize must be positive") : Status();
+Status ValidateDefinition(const CheckDefinition& definition) {
+  const auto invalid = [](const std::string& reason) { return BadRequest("Invalid check: " + reason); };
+  const bool is_probe = !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
+  const bool alias = !definition.alias_node.empty() || !definition.alias_service.empty();
+  if (definition.interval_ns != 0 && definition.ttl_ns != 0) return invalid("Interval and TTL cannot both be specified");
+  if (is_probe && definition.interval_ns == 0) return invalid("Interval must be > 0 for Script, HTTP, or TCP checks");
+  if (is_probe && alias) return invalid("Interval cannot be set for Alias checks");
+  if (alias && definition.ttl_ns != 0) return invalid("TTL must be not be set for Alias checks");
+  if (!is_probe && !alias && definition.ttl_ns == 0) return invalid("TTL must be > 0 for TTL checks");
+  return definition.output_max < 0 ? invalid("MaxOutputMaxSize must be positive") : Status();
 }
 
-void RefuseTenants(Value json) {
+void RejectNonDefaultTenant(Value json) {
   for (const char* field : {"Namespace", "Partition"}) {
     if (!IsDefaultTenant(json[field].Text())) json.Fail(std::string("quorate has only the default ") + field);
   }
@@ -84,48 +84,48 @@ Check ParseFlatCheck(Value json) {
               .notes = json["Notes"].Text(),
               .service_id = ParseName(json["ServiceID"]),
               .definition = ParseDefinition(json),
-              .hidden = true};
+              .definition_hidden = true};
   if (std::string id = ParseName(json["CheckID"]); check.id.empty()) check.id = std::move(id);
-  check.type = TypeOf(check.definition);
-  RefuseTenants(json);
-  json.NoOthers({"Token", "Shell", "FailuresBeforeWarning", "DisableRedirects"});
+  check.type = CheckTypeOf(check.definition);
+  RejectNonDefaultTenant(json);
+  json.RejectUnknownFields({"Token", "Shell", "FailuresBeforeWarning", "DisableRedirects"});
   return check;
 }
 
-Status CheckAgentService(const Service& service) {
+Status ValidateAgentService(const Service& service) {
   if (service.name.empty()) return BadRequest("Missing service name");
-  if (IsAnyAddress(service.address)) return BadRequest("Invalid service address");
+  if (IsWildcardAddress(service.address)) return BadRequest("Invalid service address");
   if (service.weight_passing < 1) return BadRequest("Invalid Weights: Passing must be greater than 0");
   if (service.weight_warning < 0) return BadRequest("Invalid Weights: Warning must be greater or equal than 0");
   if (std::max(service.weight_passing, service.weight_warning) > kWeightMax)
     return BadRequest("Invalid Weights: DNS Weight must be between 0 and 65535");
-  const std::string fault = FaultOfMeta(service.meta);
-  return fault.empty() ? Status() : BadRequest("Invalid Service Meta: " + fault);
+  const std::string error = ValidateMeta(service.meta);
+  return error.empty() ? Status() : BadRequest("Invalid Service Meta: " + error);
 }
 
-void TagOwnAddress(Service* service) {
+void AddDefaultTaggedAddresses(Service* service) {
   const std::string family = IpFamilyOf(service->address);
   if (family.empty()) return;
-  std::vector<TaggedAddress>& all = service->tagged_addresses;
+  std::vector<TaggedAddress>& addresses = service->tagged_addresses;
   for (const std::string& tag : {"lan_" + family, "wan_" + family}) {
-    const auto at = std::ranges::lower_bound(all, tag, {}, &TaggedAddress::tag);
-    if (at == all.end() || at->tag != tag) all.insert(at, {tag, service->address, service->port});
+    const auto it = std::ranges::lower_bound(addresses, tag, {}, &TaggedAddress::tag);
+    if (it == addresses.end() || it->tag != tag) addresses.insert(it, {tag, service->address, service->port});
   }
 }
 
-Texts ParseLinks(Value json) {
-  Texts links;
+Strings ParseLinks(Value json) {
+  Strings links;
   for (const Value& link : json.Items())
-    links.push_back(link["ID"].Text().empty() ? kByName + link["Name"].Text() : link["ID"].Text());
+    links.push_back(link["ID"].Text().empty() ? kLinkByNamePrefix + link["Name"].Text() : link["ID"].Text());
   return links;
 }
 
 Grants ParseGrants(Value json) {
   Grants grants{ParseLinks(json["Policies"])};
-  for (const Value& one : json["ServiceIdentities"].Items())
-    grants.services.push_back({one["ServiceName"].Text(), one["Datacenters"].List()});
-  for (const Value& one : json["NodeIdentities"].Items())
-    grants.nodes.push_back({one["NodeName"].Text(), {one["Datacenter"].Text()}});
+  for (const Value& identity : json["ServiceIdentities"].Items())
+    grants.services.push_back({identity["ServiceName"].Text(), identity["Datacenters"].List()});
+  for (const Value& identity : json["NodeIdentities"].Items())
+    grants.nodes.push_back({identity["NodeName"].Text(), {identity["Datacenter"].Text()}});
   return grants;
 }
 
@@ -138,7 +138,7 @@ std::string ParseName(Value json) {
   return {};
 }
 
-std::vector<Value> ChecksIn(Value json) {
+std::vector<Value> CheckValuesOf(Value json) {
   constexpr std::size_t kChecksMax = 1'024;
   std::vector<Value> checks = json["Checks"].Items();
   if (checks.size() <= kChecksMax) return checks;
@@ -156,7 +156,7 @@ Session ParseSession(Value json) {
                   .name = json["Name"].Text(),
                   .node = ParseName(json["Node"]),
                   .lock_delay_ns = json["LockDelay"].Duration(),
-                  .deletes = json["Behavior"].Text() == "delete",
+                  .deletes_keys = json["Behavior"].Text() == "delete",
                   .ttl = json["TTL"].Text(),
                   .node_checks = json["NodeChecks"].List(),
                   .checks = json["Checks"].List()};
@@ -179,9 +179,9 @@ Service ParseService(Value json) {
                   .address = json["Address"].Text(),
                   .port = json["Port"].Number(),
                   .meta = json["Meta"].Map(),
-                  .tag_override = json["EnableTagOverride"].Flag()};
-  for (const auto& [tag, at] : json["TaggedAddresses"].Members())
-    service.tagged_addresses.push_back({tag, at["Address"].Text(), at["Port"].Number()});
+                  .tag_override = json["EnableTagOverride"].Bool()};
+  for (const auto& [tag, address] : json["TaggedAddresses"].Members())
+    service.tagged_addresses.push_back({tag, address["Address"].Text(), address["Port"].Number()});
   // Go's client sends zeros where nobody has chosen any.
   if (const Value weights = json["Weights"]; weights["Passing"].Number() > 0 && weights["Warning"].Number() >= 0) {
     service.weight_passing = weights["Passing"].Number();
@@ -191,7 +191,7 @@ Service ParseService(Value json) {
 }
 
 // Connect.Native asks for no proxy: such a service is found like any other, and is refused when it wants certificates.
-void RefuseMesh(Value service) {
+void RejectMeshFields(Value service) {
   const std::string kind = service["Kind"].Text();
   if ((!kind.empty() && kind != "typical") || service["Connect"]["SidecarService"]) {
     service.Fail("quorate has no service mesh: leave Kind and Connect out");
@@ -210,17 +210,17 @@ Check ParseCheck(Value json) {
 }
 
 PreparedQuery ParseQuery(Value json) {
-  const Value form = json["Template"], service = json["Service"];
+  const Value template_json = json["Template"], service = json["Service"];
   return WithIndexes(json, PreparedQuery{.id = json["ID"].Text(),
                                          .name = ParseName(json["Name"]),
                                          .session = json["Session"].Text(),
                                          .token = json["Token"].Text(),
-                                         .template_type = form["Type"].Text(),
-                                         .regexp = form["Regexp"].Text(),
-                                         .remove_empty_tags = form["RemoveEmptyTags"].Flag(),
+                                         .template_type = template_json["Type"].Text(),
+                                         .regexp = template_json["Regexp"].Text(),
+                                         .remove_empty_tags = template_json["RemoveEmptyTags"].Bool(),
                                          .service = service["Service"].Text(),
                                          .near = service["Near"].Text(),
-                                         .only_passing = service["OnlyPassing"].Flag(),
+                                         .only_passing = service["OnlyPassing"].Bool(),
                                          .tags = service["Tags"].List(),
                                          .ignored_checks = service["IgnoreCheckIDs"].List(),
                                          .node_meta = service["NodeMeta"].Map(),
@@ -244,7 +244,7 @@ Token ParseToken(Value json) {
   const std::string rules = json["Rules"].Text();
   return WithIndexes(json, Token{json["AccessorID"].Text(), json["SecretID"].Text(), json["Description"].Text(),
                                  ParseGrants(json), ParseLinks(json["Roles"]), rules.empty() ? "" : "client", rules,
-                                 json["Local"].Flag(), json["CreateTime"].Time(), json["ExpirationTime"].Time()});
+                                 json["Local"].Bool(), json["CreateTime"].Time(), json["ExpirationTime"].Time()});
 }
 
 Result<Registration> ParseAgentService(std::string_view body) {
@@ -257,20 +257,20 @@ Result<Registration> ParseAgentService(std::string_view body) {
     service.weight_warning = weights["Warning"].Number();
   }
   std::vector<Check> checks{ParseFlatCheck(in["Check"])};
-  if (Pack(checks[0]).bytes == Pack(Check{.hidden = true}).bytes) checks.clear();
-  for (const Value& check : ChecksIn(in.root())) checks.push_back(ParseFlatCheck(check));
-  RefuseMesh(in.root());
-  RefuseTenants(in.root());
-  in.root().NoOthers({"Token", "Proxy", "Locality"});
+  if (Pack(checks[0]).bytes == Pack(Check{.definition_hidden = true}).bytes) checks.clear();
+  for (const Value& check : CheckValuesOf(in.root())) checks.push_back(ParseFlatCheck(check));
+  RejectMeshFields(in.root());
+  RejectNonDefaultTenant(in.root());
+  in.root().RejectUnknownFields({"Token", "Proxy", "Locality"});
   RETURN_IF_ERROR(in.status());
-  RETURN_IF_ERROR(CheckAgentService(service));
-  TagOwnAddress(&service);
-  for (std::size_t at = 0; at < checks.size(); ++at) {
-    Check& check = checks[at];
-    RETURN_IF_ERROR(CheckDefinition(check.definition));
+  RETURN_IF_ERROR(ValidateAgentService(service));
+  AddDefaultTaggedAddresses(&service);
+  for (std::size_t i = 0; i < checks.size(); ++i) {
+    Check& check = checks[i];
+    RETURN_IF_ERROR(ValidateDefinition(check.definition));
     if (check.status.empty()) check.status = kCritical;
-    if (!IsStatus(check.status)) return BadRequest("Status for checks must 'passing', 'warning', 'critical'");
-    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? ":" + std::to_string(at + 1) : "");
+    if (!IsValidCheckStatus(check.status)) return BadRequest("Status for checks must 'passing', 'warning', 'critical'");
+    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? ":" + std::to_string(i + 1) : "");
     if (check.name.empty()) check.name = "Service '" + service.name + "' check";
     check.service_id = service.id;
     check.service_name = service.name;
@@ -285,38 +285,38 @@ Result<Check> ParseAgentCheck(std::string_view body) {
   if (check.name.empty()) return BadRequest("Missing check name");
   if (check.id.empty()) check.id = check.name;
   if (check.status.empty()) check.status = kCritical;
-  if (!IsStatus(check.status)) return BadRequest("Bad check status");
-  RETURN_IF_ERROR(CheckDefinition(check.definition));
+  if (!IsValidCheckStatus(check.status)) return BadRequest("Bad check status");
+  RETURN_IF_ERROR(ValidateDefinition(check.definition));
   return check;
 }
 
-Pairs HeaderOf(const Definition& definition) {
+Pairs HeaderOf(const CheckDefinition& definition) {
   Pairs header = definition.header;
   std::erase_if(header, [](const Pair& field) { return field.name == kServerNameField; });
   return header;
 }
 
-std::string ServerNameOf(const Definition& definition) {
+std::string ServerNameOf(const CheckDefinition& definition) {
   const auto found = std::ranges::find(definition.header, kServerNameField, &Pair::name);
   return found == definition.header.end() ? "" : found->value;
 }
 
-std::string FaultOfMeta(const Pairs& meta) {
+std::string ValidateMeta(const Pairs& meta) {
   if (meta.size() > kMetaPairsMax) return "Node metadata cannot contain more than 64 key/value pairs";
   for (const Pair& pair : meta) {
-    const auto fault = [&pair](const char* why) {
-      return "Couldn't load metadata pair ('" + pair.name + "', '" + pair.value + "'): " + why;
+    const auto error = [&pair](const char* reason) {
+      return "Couldn't load metadata pair ('" + pair.name + "', '" + pair.value + "'): " + reason;
     };
-    if (pair.name.empty()) return fault("Key cannot be blank");
-    if (!IsPlainName(pair.name)) return fault("Key contains invalid characters");
-    if (pair.name.size() > kMetaKeyBytesMax) return fault("Key is too long (limit: 128 characters)");
-    if (pair.name.starts_with("consul-")) return fault("Key prefix 'consul-' is reserved for internal use");
-    if (pair.value.size() > kMetaValueBytesMax) return fault("Value is too long (limit: 512 characters)");
+    if (pair.name.empty()) return error("Key cannot be blank");
+    if (!IsPlainName(pair.name)) return error("Key contains invalid characters");
+    if (pair.name.size() > kMetaKeyBytesMax) return error("Key is too long (limit: 128 characters)");
+    if (pair.name.starts_with("consul-")) return error("Key prefix 'consul-' is reserved for internal use");
+    if (pair.value.size() > kMetaValueBytesMax) return error("Value is too long (limit: 512 characters)");
   }
   return {};
 }
 
-Status CompleteNode(const Options& options, Node* node) {
+Status NormalizeNode(const Options& options, Node* node) {
   if (node->datacenter.empty()) node->datacenter = options.datacenter;
   if (node->name.empty()) return Error("Must provide node");
   if (node->id.empty() || IsUuid(node->id)) return {};
@@ -324,30 +324,30 @@ Status CompleteNode(const Options& options, Node* node) {
                                      : "Bad node ID: uuid string is wrong length");
 }
 
-Status CompleteService(Service* service) {
+Status NormalizeService(Service* service) {
   if (service->id.empty()) service->id = service->name;
   if (service->name.empty()) return Error("Must provide service name with ID");
-  if (IsAnyAddress(service->address)) return Error("Invalid service address");
-  const std::string fault = FaultOfMeta(service->meta);
-  return fault.empty()
+  if (IsWildcardAddress(service->address)) return Error("Invalid service address");
+  const std::string error = ValidateMeta(service->meta);
+  return error.empty()
              ? Status()
-             : Error("Invalid Service Meta for node " + service->node + " and serviceID " + service->id + ": " + fault);
+             : Error("Invalid Service Meta for node " + service->node + " and serviceID " + service->id + ": " + error);
 }
 
-bool IsAnyAddress(std::string_view address) {
+bool IsWildcardAddress(std::string_view address) {
   return address == "0.0.0.0" || address == "::" || address == "[::]";
 }
 
-bool IsStatus(std::string_view status) {
+bool IsValidCheckStatus(std::string_view status) {
   return status == kPassing || status == kWarning || status == kCritical;
 }
 
-std::string TypeOf(const Definition& definition) {
-  const bool repeats = definition.interval_ns != 0;
-  if (repeats && !definition.grpc.empty()) return "grpc";
-  if (repeats && !definition.http.empty()) return "http";
+std::string CheckTypeOf(const CheckDefinition& definition) {
+  const bool periodic = definition.interval_ns != 0;
+  if (periodic && !definition.grpc.empty()) return "grpc";
+  if (periodic && !definition.http.empty()) return "http";
   if (definition.ttl_ns != 0) return "ttl";
-  if (repeats && !definition.tcp.empty()) return "tcp";
+  if (periodic && !definition.tcp.empty()) return "tcp";
   return definition.alias_node.empty() && definition.alias_service.empty() ? "" : "alias";
 }
 

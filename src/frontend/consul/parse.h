@@ -11,8 +11,8 @@
 namespace quorate::frontend::consul {
 
 std::string ParseName(Value json);
-std::vector<Value> ChecksIn(Value registration);
-void RefuseMesh(Value service);
+std::vector<Value> CheckValuesOf(Value registration);
+void RejectMeshFields(Value service);
 bool IsDefaultTenant(std::string_view name);  // of a namespace or a partition: newer clients may name the only one
 
 Entry ParseEntry(Value json);
@@ -23,7 +23,7 @@ Check ParseCheck(Value json);
 PreparedQuery ParseQuery(Value json);
 Policy ParsePolicy(Value json);
 // A link that has a name and no id comes as kByName and that name.
-inline constexpr char kByName = '=';
+inline constexpr char kLinkByNamePrefix = '=';
 Role ParseRole(Value json);
 Token ParseToken(Value json);
 
@@ -37,18 +37,18 @@ Result<Registration> ParseAgentService(std::string_view body);
 Result<Check> ParseAgentCheck(std::string_view body);
 
 // As the catalogue takes them: defaults filled in, and checked.
-Status CompleteNode(const Options& options, Node* node);
-Status CompleteService(Service* service);
+Status NormalizeNode(const Options& options, Node* node);
+Status NormalizeService(Service* service);
 
 // A definition keeps its TLSServerName among its headers, under a name that none can have: every version stores that
 // alike. These two part them again.
-Pairs HeaderOf(const Definition& definition);
-std::string ServerNameOf(const Definition& definition);
+Pairs HeaderOf(const CheckDefinition& definition);
+std::string ServerNameOf(const CheckDefinition& definition);
 
 // Empty, or what is wrong in Consul's words.
-std::string FaultOfMeta(const Pairs& meta);
-bool IsAnyAddress(std::string_view address);
-bool IsStatus(std::string_view status);
-std::string TypeOf(const Definition& definition);
+std::string ValidateMeta(const Pairs& meta);
+bool IsWildcardAddress(std::string_view address);
+bool IsValidCheckStatus(std::string_view status);
+std::string CheckTypeOf(const CheckDefinition& definition);
 
 }  // namespace quorate::frontend::consul

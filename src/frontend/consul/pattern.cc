@@ -11,27 +11,27 @@ Pattern::Pattern(const std::string& text) {
   if (text.size() <= kTextBytesMax) compiled_ = std::make_shared<const RE2>(text, options);
 }
 
-std::string Pattern::fault() const {
+std::string Pattern::error() const {
   if (compiled_ == nullptr) return "error parsing regexp: expression too large";
   if (compiled_->ok()) return {};
-  const bool open = compiled_->error_code() == RE2::ErrorMissingParen;
-  return "error parsing regexp: " + (open ? "missing closing ): `" + compiled_->pattern() + "`" : compiled_->error());
+  const bool missing_paren = compiled_->error_code() == RE2::ErrorMissingParen;
+  return "error parsing regexp: " + (missing_paren ? "missing closing ): `" + compiled_->pattern() + "`" : compiled_->error());
 }
 
 std::size_t Pattern::instructions() const {
-  return fault().empty() ? static_cast<std::size_t>(compiled_->ProgramSize()) : 0;
+  return error().empty() ? static_cast<std::size_t>(compiled_->ProgramSize()) : 0;
 }
 
 std::size_t Pattern::group_count() const {
-  return fault().empty() ? static_cast<std::size_t>(compiled_->NumberOfCapturingGroups()) : 0;
+  return error().empty() ? static_cast<std::size_t>(compiled_->NumberOfCapturingGroups()) : 0;
 }
 
-bool Pattern::Finds(std::string_view text) const {
-  return fault().empty() && RE2::PartialMatch({text.data(), text.size()}, *compiled_);
+bool Pattern::Matches(std::string_view text) const {
+  return error().empty() && RE2::PartialMatch({text.data(), text.size()}, *compiled_);
 }
 
 std::vector<std::string> Pattern::Groups(std::string_view text) const {
-  if (!fault().empty()) return {};
+  if (!error().empty()) return {};
   const int count = 1 + compiled_->NumberOfCapturingGroups();
   std::vector<re2::StringPiece> groups(static_cast<std::size_t>(count));
   if (!compiled_->Match({text.data(), text.size()}, 0, text.size(), RE2::UNANCHORED, groups.data(), count)) return {};

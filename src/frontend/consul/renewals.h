@@ -13,24 +13,24 @@
 
 namespace quorate::frontend::consul {
 
-class Renewals {
+class RenewalBatcher {
  public:
   using Done = std::function<void(const Status&)>;
 
-  explicit Renewals(Group& group) : group_(group) {}
+  explicit RenewalBatcher(GroupClient& group) : group_(group) {}
 
   bool Add(const Check& check, Done done);  // false: it cannot wait, and `done` is not called
   // Of one that was just wound. The leader looks at the timers ten times a second, too seldom for a short TTL.
-  void ExpireOnTime(const Check& check);
+  void ScheduleExpiry(const Check& check);
 
  private:
-  void Send();
+  void Flush();
 
-  Group& group_;
+  GroupClient& group_;
   Operations renewals_;
-  std::vector<Done> waiting_;
+  std::vector<Done> callbacks_;
   std::size_t bytes_ = 0;  // of renewals_
-  bool busy_ = false;      // Send will be called again
+  bool flush_scheduled_ = false;      // Send will be called again
 };
 
 }  // namespace quorate::frontend::consul

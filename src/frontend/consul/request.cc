@@ -10,19 +10,19 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kWaitNs = 300 * kNsPerSecond;
+constexpr std::uint64_t kDefaultWaitNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kWaitMaxNs = 600 * kNsPerSecond;
 constexpr std::size_t kParametersMax = 256;
 
 // Who means another must not be given this one's data.
-Status CheckTenant(const char* where, std::string_view name, const char* kinds) {
+Status CheckTenant(const char* source, std::string_view name, const char* feature) {
   if (IsDefaultTenant(name)) return {};
-  return BadRequest(std::string("Bad request: Invalid ") + where + " - " + kinds + " are a Consul Enterprise feature");
+  return BadRequest(std::string("Bad request: Invalid ") + source + " - " + feature + " are a Consul Enterprise feature");
 }
 
 }  // namespace
 
-Status Request::Read(std::string_view query, const net::HttpHeaders& headers) {
+Status Request::Parse(std::string_view query, const net::HttpHeaders& headers) {
   while (!query.empty()) {
     const std::string_view pair = etcd::TakeParameter(&query);
     const std::size_t equals = pair.find('=');
@@ -46,11 +46,11 @@ Status Request::Read(std::string_view query, const net::HttpHeaders& headers) {
   RETURN_IF_ERROR(CheckTenant("query parameter: \"partition\"", (*this)["partition"], "Partitions"));
   RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Namespace\"", header("x-consul-namespace"), "Namespaces"));
   RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Partition\"", header("x-consul-partition"), "Partitions"));
-  RETURN_IF_ERROR(ReadConsistency());
-  return ReadWait();
+  RETURN_IF_ERROR(ParseConsistency());
+  return ParseWait();
 }
 
-Status Request::ReadConsistency() {
+Status Request::ParseConsistency() {
   if (const std::string& text = (*this)["max_stale"]; !text.empty()) {
     const Result<std::int64_t> ns = ParseGoDuration(text);
     if (!ns.ok()) return BadRequest("Invalid max_stale value " + json::Quoted(text));
@@ -64,8 +64,8 @@ Status Request::ReadConsistency() {
                     " with ?consistent, conflicting semantics.");
 }
 
-Status Request::ReadWait() {
-  wait_ns = kWaitNs;
+Status Request::ParseWait() {
+  wait_ns = kDefaultWaitNs;
   if (const std::string& text = (*this)["wait"]; !text.empty()) {
     const Result<std::int64_t> ns = ParseGoDuration(text);
     if (!ns.ok()) return BadRequest("Invalid wait time");
@@ -89,8 +89,8 @@ const std::string& Request::operator[](std::string_view parameter) const {
   return found == parameters.end() ? none : found->value;
 }
 
-Texts Request::All(std::string_view parameter) const {
-  Texts values;
+Strings Request::All(std::string_view parameter) const {
+  Strings values;
   for (const Pair& pair : parameters) {
     if (pair.name == parameter) values.push_back(pair.value);
   }

@@ -26,16 +26,16 @@ struct Request {
   Index index = 0;
   std::uint64_t wait_ns = 0;
 
-  Status Read(std::string_view query, const net::HttpHeaders& headers);
+  Status Parse(std::string_view query, const net::HttpHeaders& headers);
   bool Has(std::string_view parameter) const;
   const std::string& operator[](std::string_view parameter) const;  // the first; empty if there is none
-  Texts All(std::string_view parameter) const;
+  Strings All(std::string_view parameter) const;
   std::string_view BodyOrEmptyObject() const { return body.empty() ? "{}" : std::string_view(body); }
   const char* consistency() const { return stale ? "stale" : consistent ? "consistent" : "leader"; }
 
  private:
-  Status ReadConsistency();
-  Status ReadWait();
+  Status ParseConsistency();
+  Status ParseWait();
 };
 
 }  // namespace quorate::frontend::consul

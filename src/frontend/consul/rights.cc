@@ -12,11 +12,11 @@ constexpr std::size_t kCacheEntriesMax = 4'096, kCacheBytesMax = 64 << 20;
 constexpr std::size_t kRuleOverheadBytes = 96;
 
 // The greatest name that is not above is the answer, or shows how much shorter the answer is.
-std::optional<Level> LongestPrefix(const std::map<std::string, Level, std::less<>>& levels, std::string_view name) {
-  for (auto at = levels.upper_bound(name); at != levels.begin(); at = levels.upper_bound(name)) {
-    --at;
-    if (name.starts_with(at->first)) return at->second;
-    name = {name.begin(), std::ranges::mismatch(name, at->first).in1};
+std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel, std::less<>>& levels, std::string_view name) {
+  for (auto it = levels.upper_bound(name); it != levels.begin(); it = levels.upper_bound(name)) {
+    --it;
+    if (name.starts_with(it->first)) return it->second;
+    name = {name.begin(), std::ranges::mismatch(name, it->first).in1};
   }
   return std::nullopt;
 }
@@ -25,15 +25,15 @@ std::optional<Level> LongestPrefix(const std::map<std::string, Level, std::less<
 void AddRules(std::string_view text, Syntax syntax, Rights* rights) {
   const Result<std::vector<Rule>> rules = ParseRules(text, syntax);
   for (Rule rule : rules.ok() ? *rules : ManagementRules()) {
-    if (!rules.ok()) rule.level = Level::kDeny;
+    if (!rules.ok()) rule.level = AccessLevel::kDeny;
     rights->Add(rule);
   }
 }
 
 }  // namespace
 
-Status Denied(const std::string& why) {
-  return {StatusCode::kPermissionDenied, why.empty() ? "Permission denied" : "Permission denied: " + why};
+Status Denied(const std::string& reason) {
+  return {StatusCode::kPermissionDenied, reason.empty() ? "Permission denied" : "Permission denied: " + reason};
 }
 
 Status AclNotFound() {
@@ -43,138 +43,138 @@ Status AclNotFound() {
 void Rights::Add(const Rule& rule) {
   Rules& rules = rules_[rule.resource];
   Levels& levels = rule.prefix && rule.resource < Resource::kAcl ? rules.prefixes : rules.exact;
-  const auto [at, is_new] = levels.try_emplace(rule.name, rule.level);
-  at->second = std::max(at->second, rule.level);
+  const auto [it, is_new] = levels.try_emplace(rule.name, rule.level);
+  it->second = std::max(it->second, rule.level);
   if (is_new) bytes_ += rule.name.size() + kRuleOverheadBytes;
 }
 
-bool Rights::May(Level level, Resource resource, std::string_view name) const {
+bool Rights::Allows(AccessLevel level, Resource resource, std::string_view name) const {
   if (const auto rules = rules_.find(resource); rules != rules_.end()) {
     const auto exact = rules->second.exact.find(name);
-    const std::optional<Level> has =
+    const std::optional<AccessLevel> rule_level =
         exact != rules->second.exact.end() ? exact->second : LongestPrefix(rules->second.prefixes, name);
-    if (has) return *has != Level::kDeny && *has >= level;
+    if (rule_level) return *rule_level != AccessLevel::kDeny && *rule_level >= level;
   }
-  return allow_ && resource != Resource::kAcl;
+  return default_allow_ && resource != Resource::kAcl;
 }
 
-bool Rights::ReadsAny(Resource resource, std::string_view prefix) const {
+bool Rights::CanReadAny(Resource resource, std::string_view prefix) const {
   const auto rules = rules_.find(resource);
-  if (rules == rules_.end()) return allow_;
+  if (rules == rules_.end()) return default_allow_;
   for (const Levels* levels : {&rules->second.exact, &rules->second.prefixes}) {
-    for (auto at = levels->lower_bound(prefix); at != levels->end() && at->first.starts_with(prefix); ++at) {
-      if (at->second != Level::kDeny) return true;
+    for (auto it = levels->lower_bound(prefix); it != levels->end() && it->first.starts_with(prefix); ++it) {
+      if (it->second != AccessLevel::kDeny) return true;
     }
   }
-  const std::optional<Level> above = LongestPrefix(rules->second.prefixes, prefix);
-  return above ? *above != Level::kDeny : allow_;
+  const std::optional<AccessLevel> inherited = LongestPrefix(rules->second.prefixes, prefix);
+  return inherited ? *inherited != AccessLevel::kDeny : default_allow_;
 }
 
-bool Rights::WritesTree(std::string_view prefix) const {
+bool Rights::CanWriteTree(std::string_view prefix) const {
   const auto rules = rules_.find(Resource::kKey);
-  if (rules == rules_.end()) return allow_;
+  if (rules == rules_.end()) return default_allow_;
   for (const Levels* levels : {&rules->second.exact, &rules->second.prefixes}) {
-    for (auto at = levels->lower_bound(prefix); at != levels->end() && at->first.starts_with(prefix); ++at) {
-      if (at->second != Level::kWrite) return false;
+    for (auto it = levels->lower_bound(prefix); it != levels->end() && it->first.starts_with(prefix); ++it) {
+      if (it->second != AccessLevel::kWrite) return false;
     }
   }
-  const std::optional<Level> above = LongestPrefix(rules->second.prefixes, prefix);
-  return above ? *above == Level::kWrite : allow_;
+  const std::optional<AccessLevel> inherited = LongestPrefix(rules->second.prefixes, prefix);
+  return inherited ? *inherited == AccessLevel::kWrite : default_allow_;
 }
 
-bool Rights::Sees(const Instance& instance) const {
-  return Reads(Resource::kNode, instance.node->name) && Reads(Resource::kService, instance.service->name);
+bool Rights::CanSee(const Instance& instance) const {
+  return CanRead(Resource::kNode, instance.node->name) && CanRead(Resource::kService, instance.service->name);
 }
 
-bool Rights::Sees(const Check& check) const {
-  return Reads(Resource::kNode, check.node) &&
-         (check.service_name.empty() || Reads(Resource::kService, check.service_name));
+bool Rights::CanSee(const Check& check) const {
+  return CanRead(Resource::kNode, check.node) &&
+         (check.service_name.empty() || CanRead(Resource::kService, check.service_name));
 }
 
-bool Rights::SeesAlone(const Check& check) const {
-  return check.service_name.empty() ? Reads(Resource::kNode, check.node)
-                                    : Reads(Resource::kService, check.service_name);
+bool Rights::CanSeeIgnoringNode(const Check& check) const {
+  return check.service_name.empty() ? CanRead(Resource::kNode, check.node)
+                                    : CanRead(Resource::kService, check.service_name);
 }
 
-bool Rights::Changes(const Store& store, const Node& node) const {
-  const auto may = [this](const Node* one) { return one == nullptr || Writes(Resource::kNode, one->name); };
-  return may(&node) && may(store.Find<Node>(KeyOf(node))) && may(store.Linked<Node>(By::kName, Lower(node.id)).first());
+bool Rights::CanChange(const Store& store, const Node& node) const {
+  const auto allowed = [this](const Node* record) { return record == nullptr || CanWrite(Resource::kNode, record->name); };
+  return allowed(&node) && allowed(store.Find<Node>(KeyOf(node))) && allowed(store.Lookup<Node>(By::kName, Lower(node.id)).first());
 }
 
-bool Rights::Changes(const Store& store, const Service& service) const {
-  const auto may = [this](const Service* one) { return one == nullptr || Writes(Resource::kService, one->name); };
-  return may(&service) && may(store.Find<Service>(KeyOf(service)));
+bool Rights::CanChange(const Store& store, const Service& service) const {
+  const auto allowed = [this](const Service* record) { return record == nullptr || CanWrite(Resource::kService, record->name); };
+  return allowed(&service) && allowed(store.Find<Service>(KeyOf(service)));
 }
 
-bool Rights::Changes(const Store& store, const Check& check) const {
-  const auto may = [&](const Check* one) {
-    if (one == nullptr) return true;
-    if (one->service_id.empty()) return Changes(store, Node{one->node});
-    const Service* service = store.Find<Service>(OnNode(one->node, one->service_id));
-    return Writes(Resource::kService, service == nullptr ? one->service_name : service->name);
+bool Rights::CanChange(const Store& store, const Check& check) const {
+  const auto allowed = [&](const Check* record) {
+    if (record == nullptr) return true;
+    if (record->service_id.empty()) return CanChange(store, Node{record->node});
+    const Service* service = store.Find<Service>(NodeScopedKey(record->node, record->service_id));
+    return CanWrite(Resource::kService, service == nullptr ? record->service_name : service->name);
   };
-  return may(&check) && may(store.Find<Check>(KeyOf(check)));
+  return allowed(&check) && allowed(store.Find<Check>(KeyOf(check)));
 }
 
-Authority::Authority(const Options& options, const env::Clock& clock)
+AclResolver::AclResolver(const Options& options, const env::Clock& clock)
     : options_(options),
       clock_(clock),
       default_token_(options.acl.default_token),
-      all_(std::make_shared<Rights>(true)) {
-  all_->Add({Resource::kAcl, "", false, Level::kWrite});
+      full_rights_(std::make_shared<Rights>(true)) {
+  full_rights_->Add({Resource::kAcl, "", false, AccessLevel::kWrite});
 }
 
-bool Authority::IsExpired(const Token& token) const {
+bool AclResolver::IsExpired(const Token& token) const {
   return token.expires_ns != 0 && token.expires_ns <= clock_.WallNs();
 }
 
-const Token* Authority::TokenOf(const Store& store, std::string_view secret) const {
+const Token* AclResolver::TokenOf(const Store& store, std::string_view secret) const {
   if (secret.empty()) secret = default_token_;
-  const Token* token = store.Linked<Token>(By::kName, secret.empty() ? kAnonymousSecret : secret).first();
+  const Token* token = store.Lookup<Token>(By::kName, secret.empty() ? kAnonymousSecret : secret).first();
   return token == nullptr || IsExpired(*token) ? nullptr : token;
 }
 
-Result<std::shared_ptr<const Rights>> Authority::RightsOf(const Store& store, std::string_view secret) {
-  if (!options_.acl.enabled) return std::shared_ptr<const Rights>(all_);
+Result<std::shared_ptr<const Rights>> AclResolver::RightsOf(const Store& store, std::string_view secret) {
+  if (!options_.acl.enabled) return std::shared_ptr<const Rights>(full_rights_);
   const Token* token = TokenOf(store, secret);
   if (token == nullptr) return AclNotFound();
-  const Index now = IndexOf(store, TopicOf(About::kAcls));
-  if (std::exchange(known_at_, now) != now || known_.size() > kCacheEntriesMax || known_bytes_ > kCacheBytesMax) {
-    known_.clear();
-    known_bytes_ = 0;
+  const Index acl_index = IndexOf(store, TopicOf(TopicKind::kAcls));
+  if (std::exchange(cache_index_, acl_index) != acl_index || cache_.size() > kCacheEntriesMax || cache_bytes_ > kCacheBytesMax) {
+    cache_.clear();
+    cache_bytes_ = 0;
   }
-  std::shared_ptr<const Rights>& known = known_[token->id];
-  if (known != nullptr) return known;
-  Rights rights(options_.acl.allow);
+  std::shared_ptr<const Rights>& cached = cache_[token->id];
+  if (cached != nullptr) return cached;
+  Rights rights(options_.acl.default_allow);
   std::set<std::string> granted;
-  Grant(store, token->grants, &granted, &rights);
+  AddGrants(store, token->grants, &granted, &rights);
   for (const std::string& id : token->roles) {
-    if (const Role* role = store.Find<Role>(Lower(id))) Grant(store, role->grants, &granted, &rights);
+    if (const Role* role = store.Find<Role>(Lower(id))) AddGrants(store, role->grants, &granted, &rights);
   }
   if (token->legacy_type != "management") AddRules(token->legacy_rules, Syntax::kLegacy, &rights);
-  known_bytes_ += rights.bytes();
-  return known = std::make_shared<const Rights>(std::move(rights));
+  cache_bytes_ += rights.bytes();
+  return cached = std::make_shared<const Rights>(std::move(rights));
 }
 
-void Authority::Grant(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const {
-  const auto here = [this](const Texts& datacenters) {
+void AclResolver::AddGrants(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const {
+  const auto in_this_datacenter = [this](const Strings& datacenters) {
     return datacenters.empty() || std::ranges::count(datacenters, options_.datacenter) != 0;
   };
   for (const std::string& id : grants.policies) {
     if (!granted->insert(Lower(id)).second) continue;
     const Policy* policy = store.Find<Policy>(Lower(id));
-    if (policy != nullptr && here(policy->datacenters)) AddRules(policy->rules, Syntax::kCurrent, rights);
+    if (policy != nullptr && in_this_datacenter(policy->datacenters)) AddRules(policy->rules, Syntax::kCurrent, rights);
   }
-  for (const Persona& service : grants.services) {
-    if (!here(service.datacenters)) continue;
-    rights->Add({Resource::kService, service.name, false, Level::kWrite});
-    rights->Add({Resource::kService, "", true, Level::kRead});
-    rights->Add({Resource::kNode, "", true, Level::kRead});
+  for (const AclIdentity& service : grants.services) {
+    if (!in_this_datacenter(service.datacenters)) continue;
+    rights->Add({Resource::kService, service.name, false, AccessLevel::kWrite});
+    rights->Add({Resource::kService, "", true, AccessLevel::kRead});
+    rights->Add({Resource::kNode, "", true, AccessLevel::kRead});
   }
-  for (const Persona& node : grants.nodes) {
-    if (!here(node.datacenters)) continue;
-    rights->Add({Resource::kNode, node.name, false, Level::kWrite});
-    rights->Add({Resource::kService, "", true, Level::kRead});
+  for (const AclIdentity& node : grants.nodes) {
+    if (!in_this_datacenter(node.datacenters)) continue;
+    rights->Add({Resource::kNode, node.name, false, AccessLevel::kWrite});
+    rights->Add({Resource::kService, "", true, AccessLevel::kRead});
   }
 }
 

@@ -27,45 +27,45 @@ inline constexpr char kAnonymousSecret[] = "anonymous";
 inline constexpr char kBootstrapNote[] = "bootstrap";
 inline constexpr char kHiddenSecret[] = "<hidden>";
 
-Status Denied(const std::string& why = {});
+Status Denied(const std::string& reason = {});
 Status AclNotFound();
 
 class Rights {
  public:
-  explicit Rights(bool allow) : allow_(allow) {}
+  explicit Rights(bool default_allow) : default_allow_(default_allow) {}
   void Add(const Rule& rule);
 
-  bool May(Level level, Resource resource, std::string_view name = {}) const;
-  bool Reads(Resource resource, std::string_view name = {}) const { return May(Level::kRead, resource, name); }
-  bool Writes(Resource resource, std::string_view name = {}) const { return May(Level::kWrite, resource, name); }
+  bool Allows(AccessLevel level, Resource resource, std::string_view name = {}) const;
+  bool CanRead(Resource resource, std::string_view name = {}) const { return Allows(AccessLevel::kRead, resource, name); }
+  bool CanWrite(Resource resource, std::string_view name = {}) const { return Allows(AccessLevel::kWrite, resource, name); }
   // Returns false if no name that begins with `prefix` can be read. A list then need not look at the state.
-  bool ReadsAny(Resource resource, std::string_view prefix = {}) const;
-  bool WritesTree(std::string_view prefix) const;
-  bool Sees(const Instance& instance) const;
-  bool SeesAnyInstance() const { return ReadsAny(Resource::kNode) && ReadsAny(Resource::kService); }
-  bool Sees(const Check& check) const;
-  bool SeesAlone(const Check& check) const;  // that of a service without its node
+  bool CanReadAny(Resource resource, std::string_view prefix = {}) const;
+  bool CanWriteTree(std::string_view prefix) const;
+  bool CanSee(const Instance& instance) const;
+  bool CanSeeAnyInstance() const { return CanReadAny(Resource::kNode) && CanReadAny(Resource::kService); }
+  bool CanSee(const Check& check) const;
+  bool CanSeeIgnoringNode(const Check& check) const;  // that of a service without its node
   // It, and whatever it would take the place of.
-  bool Changes(const Store& store, const Node& node) const;
-  bool Changes(const Store& store, const Service& service) const;
-  bool Changes(const Store& store, const Check& check) const;
+  bool CanChange(const Store& store, const Node& node) const;
+  bool CanChange(const Store& store, const Service& service) const;
+  bool CanChange(const Store& store, const Check& check) const;
 
   std::size_t bytes() const { return bytes_; }  // an estimate of its memory
 
  private:
-  using Levels = std::map<std::string, Level, std::less<>>;
+  using Levels = std::map<std::string, AccessLevel, std::less<>>;
   struct Rules {
     Levels exact, prefixes;
   };
 
-  bool allow_;
+  bool default_allow_;
   std::map<Resource, Rules> rules_;
   std::size_t bytes_ = 0;
 };
 
-class Authority {
+class AclResolver {
  public:
-  Authority(const Options& options, const env::Clock& clock);
+  AclResolver(const Options& options, const env::Clock& clock);
 
   // The empty secret is the default token, or the anonymous one. Without ACLs everybody may do everything.
   Result<std::shared_ptr<const Rights>> RightsOf(const Store& store, std::string_view secret);
@@ -75,15 +75,15 @@ class Authority {
 
  private:
   // `granted` has the ids of the policies that were already added, so that each is parsed once.
-  void Grant(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const;
+  void AddGrants(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const;
 
   const Options& options_;
   const env::Clock& clock_;
   std::string default_token_;
-  std::shared_ptr<Rights> all_;
-  std::map<std::string, std::shared_ptr<const Rights>> known_;  // by accessor
-  std::size_t known_bytes_ = 0;
-  Index known_at_ = 0;
+  std::shared_ptr<Rights> full_rights_;
+  std::map<std::string, std::shared_ptr<const Rights>> cache_;  // by accessor
+  std::size_t cache_bytes_ = 0;
+  Index cache_index_ = 0;
 };
 
 }  // namespace quorate::frontend::consul

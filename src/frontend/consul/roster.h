@@ -17,25 +17,25 @@ namespace quorate::frontend::consul {
 inline constexpr char kConsulService[] = "consul";
 std::string NodeIdOf(std::string_view member);
 
-class Roster {
+class BuiltinRegistrar {
  public:
-  Roster(const Options& options, Group& group) : options_(options), group_(group) {}
+  BuiltinRegistrar(const Options& options, GroupClient& group) : options_(options), group_(group) {}
 
-  bool enrolled() const { return enrolled_; }  // all was there once, since the start
+  bool registered() const { return registered_; }  // all was there once, since the start
   void Reconcile();                                 // proposes what is missing
-  void WhenEnrolled(std::function<void(const Status&)> then);
+  void WhenRegistered(std::function<void(const Status&)> then);
 
  private:
   void Reconcile(int attempts);
-  void End(const Status& status);
-  void AddOwn(const std::vector<Member>& members, Operations* missing) const;
+  void Finish(const Status& status);
+  void AddLocalNode(const std::vector<Member>& members, Operations* missing) const;
   void AddAcls(Operations* missing) const;
-  void AddOthers(const std::vector<Member>& members, Operations* missing) const;
+  void AddPeerChanges(const std::vector<Member>& members, Operations* missing) const;
 
   const Options& options_;
-  Group& group_;
-  bool enrolled_ = false, mending_ = false;
-  std::vector<std::function<void(const Status&)>> waiting_;
+  GroupClient& group_;
+  bool registered_ = false, reconciling_ = false;
+  std::vector<std::function<void(const Status&)>> waiters_;
 };
 
 }  // namespace quorate::frontend::consul

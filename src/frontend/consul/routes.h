@@ -16,18 +16,18 @@ class Call;
 struct Route {
   enum Trait : unsigned {
     kLocal = 1,      // it answers without a leader
-    kBlind = 2,      // it writes without a look at the state, but for the token
-    kOpen = 4,       // no token is looked up
+    kBlindWrite = 2,      // it writes without a look at the state, but for the token
+    kNoToken = 4,       // no token is looked up
     kDiscovery = 8,  // it may be ?cached, and says its consistency
-    kLarge = 16,     // it bounds its body by itself
-    kOfAcls = 32,    // only where they are enabled
+    kLargeBody = 16,     // it bounds its body by itself
+    kNeedsAcls = 32,    // only where they are enabled
   };
 
   std::string_view method;  // empty: any
   std::string_view path;    // with a slash at its end also all below it
   Status (*handler)(Call& call);
   unsigned traits = 0;
-  const char* unnamed = nullptr;  // the answer when nothing follows the path
+  const char* missing_name_error = nullptr;  // the answer when nothing follows the path
 
   bool Is(Trait trait) const { return (traits & trait) != 0; }
 };

@@ -26,42 +26,42 @@ class RulesParser {
 
   Result<std::vector<Rule>> Run() && {
     in_.Consume("\xef\xbb\xbf");  // as editors on Windows begin a file
-    if (in_.Consume("{")) Block(0);
-    while (!in_.AtEnd()) Member(0);
-    if (!in_.fault().empty()) return Error("Failed to parse ACL rules: " + in_.fault());
-    if (!invalid_.empty()) return Error(invalid_);
+    if (in_.Consume("{")) ParseBlock(0);
+    while (!in_.AtEnd()) ParseMember(0);
+    if (!in_.error().empty()) return Error("Failed to parse ACL rules: " + in_.error());
+    if (!invalid_rule_error_.empty()) return Error(invalid_rule_error_);
     return std::move(rules_);
   }
 
  private:
-  void Block(int depth) {
+  void ParseBlock(int depth) {
     const std::size_t before = rule_count_;
-    while (in_.fault().empty() && !in_.Consume("}")) Member(depth);
+    while (in_.error().empty() && !in_.Consume("}")) ParseMember(depth);
     if (path_.size() == 2 && rule_count_ == before) AddRule("");  // a misspelt "policy" must not pass for no rule
   }
 
-  void Member(int depth) {
+  void ParseMember(int depth) {
     if (depth > kRulesDepthMax) return in_.Fail("they are nested too deeply");
     if (path_.size() < 2) same_name_ = false;
-    if (path_.emplace_back(in_.Text("-.")).size() > kRuleNameBytesMax) in_.Fail("a name is too long");
+    if (path_.emplace_back(in_.ReadString("-.")).size() > kRuleNameBytesMax) in_.Fail("a name is too long");
     if (in_.Consume("=") || in_.Consume(":")) {
-      Content(depth + 1);
+      ParseValue(depth + 1);
     } else if (in_.Consume("{")) {
-      Block(depth + 1);
+      ParseBlock(depth + 1);
     } else {
-      Member(depth + 1);
+      ParseMember(depth + 1);
     }
     path_.pop_back();
     in_.Consume(",");
   }
 
-  void Content(int depth) {
-    if (in_.Consume("{")) return Block(depth);
+  void ParseValue(int depth) {
+    if (in_.Consume("{")) return ParseBlock(depth);
     if (depth <= kRulesDepthMax && in_.Consume("[")) {
-      for (; in_.fault().empty() && !in_.Consume("]"); in_.Consume(",")) Content(depth + 1);
+      for (; in_.error().empty() && !in_.Consume("]"); in_.Consume(",")) ParseValue(depth + 1);
       return;
     }
-    const std::string value = in_.Text("-.");
+    const std::string value = in_.ReadString("-.");
     if (path_.size() == 3 ? path_[2] == "policy" || path_[2] == "Policy"
                           : path_.size() < 3 && !value.empty() && value != "null")
       AddRule(value);
@@ -79,10 +79,10 @@ class RulesParser {
     Rule rule{static_cast<Resource>(resource - kResourceNames.begin()),
               {},
               prefix || syntax_ == Syntax::kLegacy,
-              static_cast<Level>(level - kLevelNames.begin())};
-    if (level == kLevelNames.end() || (rule.level == Level::kList && rule.resource != Resource::kKey) ||
+              static_cast<AccessLevel>(level - kLevelNames.begin())};
+    if (level == kLevelNames.end() || (rule.level == AccessLevel::kList && rule.resource != Resource::kKey) ||
         path_.size() != (rule.resource < Resource::kAcl ? 3 : 1)) {
-      invalid_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(name);
+      invalid_rule_error_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(name);
     } else if (syntax_ == Syntax::kCurrent || (!prefix && rule.resource != Resource::kAcl)) {
       // Many levels under one long name must not cost a copy of the name each.
       if (!std::exchange(same_name_, true)) rules_.emplace_back(rule).name = name;
@@ -90,13 +90,13 @@ class RulesParser {
     }
   }
 
-  Cursor in_;
+  Lexer in_;
   const Syntax syntax_;
   std::vector<std::string> path_;
   std::vector<Rule> rules_;
   std::size_t rule_count_ = 0;
   bool same_name_ = false;  // the last rule is about the resource and name that path_ has now
-  std::string invalid_;
+  std::string invalid_rule_error_;
 };
 
 }  // namespace
@@ -119,7 +119,7 @@ std::string FormatRules(const std::vector<Rule>& rules) {
 
 std::vector<Rule> ManagementRules() {
   std::vector<Rule> rules(kResourceNames.size());
-  for (std::size_t at = 0; at < rules.size(); ++at) rules[at] = {static_cast<Resource>(at), "", true, Level::kWrite};
+  for (std::size_t i = 0; i < rules.size(); ++i) rules[i] = {static_cast<Resource>(i), "", true, AccessLevel::kWrite};
   return rules;
 }
 

@@ -23,13 +23,13 @@ enum class Resource : std::uint8_t {
   kKeyring,
   kOperator
 };
-enum class Level : std::uint8_t { kRead, kList, kWrite, kDeny };
+enum class AccessLevel : std::uint8_t { kRead, kList, kWrite, kDeny };
 
 struct Rule {
   Resource resource = Resource::kKey;
   std::string name;
   bool prefix = false;
-  Level level = Level::kDeny;
+  AccessLevel level = AccessLevel::kDeny;
 };
 
 // In a legacy token's rules every name is a prefix. Rules about what is not here, as a mesh, are passed over.

@@ -26,8 +26,8 @@ std::string Fraction(std::uint64_t amount, std::uint64_t unit) {
   return digits.erase(digits.find_last_not_of('0') + 1);
 }
 
-bool IsNameLetter(char letter) {
-  return std::isalnum(static_cast<unsigned char>(letter)) != 0 || letter == '-' || letter == '_';
+bool IsNameChar(char ch) {
+  return std::isalnum(static_cast<unsigned char>(ch)) != 0 || ch == '-' || ch == '_';
 }
 
 }  // namespace
@@ -48,12 +48,12 @@ Result<std::int64_t> ParseGoDuration(std::string_view text) {
                json::Quoted(text));
 }
 
-std::string DurationText(std::uint64_t ns) {
-  const auto in = [ns](std::uint64_t unit, const char* name) {
+std::string FormatGoDuration(std::uint64_t ns) {
+  const auto format_in = [ns](std::uint64_t unit, const char* name) {
     return std::to_string(ns / unit) + Fraction(ns, unit) + name;
   };
   if (ns != 0 && ns < kNsPerSecond)
-    return ns < 1'000 ? in(1, "ns") : ns < 1'000'000 ? in(1'000, "µs") : in(1'000'000, "ms");
+    return ns < 1'000 ? format_in(1, "ns") : ns < 1'000'000 ? format_in(1'000, "µs") : format_in(1'000'000, "ms");
   const std::uint64_t seconds = ns / kNsPerSecond;
   std::string text = seconds >= 3600 ? std::to_string(seconds / 3600) + "h" : "";
   if (seconds >= 60) text += std::to_string(seconds / 60 % 60) + "m";
@@ -77,7 +77,7 @@ std::optional<std::int64_t> ParseTime(const std::string& text) {
   return seconds < 0 ? 0 : seconds * kSecond + ns;
 }
 
-std::string TimeText(std::int64_t wall_ns) {
+std::string FormatRfc3339Nano(std::int64_t wall_ns) {
   std::string text = FormatTime(wall_ns);
   return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kNsPerSecond));
 }
@@ -112,16 +112,16 @@ std::string NewUuid(env::Random& random) {
 bool IsUuid(std::string_view text) {
   return std::ranges::equal(
       text, std::string_view("xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"),
-      [](unsigned char has, char wants) { return wants == '-' ? has == '-' : std::isxdigit(has) != 0; });
+      [](unsigned char actual, char expected) { return expected == '-' ? actual == '-' : std::isxdigit(actual) != 0; });
 }
 
-Status CheckId(const std::string& of, std::string_view id) {
+Status CheckIdLength(const std::string& kind, std::string_view id) {
   if (id.size() == kUuidLength) return {};  // any such is merely unknown: clients ask for 36 ones
-  return Error("failed " + of + " lookup: index error: UUID must be 36 characters");
+  return Error("failed " + kind + " lookup: index error: UUID must be 36 characters");
 }
 
 bool IsPlainName(std::string_view text) {
-  return !text.empty() && std::ranges::all_of(text, IsNameLetter);
+  return !text.empty() && std::ranges::all_of(text, IsNameChar);
 }
 
 std::string IpFamilyOf(const std::string& address) {
@@ -130,7 +130,7 @@ std::string IpFamilyOf(const std::string& address) {
   return inet_pton(AF_INET6, address.c_str(), &bytes) == 1 ? "ipv6" : "";
 }
 
-std::size_t FindText(std::string_view text, std::string_view part, std::size_t from) {
+std::size_t FindSubstring(std::string_view text, std::string_view part, std::size_t from) {
   if (part.empty()) return from;
   const void* found = ::memmem(text.data() + from, text.size() - from, part.data(), part.size());
   return found == nullptr ? text.npos : static_cast<std::size_t>(static_cast<const char*>(found) - text.data());
@@ -138,21 +138,21 @@ std::size_t FindText(std::string_view text, std::string_view part, std::size_t f
 
 std::string EscapeUrl(std::string_view text) {
   std::string escaped;
-  for (const char& letter : text) {
-    if (IsNameLetter(letter) || letter == '/' || letter == '.') {
-      escaped += letter;
+  for (const char& ch : text) {
+    if (IsNameChar(ch) || ch == '/' || ch == '.') {
+      escaped += ch;
     } else {
-      escaped.append("%").append(HexOf({&letter, 1}));
+      escaped.append("%").append(HexOf({&ch, 1}));
     }
   }
   return escaped;
 }
 
-std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_blank) {
+std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_space) {
   std::string plain;
   plain.reserve(text.size());
   for (std::size_t at = 0; at < text.size(); ++at) {
-    auto byte = static_cast<unsigned char>(plus_is_blank && text[at] == '+' ? ' ' : text[at]);
+    auto byte = static_cast<unsigned char>(plus_is_space && text[at] == '+' ? ' ' : text[at]);
     if (byte == '%') {
       const std::string_view digits = text.substr(at + 1, 2);
       if (std::from_chars(digits.begin(), digits.end(), byte, 16).ptr - digits.begin() != 2) return std::nullopt;

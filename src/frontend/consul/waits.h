@@ -15,7 +15,7 @@
 
 namespace quorate::frontend::consul {
 
-class Waits final : private Listener {
+class BlockingQueries final : private ChangeListener {
  public:
   class Waiter;
   using ByTopic = std::multimap<std::string, Waiter*, std::less<>>;
@@ -26,33 +26,33 @@ class Waits final : private Listener {
     virtual void OnWoken() = 0;  // it waits no more
 
    private:
-    friend class Waits;
-    std::vector<ByTopic::iterator> places_;
-    bool of_prefix_ = false;
+    friend class BlockingQueries;
+    std::vector<ByTopic::iterator> entries_;
+    bool is_prefix_ = false;
     std::optional<std::list<Waiter*>::iterator> woken_;
   };
 
-  explicit Waits(Group& group) : group_(group) { group_.feed.Listen(this); }
-  ~Waits() override { group_.feed.Leave(this); }
+  explicit BlockingQueries(GroupClient& group) : group_(group) { group_.feed.AddListener(this); }
+  ~BlockingQueries() override { group_.feed.RemoveListener(this); }
 
-  void Add(Waiter* waiter, const Texts& topics, bool as_prefixes);
+  void Add(Waiter* waiter, const Strings& topics, bool as_prefixes);
   bool Remove(Waiter* waiter);  // false: it did not wait
   void WakeAll();
   std::size_t size() const { return size_; }
 
  private:
   void OnChanged(const std::string& topic) override;
-  void Wake(ByTopic& among, std::string_view topic);
+  void Wake(ByTopic& waiters, std::string_view topic);
   void Wake(Waiter* waiter);
   void RunWokenWaiters();
 
-  Group& group_;
+  GroupClient& group_;
   ByTopic exact_, prefixes_;
   std::map<std::size_t, std::size_t> prefix_lengths_;  // how many have each
   std::string last_topic_;                             // nobody waits for a prefix of it
   std::list<Waiter*> woken_;
   std::size_t size_ = 0;
-  bool telling_ = false;
+  bool run_scheduled_ = false;
 };
 
 }  // namespace quorate::frontend::consul

@@ -8,32 +8,32 @@
 namespace quorate::frontend::dns {
 namespace {
 
-constexpr std::size_t kAccounts = 4096;
-constexpr std::uint64_t kCreditNs = kNsPerSecond;
+constexpr std::size_t kBucketCount = 4096;
+constexpr std::uint64_t kBurstNs = kNsPerSecond;
 
 }  // namespace
 
-Amplification::Amplification(const Settings& settings, std::uint64_t secret)
-    : settings_(settings), secret_(secret), accounts_(kAccounts) {}
+AmplificationLimiter::AmplificationLimiter(const Settings& settings, std::uint64_t hash_seed)
+    : settings_(settings), hash_seed_(hash_seed), buckets_(kBucketCount) {}
 
-bool Amplification::Trusted(const net::IpAddress& address) const {
+bool AmplificationLimiter::IsTrusted(const net::IpAddress& address) const {
   return std::ranges::any_of(settings_.trusted, [&](const net::IpNetwork& network) { return network.Contains(address); });
 }
 
-std::size_t Amplification::AccountOf(const net::IpAddress& address) const {
-  return Scatter(address.Prefix(address.v4() ? 24 : 56).bytes(), secret_) % kAccounts;
+std::size_t AmplificationLimiter::BucketIndex(const net::IpAddress& address) const {
+  return StableHash(address.Prefix(address.v4() ? 24 : 56).bytes(), hash_seed_) % kBucketCount;
 }
 
-bool Amplification::Allows(const net::IpAddress& to, std::uint64_t now_ns) const {
-  return Trusted(to) || std::max(accounts_[AccountOf(to)], of_all_) < now_ns + kCreditNs;
+bool AmplificationLimiter::Allows(const net::IpAddress& destination, std::uint64_t now_ns) const {
+  return IsTrusted(destination) || std::max(buckets_[BucketIndex(destination)], global_bucket_) < now_ns + kBurstNs;
 }
 
-void Amplification::Charge(const net::IpAddress& to, std::size_t bytes, std::uint64_t now_ns) {
-  if (Trusted(to)) return;
+void AmplificationLimiter::Charge(const net::IpAddress& destination, std::size_t bytes, std::uint64_t now_ns) {
+  if (IsTrusted(destination)) return;
   const std::uint64_t cost_ns = bytes * kNsPerSecond / settings_.rate_bytes;
-  std::uint64_t& account = accounts_[AccountOf(to)];
-  account = std::max(account, now_ns) + cost_ns;
-  of_all_ = std::max(of_all_, now_ns) + cost_ns / kNetworksAtFullRate;
+  std::uint64_t& bucket = buckets_[BucketIndex(destination)];
+  bucket = std::max(bucket, now_ns) + cost_ns;
+  global_bucket_ = std::max(global_bucket_, now_ns) + cost_ns / kNetworksAtFullRate;
 }
 
 }  // namespace quorate::frontend::dns

@@ -14,25 +14,25 @@
 
 namespace quorate::frontend::dns {
 
-class Amplification {
+class AmplificationLimiter {
  public:
   static constexpr std::uint64_t kNetworksAtFullRate = 64;
 
   // `secret` decides which networks share an account.
-  Amplification(const Settings& settings, std::uint64_t secret);
+  AmplificationLimiter(const Settings& settings, std::uint64_t hash_seed);
 
-  bool Allows(const net::IpAddress& to, std::uint64_t now_ns) const;
-  void Charge(const net::IpAddress& to, std::size_t bytes, std::uint64_t now_ns);
+  bool Allows(const net::IpAddress& destination, std::uint64_t now_ns) const;
+  void Charge(const net::IpAddress& destination, std::size_t bytes, std::uint64_t now_ns);
 
  private:
-  bool Trusted(const net::IpAddress& address) const;
-  std::size_t AccountOf(const net::IpAddress& address) const;
+  bool IsTrusted(const net::IpAddress& address) const;
+  std::size_t BucketIndex(const net::IpAddress& address) const;
 
   const Settings& settings_;
-  const std::uint64_t secret_;
+  const std::uint64_t hash_seed_;
   // An account is the time at which its rate will have paid for all that was sent.
-  std::vector<std::uint64_t> accounts_;
-  std::uint64_t of_all_ = 0;
+  std::vector<std::uint64_t> buckets_;
+  std::uint64_t global_bucket_ = 0;
 };
 
 }  // namespace quorate::frontend::dns

@@ -28,7 +28,7 @@ struct Instance {
 };
 
 // What a prepared query finds.
-struct Selection {
+struct QueryResult {
   std::string service;
   std::vector<Instance> instances;
   std::optional<std::uint32_t> ttl = {};
@@ -44,12 +44,12 @@ class Directory {
  public:
   virtual ~Directory() = default;
   virtual std::uint64_t version() = 0;  // asked first; the same as long as all answers are
-  virtual bool complete() const = 0;    // if not, what is missing here may well exist
+  virtual bool caught_up() const = 0;    // if not, what is missing here may well exist
   virtual std::string datacenter() const = 0;
 
   virtual std::optional<Host> FindHost(std::string_view name) = 0;
   virtual std::vector<Instance> FindService(std::string_view name, std::string_view tag) = 0;  // no tag: all
-  virtual std::optional<Selection> RunQuery(std::string_view name_or_id) = 0;
+  virtual std::optional<QueryResult> RunQuery(std::string_view name_or_id) = 0;
   virtual std::optional<AddressOwner> FindOwner(const net::IpAddress& address) = 0;
 };
 

@@ -7,19 +7,19 @@
 namespace quorate::frontend::dns {
 
 struct FakeDirectory final : Directory {
-  std::uint64_t version() override { return changes; }
-  bool complete() const override { return caught_up; }
+  std::uint64_t version() override { return current_version; }
+  bool caught_up() const override { return is_caught_up; }
   std::string datacenter() const override { return "dc1"; }
   std::optional<Host> FindHost(std::string_view name) override {
-    const std::vector<Instance> named_so = FindService(name, "");
-    return named_so.empty() ? std::nullopt : std::optional(named_so.front().host);
+    const std::vector<Instance> instances = FindService(name, "");
+    return instances.empty() ? std::nullopt : std::optional(instances.front().host);
   }
   std::vector<Instance> FindService(std::string_view name, std::string_view) override {
     const auto found = services.find(name);
     return found == services.end() ? std::vector<Instance>() : found->second;
   }
-  std::optional<Selection> RunQuery(std::string_view name) override {
-    return Selection{"", FindService(name, ""), 5, "_ip"};
+  std::optional<QueryResult> RunQuery(std::string_view name) override {
+    return QueryResult{"", FindService(name, ""), 5, "_ip"};
   }
   std::optional<AddressOwner> FindOwner(const net::IpAddress& address) override {
     return AddressOwner{address.ToString()};
@@ -31,15 +31,15 @@ struct FakeDirectory final : Directory {
       services[service].push_back(
           {{"n" + std::to_string(i), address, {{"rack", address}}}, i % 2 == 0 ? "" : address, 80});
     }
-    ++changes;
+    ++current_version;
   }
 
   std::map<std::string, std::vector<Instance>, std::less<>> services;
-  std::uint64_t changes = 1;
-  bool caught_up = true;
+  std::uint64_t current_version = 1;
+  bool is_caught_up = true;
 };
 
-inline std::string MakeQuestion(std::string_view name, Type type, int edns_bytes = 0) {
+inline std::string MakeQuery(std::string_view name, Type type, int edns_bytes = 0) {
   std::string bytes;
   for (const int word : {7, 0, 1, 0, 0, edns_bytes == 0 ? 0 : 1}) Append16(word, &bytes);
   bytes += *EncodeName(name);

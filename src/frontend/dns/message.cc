@@ -8,18 +8,18 @@ namespace {
 constexpr std::uint16_t kIsResponse = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400, kTruncated = 0x0200;
 constexpr std::uint16_t kRecursionDesired = 0x0100, kCheckingDisabled = 0x0010;
 constexpr std::uint16_t kDnssecOk = 0x8000;  // among EDNS's flags
-constexpr std::uint16_t kInternet = 1, kAnyClass = 255;
+constexpr std::uint16_t kClassInternet = 1, kClassAny = 255;
 constexpr unsigned kPointerMark = 0xc0;
 constexpr std::size_t kLabelBytesMax = 63, kNameBytesMax = 255;
-constexpr std::size_t kTypeAndClassBytes = 4, kBeforeDataBytes = 10;
+constexpr std::size_t kTypeAndClassBytes = 4, kRecordHeaderBytes = 10;
 
 // How long the name is that `bytes` begin with; 0 if they begin with none.
-std::size_t NameBytes(std::string_view bytes, bool may_point) {
-  for (std::size_t at = 0; at < std::min(bytes.size(), kNameBytesMax);) {
-    const auto size = static_cast<unsigned char>(bytes[at]);
-    if (size == 0) return at + 1;
-    if (size > kLabelBytesMax) return may_point && size >= kPointerMark ? at + kPointerBytes : 0;
-    at += 1 + size;
+std::size_t NameBytes(std::string_view bytes, bool allow_pointer) {
+  for (std::size_t pos = 0; pos < std::min(bytes.size(), kNameBytesMax);) {
+    const auto size = static_cast<unsigned char>(bytes[pos]);
+    if (size == 0) return pos + 1;
+    if (size > kLabelBytesMax) return allow_pointer && size >= kPointerMark ? pos + kPointerBytes : 0;
+    pos += 1 + size;
   }
   return 0;
 }
@@ -28,18 +28,18 @@ std::size_t NameBytes(std::string_view bytes, bool may_point) {
 Code ReadRecords(std::string_view bytes, std::size_t count, Query* query) {
   Code code = Code::kNoError;
   for (; count > 0; --count) {
-    const std::size_t name = NameBytes(bytes, true);
-    if (name == 0 || bytes.size() < name + kBeforeDataBytes) return Code::kFormatError;
-    bytes.remove_prefix(name);
+    const std::size_t name_bytes = NameBytes(bytes, true);
+    if (name_bytes == 0 || bytes.size() < name_bytes + kRecordHeaderBytes) return Code::kFormatError;
+    bytes.remove_prefix(name_bytes);
     if (Type{Read16(bytes)} == Type::kOpt) {
-      if (name != 1 || query->edns_bytes) return Code::kFormatError;
+      if (name_bytes != 1 || query->edns_bytes) return Code::kFormatError;
       query->edns_bytes = Read16(bytes.substr(2));
       if (const char version = bytes[5]; version != 0) code = Code::kBadVersion;
       query->dnssec_ok = (Read16(bytes.substr(6)) & kDnssecOk) != 0;
     }
-    const std::size_t body = kBeforeDataBytes + Read16(bytes.substr(8));
-    if (bytes.size() < body) return Code::kFormatError;
-    bytes.remove_prefix(body);
+    const std::size_t body_bytes = kRecordHeaderBytes + Read16(bytes.substr(8));
+    if (bytes.size() < body_bytes) return Code::kFormatError;
+    bytes.remove_prefix(body_bytes);
   }
   return code;
 }
@@ -47,21 +47,21 @@ Code ReadRecords(std::string_view bytes, std::size_t count, Query* query) {
 Code ReadSections(std::string_view message, Query* query) {
   const auto count = [&](std::size_t section) -> std::size_t { return Read16(message.substr(4 + 2 * section)); };
   const std::string_view rest = message.substr(kHeaderBytes);
-  const std::size_t name = NameBytes(rest, false);
-  if (count(0) != 1 || name == 0 || rest.size() < name + kTypeAndClassBytes) return Code::kFormatError;
-  query->question = rest.substr(0, name + kTypeAndClassBytes);
-  query->name = rest.substr(0, name);
-  query->type = Type{Read16(rest.substr(name))};
-  const Code records = ReadRecords(rest.substr(query->question.size()), count(1) + count(2) + count(3), query);
-  if (records != Code::kNoError) return records;
+  const std::size_t name_bytes = NameBytes(rest, false);
+  if (count(0) != 1 || name_bytes == 0 || rest.size() < name_bytes + kTypeAndClassBytes) return Code::kFormatError;
+  query->question = rest.substr(0, name_bytes + kTypeAndClassBytes);
+  query->name = rest.substr(0, name_bytes);
+  query->type = Type{Read16(rest.substr(name_bytes))};
+  const Code records_code = ReadRecords(rest.substr(query->question.size()), count(1) + count(2) + count(3), query);
+  if (records_code != Code::kNoError) return records_code;
   if (query->type == Type::kAxfr || query->type == Type::kIxfr) return Code::kNotImplemented;
-  const std::uint16_t of_class = Read16(rest.substr(name + 2));
-  return of_class == kInternet || of_class == kAnyClass ? Code::kNoError : Code::kRefused;
+  const std::uint16_t query_class = Read16(rest.substr(name_bytes + 2));
+  return query_class == kClassInternet || query_class == kClassAny ? Code::kNoError : Code::kRefused;
 }
 
 }  // namespace
 
-std::optional<Query> ReadQuery(std::string_view message) {
+std::optional<Query> ParseQuery(std::string_view message) {
   if (message.size() < kHeaderBytes) return std::nullopt;
   Query query;
   query.id = Read16(message);
@@ -84,7 +84,7 @@ std::optional<std::string> EncodeName(std::string_view text) {
   return name + '\0';
 }
 
-std::vector<std::string_view> LabelsOf(std::string_view name) {
+std::vector<std::string_view> SplitLabels(std::string_view name) {
   std::vector<std::string_view> labels;
   for (; name.front() != 0; name.remove_prefix(1 + labels.back().size())) {
     labels.push_back(name.substr(1, static_cast<unsigned char>(name.front())));
@@ -113,7 +113,7 @@ void AppendPointer(std::size_t offset, std::string* out) {
 std::string RecordBody(Type type, std::uint32_t ttl, std::string_view data) {
   std::string body;
   Append16(static_cast<std::size_t>(type), &body);
-  Append16(kInternet, &body);
+  Append16(kClassInternet, &body);
   Append32(ttl, &body);
   Append16(data.size(), &body);
   body.append(data);
@@ -124,7 +124,7 @@ void BeginResponse(const Query& query, std::string* out) {
   out->assign(kHeaderBytes, '\0').append(query.question);
 }
 
-void EndResponse(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out) {
+void EndResponse(const Query& query, const ResponseSummary& summary, std::size_t udp_bytes, std::string* out) {
   const auto code = static_cast<std::uint32_t>(summary.code);
   if (query.edns_bytes) {
     out->push_back('\0');

@@ -17,7 +17,7 @@ inline constexpr std::size_t kOptBytes = 11;        // EDNS's record, without op
 inline constexpr std::size_t kPlainUdpBytes = 512;  // of a message without EDNS
 inline constexpr std::size_t kMessageBytesMax = 65'535;
 inline constexpr std::size_t kPointerBytes = 2;
-inline constexpr std::size_t kPointerReach = 0x4000;
+inline constexpr std::size_t kPointerOffsetLimit = 0x4000;
 
 enum class Type : std::uint16_t {
   kA = 1,
@@ -56,12 +56,12 @@ struct Query {
 };
 
 // Nothing for what gets no answer: less than a header, or an answer itself.
-std::optional<Query> ReadQuery(std::string_view message);
+std::optional<Query> ParseQuery(std::string_view message);
 
 // "web.consul" or "web.consul." as it is sent; nothing if it is no name.
 std::optional<std::string> EncodeName(std::string_view text);
 // REQUIRES a name of ReadQuery or EncodeName.
-std::vector<std::string_view> LabelsOf(std::string_view name);
+std::vector<std::string_view> SplitLabels(std::string_view name);
 
 std::uint16_t Read16(std::string_view bytes);  // REQUIRES two
 void Append16(std::size_t value, std::string* out);
@@ -70,13 +70,13 @@ void AppendPointer(std::size_t offset, std::string* out);  // in place of the na
 // What follows a record's name.
 std::string RecordBody(Type type, std::uint32_t ttl, std::string_view data);
 
-struct Summary {
+struct ResponseSummary {
   Code code = Code::kNoError;
   bool truncated = false;
   std::size_t answers = 0, authorities = 0, additionals = 0;
 };
 // Records are appended between these two. `udp_bytes` is what EDNS says that this server takes.
 void BeginResponse(const Query& query, std::string* out);
-void EndResponse(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out);
+void EndResponse(const Query& query, const ResponseSummary& summary, std::size_t udp_bytes, std::string* out);
 
 }  // namespace quorate::frontend::dns

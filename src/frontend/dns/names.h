@@ -11,12 +11,12 @@
 
 namespace quorate::frontend::dns {
 
-struct Subject {
+struct ParsedName {
   enum class Kind {
-    kForeign,  // in none of our domains
-    kNothing,
+    kOutOfZone,  // in none of our domains
+    kNonexistent,
     kApex,
-    kBranch,  // has names below it and no records. Resolvers ask for these on their way down (RFC 9156)
+    kEmptyNonTerminal,  // has names below it and no records. Resolvers ask for these on their way down (RFC 9156)
     kNameServer,
     kService,
     kNode,
@@ -24,14 +24,14 @@ struct Subject {
     kAddress,
     kReverse,
   };
-  Kind kind = Kind::kForeign;
+  Kind kind = Kind::kOutOfZone;
   std::string name = {}, tag = {};
   net::IpAddress address = {};
   std::string domain = {};  // that names in the answer end with
 };
 
 // `name` as it is sent; it and `datacenter` in lower case.
-Subject SubjectOf(std::string_view name, const Settings& settings, std::string_view datacenter);
+ParsedName ParseName(std::string_view name, const Settings& settings, std::string_view datacenter);
 
 std::string AddressLabel(const net::IpAddress& address);  // that stands before "addr"
 

@@ -17,21 +17,21 @@
 
 namespace quorate::frontend::dns {
 
-class Packing {
+class RecordPacker {
  public:
-  explicit Packing(std::uint64_t seed) : chance_(seed) {}
+  explicit RecordPacker(std::uint64_t seed) : random_(seed) {}
 
   // Appends to `out`, which has header and question, as long as it stays within `limit` bytes.
-  Summary Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out);
+  ResponseSummary Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out);
 
  private:
-  void Choose(const Records& records, const net::IpAddress& client, std::size_t free_bytes);
+  void SelectAnswers(const Records& records, const net::IpAddress& client, std::size_t free_bytes);
   std::size_t AppendGlue(const Records& records, std::size_t limit, std::string* out);
 
-  std::minstd_rand chance_;
+  std::minstd_rand random_;
   // Kept for their memory.
-  std::vector<const Records::Answer*> chosen_, shuffled_;
-  std::vector<std::size_t> named_at_;  // where the message has each glue's name; 0 once that is appended
+  std::vector<const Records::Answer*> selected_, shuffled_;
+  std::vector<std::size_t> glue_name_offsets_;  // where the message has each glue's name; 0 once that is appended
 };
 
 }  // namespace quorate::frontend::dns

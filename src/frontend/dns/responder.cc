@@ -9,9 +9,9 @@ namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::size_t kCacheBytesMax = 16 << 20;
-constexpr std::size_t kOfferedBytes = 1232;  // crosses any network in one piece
+constexpr std::size_t kAdvertisedUdpBytes = 1232;  // crosses any network in one piece
 
-std::size_t MemoryOf(const Records& records) {
+std::size_t EstimateBytes(const Records& records) {
   std::size_t bytes = sizeof records + records.authority.size();
   for (const Records::Alias& alias : records.aliases) bytes += sizeof alias + alias.target.size() + alias.body.size();
   for (const Records::Answer& answer : records.answers) bytes += sizeof answer + answer.body.size();
@@ -22,42 +22,42 @@ std::size_t MemoryOf(const Records& records) {
 }  // namespace
 
 Responder::Responder(const Settings& settings, Directory& directory, std::uint64_t seed)
-    : settings_(settings), directory_(directory), amplification_(settings, seed), packing_(seed) {}
+    : settings_(settings), directory_(directory), limiter_(settings, seed), packer_(seed) {}
 
-void Responder::AnswerDatagram(std::string_view message, const net::IpAddress& from, std::uint64_t now_ns,
+void Responder::AnswerDatagram(std::string_view message, const net::IpAddress& client, std::uint64_t now_ns,
                                std::string* out) {
-  const std::optional<Query> query = ReadQuery(message);
+  const std::optional<Query> query = ParseQuery(message);
   if (!query) return out->clear();
   BeginResponse(*query, out);
-  if (query->refusal == Code::kNoError && !amplification_.Allows(from, now_ns)) {
-    ++counters_.limited;
-    return EndResponse(*query, {.truncated = true}, kOfferedBytes, out);
+  if (query->refusal == Code::kNoError && !limiter_.Allows(client, now_ns)) {
+    ++counters_.rate_limited;
+    return EndResponse(*query, {.truncated = true}, kAdvertisedUdpBytes, out);
   }
   const auto limit = std::clamp<std::size_t>(query->edns_bytes.value_or(0), kPlainUdpBytes, settings_.udp_bytes);
-  EndResponse(*query, Fill(*query, from, limit, out), kOfferedBytes, out);
-  if (out->size() > message.size()) amplification_.Charge(from, out->size() - message.size(), now_ns);
+  EndResponse(*query, AppendRecords(*query, client, limit, out), kAdvertisedUdpBytes, out);
+  if (out->size() > message.size()) limiter_.Charge(client, out->size() - message.size(), now_ns);
 }
 
-void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& from, std::string* out) {
-  const std::optional<Query> query = ReadQuery(message);
+void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& client, std::string* out) {
+  const std::optional<Query> query = ParseQuery(message);
   if (!query) return out->clear();
   BeginResponse(*query, out);
-  Summary summary = Fill(*query, from, kMessageBytesMax, out);
+  ResponseSummary summary = AppendRecords(*query, client, kMessageBytesMax, out);
   summary.truncated = false;  // there is no larger way to ask, and resolvers would take it for a failure
-  EndResponse(*query, summary, kOfferedBytes, out);
+  EndResponse(*query, summary, kAdvertisedUdpBytes, out);
 }
 
-Summary Responder::Fill(const Query& query, const net::IpAddress& from, std::size_t limit, std::string* out) {
-  Summary summary{.code = query.refusal};
+ResponseSummary Responder::AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit, std::string* out) {
+  ResponseSummary summary{.code = query.refusal};
   if (query.refusal == Code::kNoError) {
-    summary = packing_.Pack(RecordsOf(query), from, limit - (query.edns_bytes ? kOptBytes : 0), out);
+    summary = packer_.Pack(GetRecords(query), client, limit - (query.edns_bytes ? kOptBytes : 0), out);
   }
   ++counters_.answers[summary.code];
   if (summary.truncated) ++counters_.truncated;
   return summary;
 }
 
-const Records& Responder::RecordsOf(const Query& query) {
+const Records& Responder::GetRecords(const Query& query) {
   const std::uint64_t version = directory_.version();
   if (std::exchange(cache_version_, version) != version || cache_bytes_ > kCacheBytesMax) {
     cache_.clear();
@@ -68,7 +68,7 @@ const Records& Responder::RecordsOf(const Query& query) {
   const auto [cached, is_new] = cache_.try_emplace(key);
   if (is_new) {
     cached->second = LookUp(std::string_view(key).substr(0, query.name.size()), query.type, settings_, directory_);
-    cache_bytes_ += key.size() + MemoryOf(cached->second);
+    cache_bytes_ += key.size() + EstimateBytes(cached->second);
   }
   return cached->second;
 }

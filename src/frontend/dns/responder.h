@@ -24,25 +24,25 @@ class Responder {
   struct Counters {
     std::map<Code, std::uint64_t> answers;
     std::uint64_t truncated = 0;  // for their size
-    std::uint64_t limited = 0;    // for their rate
+    std::uint64_t rate_limited = 0;    // for their rate
   };
 
   // `settings` and `directory` outlive it.
   Responder(const Settings& settings, Directory& directory, std::uint64_t seed);
 
   // These replace `out`; it is empty if nothing is to be sent.
-  void AnswerDatagram(std::string_view message, const net::IpAddress& from, std::uint64_t now_ns, std::string* out);
-  void AnswerOnStream(std::string_view message, const net::IpAddress& from, std::string* out);
+  void AnswerDatagram(std::string_view message, const net::IpAddress& client, std::uint64_t now_ns, std::string* out);
+  void AnswerOnStream(std::string_view message, const net::IpAddress& client, std::string* out);
   const Counters& counters() const { return counters_; }
 
  private:
-  Summary Fill(const Query& query, const net::IpAddress& from, std::size_t limit, std::string* out);
-  const Records& RecordsOf(const Query& query);
+  ResponseSummary AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit, std::string* out);
+  const Records& GetRecords(const Query& query);
 
   const Settings& settings_;
   Directory& directory_;
-  Amplification amplification_;
-  Packing packing_;
+  AmplificationLimiter limiter_;
+  RecordPacker packer_;
   Counters counters_;
   std::unordered_map<std::string, Records> cache_;  // by name and type
   std::uint64_t cache_version_ = 0;

@@ -14,57 +14,57 @@ class ResponderTest : public ::testing::Test {
   ResponderTest() { directory_.Add("web", 300); }
 
   // How many bytes more come back than were sent.
-  std::size_t Gain(const std::string& from, int questions = 1) {
-    std::size_t gain = 0;
-    for (int i = 0; i < questions; ++i) {
-      responder_.AnswerDatagram(question_, *net::IpAddress::Parse(from), now_ns_, &response_);
-      gain += response_.size() - question_.size();
+  std::size_t AmplifiedBytes(const std::string& client, int query_count = 1) {
+    std::size_t amplified = 0;
+    for (int i = 0; i < query_count; ++i) {
+      responder_.AnswerDatagram(query_, *net::IpAddress::Parse(client), now_ns_, &response_);
+      amplified += response_.size() - query_.size();
     }
-    return gain;
+    return amplified;
   }
-  Code CodeOf(std::string_view name) {
-    responder_.AnswerOnStream(MakeQuestion(name, Type::kA), {}, &response_);
+  Code ResponseCode(std::string_view name) {
+    responder_.AnswerOnStream(MakeQuery(name, Type::kA), {}, &response_);
     return static_cast<Code>(response_[3] & 15);
   }
 
   Settings settings_;
   FakeDirectory directory_;
   Responder responder_{settings_, directory_, 1};
-  const std::string question_ = MakeQuestion("web.service.consul", Type::kSrv, 65'535);
+  const std::string query_ = MakeQuery("web.service.consul", Type::kSrv, 65'535);
   std::string response_;
   std::uint64_t now_ns_ = 1000 * kNsPerSecond;
 };
 
 TEST_F(ResponderTest, ANetworkGetsItsRateHoweverOftenItIsAskedFor) {
-  std::size_t gain = 0;
+  std::size_t amplified = 0;
   for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20)
-    gain += Gain("192.0.2." + std::to_string(host), 50);
-  EXPECT_NEAR(gain, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
+    amplified += AmplifiedBytes("192.0.2." + std::to_string(host), 50);
+  EXPECT_NEAR(amplified, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
 }
 
 TEST_F(ResponderTest, OthersAndTcpAreServedMeanwhile) {
-  Gain("2001:db8::1", 100);
-  EXPECT_EQ(Gain("2001:db8:0:ff::2"), 0U);
+  AmplifiedBytes("2001:db8::1", 100);
+  EXPECT_EQ(AmplifiedBytes("2001:db8:0:ff::2"), 0U);
   EXPECT_NE(response_[2] & 2, 0) << "not truncated";
-  EXPECT_GT(Gain("2001:db8:0:100::1"), 0U);
-  responder_.AnswerOnStream(question_, *net::IpAddress::Parse("2001:db8::1"), &response_);
+  EXPECT_GT(AmplifiedBytes("2001:db8:0:100::1"), 0U);
+  responder_.AnswerOnStream(query_, *net::IpAddress::Parse("2001:db8::1"), &response_);
   EXPECT_EQ(Read16(response_.substr(6)), 300);
 }
 
 TEST_F(ResponderTest, AllNetworksTogetherAreBoundedButNotTheTrusted) {
-  std::size_t gain = 0;
-  for (int i = 0; i < 10'000; ++i) gain += Gain("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
-  EXPECT_NEAR(gain, Amplification::kNetworksAtFullRate * settings_.rate_bytes, settings_.udp_bytes);
-  EXPECT_GT(Gain("127.0.0.1", 100), 10 * settings_.rate_bytes);
+  std::size_t amplified = 0;
+  for (int i = 0; i < 10'000; ++i) amplified += AmplifiedBytes("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
+  EXPECT_NEAR(amplified, AmplificationLimiter::kNetworksAtFullRate * settings_.rate_bytes, settings_.udp_bytes);
+  EXPECT_GT(AmplifiedBytes("127.0.0.1", 100), 10 * settings_.rate_bytes);
 }
 
 TEST_F(ResponderTest, AMemberThatHasNotCaughtUpDeniesNoName) {
-  directory_.caught_up = false;
-  EXPECT_EQ(CodeOf("web.service.consul"), Code::kNoError);
-  EXPECT_EQ(CodeOf("db.service.consul"), Code::kServerFailure);
-  directory_.caught_up = true;
-  ++directory_.changes;
-  EXPECT_EQ(CodeOf("db.service.consul"), Code::kNoSuchName);
+  directory_.is_caught_up = false;
+  EXPECT_EQ(ResponseCode("web.service.consul"), Code::kNoError);
+  EXPECT_EQ(ResponseCode("db.service.consul"), Code::kServerFailure);
+  directory_.is_caught_up = true;
+  ++directory_.current_version;
+  EXPECT_EQ(ResponseCode("db.service.consul"), Code::kNoSuchName);
 }
 
 }  // namespace

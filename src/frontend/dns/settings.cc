@@ -11,18 +11,18 @@
 namespace quorate::frontend::dns {
 namespace {
 
-constexpr std::string_view kTtlOfService = "service_ttl.";
+constexpr std::string_view kServiceTtlPrefix = "service_ttl.";
 constexpr std::size_t kDomainBytesMax = 100;  // the longest name that is made below it is still a name
 constexpr std::uint64_t kDatagramBytesMax = 65'000;
 constexpr std::uint64_t kRateBytesMax = 1 << 30;
 
 Result<std::uint32_t> ParseTtl(std::string_view text) {
-  const Result<std::uint64_t> time = ParseDuration(text, kNsPerSecond);
-  RETURN_IF_ERROR(time.status());
-  if (*time % kNsPerSecond != 0 || *time / kNsPerSecond > INT32_MAX) {
+  const Result<std::uint64_t> duration_ns = ParseDuration(text, kNsPerSecond);
+  RETURN_IF_ERROR(duration_ns.status());
+  if (*duration_ns % kNsPerSecond != 0 || *duration_ns / kNsPerSecond > INT32_MAX) {
     return Status::InvalidArgument("a TTL is in whole seconds, and below 68 years");
   }
-  return static_cast<std::uint32_t>(*time / kNsPerSecond);
+  return static_cast<std::uint32_t>(*duration_ns / kNsPerSecond);
 }
 
 Result<std::string> ParseDomain(std::string_view text) {
@@ -33,13 +33,13 @@ Result<std::string> ParseDomain(std::string_view text) {
   return net::LowerCase(text);
 }
 
-Result<std::uint64_t> ParseBytesUpTo(std::string_view text, std::uint64_t most) {
+Result<std::uint64_t> ParseBytesUpTo(std::string_view text, std::uint64_t max_bytes) {
   Result<std::uint64_t> bytes = ParseBytes(text);
-  if (!bytes.ok() || (*bytes >= kPlainUdpBytes && *bytes <= most)) return bytes;
-  return Status::InvalidArgument("it is between 512 and " + std::to_string(most) + " bytes");
+  if (!bytes.ok() || (*bytes >= kPlainUdpBytes && *bytes <= max_bytes)) return bytes;
+  return Status::InvalidArgument("it is between 512 and " + std::to_string(max_bytes) + " bytes");
 }
 
-Status SetOne(const std::string& key, const std::string& value, Settings& settings) {
+Status ApplySetting(const std::string& key, const std::string& value, Settings& settings) {
   const auto set = [](auto& field, auto parsed) {
     if (parsed.ok()) field = *parsed;
     return parsed.status();
@@ -49,17 +49,17 @@ Status SetOne(const std::string& key, const std::string& value, Settings& settin
   if (key == "node_ttl") return set(settings.node_ttl, ParseTtl(value));
   if (key == "negative_ttl") return set(settings.negative_ttl, ParseTtl(value));
   if (key == "service_ttl") return set(settings.service_ttls["*"], ParseTtl(value));
-  if (key.starts_with(kTtlOfService))
-    return set(settings.service_ttls[key.substr(kTtlOfService.size())], ParseTtl(value));
-  if (key == "only_passing") return set(settings.only_passing, ParseSwitch(value));
+  if (key.starts_with(kServiceTtlPrefix))
+    return set(settings.service_ttls[key.substr(kServiceTtlPrefix.size())], ParseTtl(value));
+  if (key == "only_passing") return set(settings.only_passing, ParseBoolValue(value));
   if (key == "udp_bytes") return set(settings.udp_bytes, ParseBytesUpTo(value, kDatagramBytesMax));
   if (key == "rate") return set(settings.rate_bytes, ParseBytesUpTo(value, kRateBytesMax));
   if (key == "trusted") return set(settings.trusted, net::ParseNetworks(value));
   if (key == "token_file") return set(settings.token, env::ReadTokenFile(value));
   if (key == "recursors") return Status::InvalidArgument("other names are not resolved here: put a resolver in front");
-  const std::string meant(Nearest(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
+  const std::string suggestion(ClosestMatch(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
                                         "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
-  return Status::InvalidArgument("there is no such setting" + (meant.empty() ? "" : "; did you mean " + meant + "?"));
+  return Status::InvalidArgument("there is no such setting" + (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
 }
 
 }  // namespace
@@ -74,20 +74,20 @@ std::uint32_t Settings::ServiceTtl(std::string_view lower_case_name) const {
 }
 
 Result<Settings> ParseSettings(std::string_view list) {
-  std::vector<std::pair<std::string, std::string>> given;
+  std::vector<std::pair<std::string, std::string>> pairs;
   for (const std::string_view part : SplitList(list)) {
     if (const std::size_t equals = part.find('='); equals != std::string_view::npos) {
-      given.emplace_back(net::LowerCase(Trim(part.substr(0, equals))), Trim(part.substr(equals + 1)));
-    } else if (!given.empty() && given.back().first == "trusted") {
-      given.back().second.append(",").append(part);
+      pairs.emplace_back(net::LowerCase(Trim(part.substr(0, equals))), Trim(part.substr(equals + 1)));
+    } else if (!pairs.empty() && pairs.back().first == "trusted") {
+      pairs.back().second.append(",").append(part);
     } else {
       return Status::InvalidArgument("\"" + std::string(part) + "\" is not KEY=VALUE");
     }
   }
   Settings settings;
-  for (const auto& [key, value] : given) {
-    const Status set = SetOne(key, value, settings);
-    if (!set.ok()) return Status::InvalidArgument(key + ": " + set.message());
+  for (const auto& [key, value] : pairs) {
+    const Status status = ApplySetting(key, value, settings);
+    if (!status.ok()) return Status::InvalidArgument(key + ": " + status.message());
   }
   return settings;
 }

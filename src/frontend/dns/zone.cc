@@ -13,7 +13,7 @@ namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::size_t kAliasesMax = 3;
-constexpr std::size_t kTextPieceBytes = 255;
+constexpr std::size_t kTxtChunkBytes = 255;
 constexpr std::string_view kServersService = "consul";
 constexpr std::uint32_t kSoaRefresh = 3600, kSoaRetry = 600, kSoaExpire = 86'400;
 
@@ -22,36 +22,36 @@ Type TypeOfAddress(const net::IpAddress& address) {
 }
 
 // RFC 1464's KEY=VALUE; the value alone where the key asks for that.
-std::string TextData(const std::string& key, const std::string& value) {
+std::string EncodeTxtData(const std::string& key, const std::string& value) {
   std::string text = value;
   if (!net::LowerCase(key).starts_with("rfc1035-")) {
     text = key + "=";
     for (const char c : value) text.append(c == '`' ? 2 : 1, c);
   }
   std::string data;
-  for (std::size_t at = 0; at == 0 || at < text.size(); at += kTextPieceBytes) {
-    const std::string piece = text.substr(at, kTextPieceBytes);
-    data.append(1, static_cast<char>(piece.size())).append(piece);
+  for (std::size_t pos = 0; pos == 0 || pos < text.size(); pos += kTxtChunkBytes) {
+    const std::string chunk = text.substr(pos, kTxtChunkBytes);
+    data.append(1, static_cast<char>(chunk.size())).append(chunk);
   }
   return data;
 }
 
-class Search {
+class ZoneLookup {
  public:
-  Search(Type type, const Settings& settings, Directory& directory)
+  ZoneLookup(Type type, const Settings& settings, Directory& directory)
       : type_(type), settings_(settings), directory_(directory), datacenter_(net::LowerCase(directory.datacenter())) {}
 
   Records Run(std::string name) {
     for (;;) {
-      subject_ = SubjectOf(name, settings_, datacenter_);
-      if (subject_.kind == Subject::Kind::kForeign)
-        return End(found_.aliases.empty() ? Code::kRefused : Code::kNoError);
+      parsed_name_ = ParseName(name, settings_, datacenter_);
+      if (parsed_name_.kind == ParsedName::Kind::kOutOfZone)
+        return Finish(records_.aliases.empty() ? Code::kRefused : Code::kNoError);
       ttl_ = settings_.node_ttl;
-      if (!Visit()) return directory_.complete() ? Deny(Code::kNoSuchName) : End(Code::kServerFailure);
-      if (!alias_) return found_.answers.empty() ? Deny(Code::kNoError) : End(Code::kNoError);
-      if (found_.aliases.size() == kAliasesMax) return End(Code::kServerFailure);
-      found_.aliases.push_back({*alias_, RecordBody(Type::kCname, ttl_, *alias_)});
-      if (type_ == Type::kCname) return End(Code::kNoError);
+      if (!Visit()) return directory_.caught_up() ? FinishNegative(Code::kNoSuchName) : Finish(Code::kServerFailure);
+      if (!alias_) return records_.answers.empty() ? FinishNegative(Code::kNoError) : Finish(Code::kNoError);
+      if (records_.aliases.size() == kAliasesMax) return Finish(Code::kServerFailure);
+      records_.aliases.push_back({*alias_, RecordBody(Type::kCname, ttl_, *alias_)});
+      if (type_ == Type::kCname) return Finish(Code::kNoError);
       name = net::LowerCase(*std::exchange(alias_, std::nullopt));
     }
   }
@@ -59,61 +59,61 @@ class Search {
  private:
   // This and the others say whether the name exists.
   bool Visit() {
-    switch (subject_.kind) {
-      case Subject::Kind::kApex:
+    switch (parsed_name_.kind) {
+      case ParsedName::Kind::kApex:
         return VisitApex();
-      case Subject::Kind::kNameServer:
+      case ParsedName::Kind::kNameServer:
         return VisitInstances(directory_.FindService(kServersService, ""));
-      case Subject::Kind::kService:
-        ttl_ = settings_.ServiceTtl(subject_.name);
-        return VisitInstances(directory_.FindService(subject_.name, subject_.tag));
-      case Subject::Kind::kQuery:
+      case ParsedName::Kind::kService:
+        ttl_ = settings_.ServiceTtl(parsed_name_.name);
+        return VisitInstances(directory_.FindService(parsed_name_.name, parsed_name_.tag));
+      case ParsedName::Kind::kQuery:
         return VisitQuery();
-      case Subject::Kind::kNode:
+      case ParsedName::Kind::kNode:
         return VisitNode();
-      case Subject::Kind::kAddress:
-        AddAddress(subject_.address);
+      case ParsedName::Kind::kAddress:
+        AddAddress(parsed_name_.address);
         return true;
-      case Subject::Kind::kReverse:
+      case ParsedName::Kind::kReverse:
         return VisitReverse();
       default:
-        return subject_.kind == Subject::Kind::kBranch;
+        return parsed_name_.kind == ParsedName::Kind::kEmptyNonTerminal;
     }
   }
 
   bool VisitApex() {
-    if (Wants(Type::kSoa)) found_.answers.push_back({0, SoaBody()});
+    if (Wants(Type::kSoa)) records_.answers.push_back({0, SoaBody()});
     if (!Wants(Type::kNs)) return true;
     for (const Instance& server : directory_.FindService(kServersService, "")) AddTarget(Type::kNs, "", server);
     return true;
   }
 
   bool VisitQuery() {
-    const std::optional<Selection> selection = directory_.RunQuery(subject_.name);
+    const std::optional<QueryResult> selection = directory_.RunQuery(parsed_name_.name);
     if (!selection) return false;
     ttl_ = selection->ttl.value_or(settings_.ServiceTtl(net::LowerCase(selection->service)));
-    found_.near_client = selection->near == "_ip";
+    records_.near_client = selection->near == "_ip";
     for (const Instance& instance : selection->instances) {
-      if (instance.host.name == selection->near) found_.near = net::IpAddress::Parse(instance.host.address);
+      if (instance.host.name == selection->near) records_.near = net::IpAddress::Parse(instance.host.address);
     }
     return VisitInstances(selection->instances);
   }
 
   bool VisitNode() {
-    const std::optional<Host> host = directory_.FindHost(subject_.name);
+    const std::optional<Host> host = directory_.FindHost(parsed_name_.name);
     if (!host) return false;
     if (const auto address = net::IpAddress::Parse(host->address)) {
       AddAddress(*address);
     } else if (type_ != Type::kTxt) {
       alias_ = EncodeName(host->address);
     }
-    if (Wants(Type::kTxt) && !alias_) AddTexts(*host);
+    if (Wants(Type::kTxt) && !alias_) AddTxtRecords(*host);
     return true;
   }
 
   bool VisitReverse() {
-    const std::optional<AddressOwner> owner = directory_.FindOwner(subject_.address);
-    const auto name = owner ? NameOf(owner->name, owner->is_service ? "service" : "node") : std::nullopt;
+    const std::optional<AddressOwner> owner = directory_.FindOwner(parsed_name_.address);
+    const auto name = owner ? QualifiedName(owner->name, owner->is_service ? "service" : "node") : std::nullopt;
     if (name && Wants(Type::kPtr)) Add(Type::kPtr, *name);
     return name.has_value();
   }
@@ -123,17 +123,17 @@ class Search {
     for (const Instance& instance : instances) {
       host_ = net::IpAddress::Parse(instance.host.address);
       if (type_ == Type::kSrv) {
-        std::string numbers;
+        std::string srv_fields;
         for (const std::uint16_t number : {std::uint16_t{1}, instance.weight, instance.port})
-          Append16(number, &numbers);
-        AddTarget(Type::kSrv, numbers, instance);
+          Append16(number, &srv_fields);
+        AddTarget(Type::kSrv, srv_fields, instance);
       } else if (type_ == Type::kTxt) {
-        AddTexts(instance.host);
-      } else if (const auto address = net::IpAddress::Parse(Where(instance))) {
+        AddTxtRecords(instance.host);
+      } else if (const auto address = net::IpAddress::Parse(EffectiveAddress(instance))) {
         has_address = true;
         AddAddress(*address);
       } else if (!alias_) {
-        alias_ = EncodeName(Where(instance));
+        alias_ = EncodeName(EffectiveAddress(instance));
       }
     }
     if (has_address) alias_.reset();  // a CNAME stands alone
@@ -141,24 +141,24 @@ class Search {
   }
 
   // A record whose data ends with the name of an instance.
-  void AddTarget(Type type, const std::string& before, const Instance& instance) {
-    const auto address = net::IpAddress::Parse(Where(instance));
+  void AddTarget(Type type, const std::string& data_prefix, const Instance& instance) {
+    const auto address = net::IpAddress::Parse(EffectiveAddress(instance));
     std::optional<std::string> target;
-    if (address && instance.address.empty()) target = NameOf(instance.host.name, "node");
-    if (!target) target = address ? NameOf(AddressLabel(*address), "addr") : EncodeName(Where(instance));
+    if (address && instance.address.empty()) target = QualifiedName(instance.host.name, "node");
+    if (!target) target = address ? QualifiedName(AddressLabel(*address), "addr") : EncodeName(EffectiveAddress(instance));
     if (!target) return;
-    Records::Answer& answer = Add(type, before + *target);
-    answer.rank = Scatter(*target, instance.port);  // a new weight does not move it
+    Records::Answer& answer = Add(type, data_prefix + *target);
+    answer.rank = StableHash(*target, instance.port);  // a new weight does not move it
     const auto glue = address ? address : AddressOfNode(*target);
     if (!glue) return;
-    const auto [place, is_new] = glue_places_.try_emplace(*target, found_.glue.size());
-    if (is_new) found_.glue.push_back({*target, RecordBody(TypeOfAddress(*glue), ttl_, glue->bytes())});
-    answer.glue = place->second;
+    const auto [entry, is_new] = glue_index_by_name_.try_emplace(*target, records_.glue.size());
+    if (is_new) records_.glue.push_back({*target, RecordBody(TypeOfAddress(*glue), ttl_, glue->bytes())});
+    answer.glue = entry->second;
   }
 
   std::optional<net::IpAddress> AddressOfNode(const std::string& name) const {
-    const Subject subject = SubjectOf(net::LowerCase(name), settings_, datacenter_);
-    const auto host = subject.kind == Subject::Kind::kNode ? directory_.FindHost(subject.name) : std::nullopt;
+    const ParsedName parsed = ParseName(net::LowerCase(name), settings_, datacenter_);
+    const auto host = parsed.kind == ParsedName::Kind::kNode ? directory_.FindHost(parsed.name) : std::nullopt;
     return host ? net::IpAddress::Parse(host->address) : std::nullopt;
   }
 
@@ -166,17 +166,17 @@ class Search {
     if (Wants(TypeOfAddress(address))) Add(TypeOfAddress(address), address.bytes());
   }
 
-  void AddTexts(const Host& host) {
-    for (const auto& [key, value] : host.meta) Add(Type::kTxt, TextData(key, value));
+  void AddTxtRecords(const Host& host) {
+    for (const auto& [key, value] : host.meta) Add(Type::kTxt, EncodeTxtData(key, value));
   }
 
   Records::Answer& Add(Type type, std::string_view data) {
-    found_.answers.push_back({Scatter(data), RecordBody(type, ttl_, data), host_});
-    return found_.answers.back();
+    records_.answers.push_back({StableHash(data), RecordBody(type, ttl_, data), host_});
+    return records_.answers.back();
   }
 
   std::string SoaBody() const {
-    std::string data = *EncodeName("ns." + subject_.domain) + *EncodeName("hostmaster." + subject_.domain);
+    std::string data = *EncodeName("ns." + parsed_name_.domain) + *EncodeName("hostmaster." + parsed_name_.domain);
     const auto serial = static_cast<std::uint32_t>(directory_.version());
     for (const std::uint32_t number : {serial, kSoaRefresh, kSoaRetry, kSoaExpire, settings_.negative_ttl}) {
       Append32(number, &data);
@@ -185,25 +185,25 @@ class Search {
   }
 
   // Resolvers distrust an SOA that does not lie above the name, as it would for a reverse one.
-  Records Deny(Code code) {
-    if (subject_.kind != Subject::Kind::kReverse) found_.authority = *EncodeName(subject_.domain) + SoaBody();
-    return End(code);
+  Records FinishNegative(Code code) {
+    if (parsed_name_.kind != ParsedName::Kind::kReverse) records_.authority = *EncodeName(parsed_name_.domain) + SoaBody();
+    return Finish(code);
   }
 
-  Records End(Code code) {
-    found_.code = code;
-    auto& answers = found_.answers;
+  Records Finish(Code code) {
+    records_.code = code;
+    auto& answers = records_.answers;
     std::sort(answers.begin(), answers.end(),
               [](const auto& a, const auto& b) { return std::tie(a.rank, a.body) < std::tie(b.rank, b.body); });
     answers.erase(std::ranges::unique(answers, {}, &Records::Answer::body).begin(), answers.end());
-    return std::move(found_);
+    return std::move(records_);
   }
 
   bool Wants(Type type) const { return type_ == type || type_ == Type::kAny; }
-  std::optional<std::string> NameOf(const std::string& name, const char* kind) const {
-    return EncodeName(name + "." + kind + "." + datacenter_ + "." + subject_.domain);
+  std::optional<std::string> QualifiedName(const std::string& name, const char* kind) const {
+    return EncodeName(name + "." + kind + "." + datacenter_ + "." + parsed_name_.domain);
   }
-  static const std::string& Where(const Instance& instance) {
+  static const std::string& EffectiveAddress(const Instance& instance) {
     return instance.address.empty() ? instance.host.address : instance.address;
   }
 
@@ -211,10 +211,10 @@ class Search {
   const Settings& settings_;
   Directory& directory_;
   const std::string datacenter_;
-  Records found_;
-  std::map<std::string, std::size_t> glue_places_;
+  Records records_;
+  std::map<std::string, std::size_t> glue_index_by_name_;
   // Of the name and the instance that are being visited.
-  Subject subject_;
+  ParsedName parsed_name_;
   std::uint32_t ttl_ = 0;
   std::optional<std::string> alias_;
   std::optional<net::IpAddress> host_;
@@ -223,7 +223,7 @@ class Search {
 }  // namespace
 
 Records LookUp(std::string_view lower_case_name, Type type, const Settings& settings, Directory& directory) {
-  return Search(type, settings, directory).Run(std::string(lower_case_name));
+  return ZoneLookup(type, settings, directory).Run(std::string(lower_case_name));
 }
 
 }  // namespace quorate::frontend::dns

@@ -16,19 +16,19 @@ namespace quorate::frontend::etcd {
 namespace {
 
 // One member, and the calls that its clients have made.
-struct Served {
+struct TestServer {
   struct Client {
     FakeCall call;
     std::unique_ptr<net::CallHandler> handler;
   };
 
-  explicit Served(bool on_worker, edge::Intake intake = {})
-      : worker(group, main_executor, here, std::move(intake)),
-        frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group, on_worker ? here : main_executor, random,
+  explicit TestServer(bool on_worker, edge::SocketHooks intake = {})
+      : worker(group, main_executor, worker_executor, std::move(intake)),
+        frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group, on_worker ? worker_executor : main_executor, random,
                  on_worker ? worker.With({}) : Options()) {
     group.machine().watches().SetWake([this] { group.ResumeWatches(); });
   }
-  ~Served() {
+  ~TestServer() {
     for (Client& client : clients) client.handler->OnDone();
     RunUntilIdle();
     EXPECT_EQ(group.machine().watches().size(), 0u);
@@ -58,11 +58,11 @@ struct Served {
     return clients.back();
   }
   void RunUntilIdle() {
-    while (here.RunReady() || main_executor.RunReady()) continue;
+    while (worker_executor.RunReady() || main_executor.RunReady()) continue;
   }
 
   ManualExecutor main_executor;
-  ManualExecutor here;
+  ManualExecutor worker_executor;
   CountingRandom random;
   FakeBackend group{main_executor};
   OverAnEdge worker;
@@ -73,98 +73,98 @@ struct Served {
 // Clients that do what a seed says, without waiting for answers, while their streams fill and drain.
 class SeededClients {
  public:
-  using Seen = std::map<std::string, std::vector<std::string>>;
+  using Transcript = std::map<std::string, std::vector<std::string>>;
 
-  SeededClients(bool on_worker, unsigned seed) : served_(on_worker), random_(seed) {
-    for (std::size_t i = 0; i < kStreams; ++i) served_.Open("Watch/Watch");
+  SeededClients(bool on_worker, unsigned seed) : server_(on_worker), random_(seed) {
+    for (std::size_t i = 0; i < kStreams; ++i) server_.Open("Watch/Watch");
   }
 
   // By call, and of a stream by watch. How events are packed into messages is free.
-  Seen Run() {
+  Transcript Run() {
     for (int round = 0; round < 8; ++round) {
-      for (int i = 0; i < 12; ++i) Control();
-      for (int i = 0; i < 40; ++i) Act();
+      for (int i = 0; i < 12; ++i) CreateOrCancelWatch();
+      for (int i = 0; i < 40; ++i) RunRandomAction();
       for (std::size_t i = 0; i < kStreams; ++i) SetFull(i, false);
-      served_.RunUntilIdle();
+      server_.RunUntilIdle();
     }
-    Seen seen;
-    for (std::size_t i = 0; i < served_.clients.size(); ++i) {
-      const FakeCall& call = served_.clients[i].call;
+    Transcript transcript;
+    for (std::size_t i = 0; i < server_.clients.size(); ++i) {
+      const FakeCall& call = server_.clients[i].call;
       const std::string name = Numbered("call ", static_cast<int>(i));
-      i < kStreams ? NoteStream(name, call, &seen) : seen[name].assign(call.sent.begin(), call.sent.end());
-      seen[name].push_back(call.finished ? call.finished->message() : "open");
+      i < kStreams ? RecordStream(name, call, &transcript) : transcript[name].assign(call.sent.begin(), call.sent.end());
+      transcript[name].push_back(call.finished ? call.finished->message() : "open");
     }
-    return seen;
+    return transcript;
   }
 
  private:
   static constexpr std::size_t kStreams = 3;
 
-  int Below(unsigned bound) { return static_cast<int>(random_() % bound); }
-  std::string Key() { return Numbered("k", Below(4)); }
+  int RandomBelow(unsigned limit) { return static_cast<int>(random_() % limit); }
+  std::string RandomKey() { return Numbered("k", RandomBelow(4)); }
   void SetFull(std::size_t stream, bool full) {
-    served_.clients[stream].call.room = !full;
-    if (!full) served_.clients[stream].handler->OnWritable();
+    server_.clients[stream].call.room = !full;
+    if (!full) server_.clients[stream].handler->OnWritable();
   }
-  void Control() {
+  void CreateOrCancelWatch() {
     etcdserverpb::WatchRequest request;
-    if (Below(3) == 0) {
-      request.mutable_cancel_request()->set_watch_id(Below(8));
+    if (RandomBelow(3) == 0) {
+      request.mutable_cancel_request()->set_watch_id(RandomBelow(8));
     } else {
       auto* create = request.mutable_create_request();
-      create->set_key(Key());
-      if (Below(2) == 0) create->set_range_end(Key());  // some are empty, and refused
-      create->set_watch_id(Below(2) == 0 ? 0 : Below(8));
-      create->set_prev_kv(Below(2) == 0);
+      create->set_key(RandomKey());
+      if (RandomBelow(2) == 0) create->set_range_end(RandomKey());  // some are empty, and refused
+      create->set_watch_id(RandomBelow(2) == 0 ? 0 : RandomBelow(8));
+      create->set_prev_kv(RandomBelow(2) == 0);
     }
-    served_.clients[random_() % kStreams].handler->OnMessage(request.SerializeAsString());
-    if (++controls_ % 12 == 0) served_.RunUntilIdle();
+    server_.clients[random_() % kStreams].handler->OnMessage(request.SerializeAsString());
+    if (++watch_requests_ % 12 == 0) server_.RunUntilIdle();
   }
-  void Act() {
-    const int what = Below(8);
+  void RunRandomAction() {
+    const int action = RandomBelow(8);
     const std::size_t stream = random_() % kStreams;
-    if (what < 3) {
-      served_.Put(Key(), 10 + stream);
-    } else if (what == 3) {
+    if (action < 3) {
+      server_.Put(RandomKey(), 10 + stream);
+    } else if (action == 3) {
       etcdserverpb::DeleteRangeRequest remove;
-      remove.set_key(Key());
+      remove.set_key(RandomKey());
       remove.set_prev_kv(true);
-      served_.StartCall("KV/DeleteRange", remove);
-    } else if (what == 4) {
+      server_.StartCall("KV/DeleteRange", remove);
+    } else if (action == 4) {
       etcdserverpb::RangeRequest range;
-      range.set_key(Key());
+      range.set_key(RandomKey());
       range.set_range_end("l");
       range.set_serializable(true);
-      served_.StartCall("KV/Range", range);
-    } else if (what == 5) {
+      server_.StartCall("KV/Range", range);
+    } else if (action == 5) {
       etcdserverpb::WatchRequest progress;
       progress.mutable_progress_request();
-      served_.clients[stream].handler->OnMessage(progress.SerializeAsString());
+      server_.clients[stream].handler->OnMessage(progress.SerializeAsString());
     } else {
-      SetFull(stream, Below(2) == 0);
+      SetFull(stream, RandomBelow(2) == 0);
     }
-    for (int turns = Below(8); turns > 0; --turns) (Below(2) == 0 ? served_.here : served_.main_executor).RunOne();
+    for (int turns = RandomBelow(8); turns > 0; --turns) (RandomBelow(2) == 0 ? server_.worker_executor : server_.main_executor).RunOne();
   }
-  static void NoteStream(const std::string& name, const FakeCall& call, Seen* seen) {
+  static void RecordStream(const std::string& name, const FakeCall& call, Transcript* transcript) {
     Revision progress = 0;  // whether it is told depends on the moment; what it says must be true
     for (const std::string& message : call.sent) {
       etcdserverpb::WatchResponse reply;
       ASSERT_TRUE(reply.ParseFromString(message));
       if (reply.created() || reply.canceled()) {
-        (*seen)[name].push_back(message);
+        (*transcript)[name].push_back(message);
       } else if (reply.events().empty()) {
         progress = reply.header().revision();
       }
       for (const mvccpb::Event& event : reply.events()) {
         EXPECT_GT(event.kv().mod_revision(), progress);
-        (*seen)[Numbered(name + ", watch ", static_cast<int>(reply.watch_id()))].push_back(event.SerializeAsString());
+        (*transcript)[Numbered(name + ", watch ", static_cast<int>(reply.watch_id()))].push_back(event.SerializeAsString());
       }
     }
   }
 
-  Served served_;
+  TestServer server_;
   std::mt19937 random_;
-  int controls_ = 0;
+  int watch_requests_ = 0;
 };
 
 TEST(OnAnEdgeTest, ClientsSeeWhatTheySeeAtHome) {
@@ -174,93 +174,93 @@ TEST(OnAnEdgeTest, ClientsSeeWhatTheySeeAtHome) {
 }
 
 TEST(OnAnEdgeTest, NoAnswerComesBeforeItsEvent) {
-  Served served(true);
-  const FakeCall& stream = served.Watch("k").call;
-  std::size_t sent_by_then = 0;
-  served.worker.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
-                              [&](const auto&) { sent_by_then = stream.sent.size(); });
-  served.RunUntilIdle();
-  EXPECT_EQ(sent_by_then, 2u);
+  TestServer server(true);
+  const FakeCall& stream = server.Watch("k").call;
+  std::size_t sent_at_response = 0;
+  server.worker.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
+                              [&](const auto&) { sent_at_response = stream.sent.size(); });
+  server.RunUntilIdle();
+  EXPECT_EQ(sent_at_response, 2u);
 }
 
 TEST(OnAnEdgeTest, AFullStreamHoldsNobodyUpAndIsLookedAtAgain) {
-  Served served(true);
-  FakeCall& slow = served.Watch("k").call;
-  const FakeCall& quick = served.Watch("k").call;
+  TestServer server(true);
+  FakeCall& slow = server.Watch("k").call;
+  const FakeCall& quick = server.Watch("k").call;
   slow.room = false;
   for (int i = 0; i < 20; ++i) {
-    served.Put("k", 1 << 20);
-    served.RunUntilIdle();
+    server.Put("k", 1 << 20);
+    server.RunUntilIdle();
   }
   EXPECT_EQ(quick.sent.size(), 21u);
   EXPECT_EQ(slow.sent.size(), 1u);
   slow.room = true;  // and nobody says so
-  served.here.Advance(1'000'000'000);
-  served.RunUntilIdle();
+  server.worker_executor.Advance(1'000'000'000);
+  server.RunUntilIdle();
   std::size_t bytes = 0;
   for (const std::string& message : slow.sent) bytes += message.size();
   EXPECT_EQ(bytes >> 20, 20u);
 }
 
 TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
-  Served served(true);
-  const FakeCall& stream = served.Watch("k").call;
+  TestServer server(true);
+  const FakeCall& stream = server.Watch("k").call;
   for (int i = 0; i < 5; ++i) {
-    served.group.Propose({}, {{}, coord::PutRequest{"k", Bytes(std::string(1 << 20, 'v'))}}, [](const auto&) {});
-    served.main_executor.RunReady();
+    server.group.Propose({}, {{}, coord::PutRequest{"k", Bytes(std::string(1 << 20, 'v'))}}, [](const auto&) {});
+    server.main_executor.RunReady();
   }
-  served.here.RunReady();
+  server.worker_executor.RunReady();
   EXPECT_EQ(stream.sent.size(), 2u);
-  served.RunUntilIdle();
+  server.RunUntilIdle();
   etcdserverpb::WatchResponse last;
   ASSERT_TRUE(last.ParseFromString(stream.sent.back()));
   EXPECT_EQ(last.header().revision(), 6);
 }
 
 TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
-  Served served(true);
-  for (int i = 0; i < 100; ++i) served.Watch("k");
-  served.Put("k", 1);
-  served.here.RunReady();
-  served.main_executor.RunReady();
-  EXPECT_TRUE(served.worker.backend.LagsWithEvents());
-  served.RunUntilIdle();
-  EXPECT_FALSE(served.worker.backend.LagsWithEvents());
-  for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(served.clients[i].call.sent.size(), 2u);
+  TestServer server(true);
+  for (int i = 0; i < 100; ++i) server.Watch("k");
+  server.Put("k", 1);
+  server.worker_executor.RunReady();
+  server.main_executor.RunReady();
+  EXPECT_TRUE(server.worker.backend.HasEventBacklog());
+  server.RunUntilIdle();
+  EXPECT_FALSE(server.worker.backend.HasEventBacklog());
+  for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(server.clients[i].call.sent.size(), 2u);
 }
 
 TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoesNot) {
   bool paused = false;
-  Served served(true, {.pause_reading = [&paused](bool hold) { paused = hold; }});
-  served.group.HoldAnswers();
+  TestServer server(true, {.pause_reading = [&paused](bool hold) { paused = hold; }});
+  server.group.HoldAnswers();
   int responses = 0;
-  for (int i = 0; i < 100'000; ++i) served.worker.backend.ReadBarrier({}, [&responses](const Status&) { ++responses; });
-  served.here.RunReady();
+  for (int i = 0; i < 100'000; ++i) server.worker.backend.ReadBarrier({}, [&responses](const Status&) { ++responses; });
+  server.worker_executor.RunReady();
   EXPECT_TRUE(paused);
-  served.RunUntilIdle();
+  server.RunUntilIdle();
   EXPECT_FALSE(paused);
-  served.worker.backend.Read({}, coord::StatusQuery(), [&responses](const auto&) { ++responses; });
-  served.RunUntilIdle();
+  server.worker.backend.Read({}, coord::StatusQuery(), [&responses](const auto&) { ++responses; });
+  server.RunUntilIdle();
   EXPECT_EQ(responses, 1);
 }
 
 TEST(OnAnEdgeTest, ALargeAnswerIsCountedBeforeItIsMade) {
-  Served served(true);
-  served.Put("k", 100'000);
+  TestServer server(true);
+  server.Put("k", 100'000);
   etcdserverpb::TxnRequest txn;
   txn.add_success()->mutable_request_range()->set_key("k");
   etcdserverpb::DeleteRangeRequest remove;
   remove.set_key("k");
   remove.set_prev_kv(true);
-  const std::array calls = {&served.StartCall("KV/Range", txn.success(0).request_range()), &served.StartCall("KV/Txn", txn),
-                            &served.StartCall("KV/DeleteRange", remove)};
+  const std::array calls = {&server.StartCall("KV/Range", txn.success(0).request_range()), &server.StartCall("KV/Txn", txn),
+                            &server.StartCall("KV/DeleteRange", remove)};
   for (FakeCall* call : calls) call->room = false;  // while they are on their way
-  served.RunUntilIdle();
+  server.RunUntilIdle();
   for (FakeCall* call : calls) {
     ASSERT_TRUE(call->sent.empty() && call->waiting);
     call->waiting();
     EXPECT_GE(call->reserved, 100'000u);
-    served.RunUntilIdle();
+    server.RunUntilIdle();
     ASSERT_EQ(call->sent.size(), 1u);
     EXPECT_GE(call->sent[0].size(), 100'000u);
   }

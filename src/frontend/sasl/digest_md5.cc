@@ -27,35 +27,35 @@ std::string Md5(std::string_view bytes) {
 }
 
 // Of UTF-8; as it is, if Latin-1 lacks one of its letters.
-std::string InLatin1(const std::string& text) {
-  std::string narrow;
+std::string ToLatin1(const std::string& text) {
+  std::string latin1;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto c = static_cast<unsigned char>(text[i]);
     if (c >= 0x80 && c != 0xc2 && c != 0xc3) return text;
-    narrow += static_cast<char>(c < 0x80 ? c : c << 6 | (text[++i] & 0x3f));
+    latin1 += static_cast<char>(c < 0x80 ? c : c << 6 | (text[++i] & 0x3f));
   }
-  return narrow;
+  return latin1;
 }
 
 // name=value,name="value". None if one is there twice, or a quote stays open.
 Directives ParseDirectives(std::string_view text) {
-  Directives all;
-  for (std::size_t at = text.find('='); at != std::string_view::npos; at = text.find('=')) {
-    const std::string name = net::LowerCase(Trim(text.substr(0, at)));
+  Directives directives;
+  for (std::size_t pos = text.find('='); pos != std::string_view::npos; pos = text.find('=')) {
+    const std::string name = net::LowerCase(Trim(text.substr(0, pos)));
     std::string value;
     bool quoted = false;
-    for (++at; at < text.size() && (quoted || text[at] != ','); ++at) {
-      if (text[at] == '"') {
+    for (++pos; pos < text.size() && (quoted || text[pos] != ','); ++pos) {
+      if (text[pos] == '"') {
         quoted = !quoted;
-      } else if (quoted || text[at] != ' ') {
-        if (text[at] == '\\' && at + 1 < text.size()) ++at;
-        value += text[at];
+      } else if (quoted || text[pos] != ' ') {
+        if (text[pos] == '\\' && pos + 1 < text.size()) ++pos;
+        value += text[pos];
       }
     }
-    if (quoted || !all.emplace(name, std::move(value)).second) return {};
-    text.remove_prefix(std::min(at + 1, text.size()));
+    if (quoted || !directives.emplace(name, std::move(value)).second) return {};
+    text.remove_prefix(std::min(pos + 1, text.size()));
   }
-  return all;
+  return directives;
 }
 
 class DigestExchange final : public SaslExchange {
@@ -63,9 +63,9 @@ class DigestExchange final : public SaslExchange {
   explicit DigestExchange(std::shared_ptr<const PasswordsByUser> passwords) : passwords_(std::move(passwords)) {}
 
   Result<Step> ProcessToken(std::string_view token) override {
-    if (nonce_.empty() && token.empty()) return Challenge();
-    const bool due = !nonce_.empty() && !std::exchange(response_received_, true);
-    Directives directives = due && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
+    if (nonce_.empty() && token.empty()) return MakeChallenge();
+    const bool response_expected = !nonce_.empty() && !std::exchange(response_received_, true);
+    Directives directives = response_expected && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
     if (directives["cnonce"].empty() || net::LowerCase(directives["digest-uri"]) != "zookeeper/zk-sasl-md5") {
       return Status::InvalidArgument("it does not speak ZooKeeper's DIGEST-MD5");
     }
@@ -73,10 +73,10 @@ class DigestExchange final : public SaslExchange {
   }
 
  private:
-  Step Challenge() {
-    std::string chance(kNonceBytes, '\0');
-    CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(chance.data()), kNonceBytes) == 1);
-    nonce_ = HexDigits(chance);
+  Step MakeChallenge() {
+    std::string random_bytes(kNonceBytes, '\0');
+    CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(random_bytes.data()), kNonceBytes) == 1);
+    nonce_ = HexDigits(random_bytes);
     return {R"(realm="zk-sasl-md5",nonce=")" + nonce_ + R"(",charset=utf-8,algorithm=md5-sess)", std::nullopt};
   }
 
@@ -84,21 +84,21 @@ class DigestExchange final : public SaslExchange {
   Result<Step> VerifyResponse(Directives& directives) const {
     const std::string& user = directives["username"];
     const std::string& response = directives["response"];
-    const bool known = passwords_->contains(user);
-    const std::string password = known ? passwords_->at(user) : nonce_;
+    const bool user_exists = passwords_->contains(user);
+    const std::string password = user_exists ? passwords_->at(user) : nonce_;
     // The RFC and Java hash Latin-1 where they can; kazoo does not.
-    const std::string as_given = user + ":zk-sasl-md5:" + password;
-    for (const std::string& login : {as_given, InLatin1(user) + ":zk-sasl-md5:" + InLatin1(password)}) {
-      const std::string due = Proof(login, "AUTHENTICATE:", directives);
-      if (known && response.size() == due.size() && CRYPTO_memcmp(response.data(), due.data(), due.size()) == 0) {
-        return Step{"rspauth=" + Proof(login, ":", directives), user};
+    const std::string utf8_login = user + ":zk-sasl-md5:" + password;
+    for (const std::string& login : {utf8_login, ToLatin1(user) + ":zk-sasl-md5:" + ToLatin1(password)}) {
+      const std::string expected = ComputeDigest(login, "AUTHENTICATE:", directives);
+      if (user_exists && response.size() == expected.size() && CRYPTO_memcmp(response.data(), expected.data(), expected.size()) == 0) {
+        return Step{"rspauth=" + ComputeDigest(login, ":", directives), user};
       }
     }
-    return Status::InvalidArgument(known ? "a wrong password for " + user : "the JAAS file has no such user");
+    return Status::InvalidArgument(user_exists ? "a wrong password for " + user : "the JAAS file has no such user");
   }
 
   // With this end's nonce, count and quality of protection: a client that has used others does not match.
-  std::string Proof(const std::string& login, const std::string& method, Directives& directives) const {
+  std::string ComputeDigest(const std::string& login, const std::string& method, Directives& directives) const {
     std::string a1 = Md5(login) + ":" + nonce_ + ":" + directives["cnonce"];
     if (directives.contains("authzid")) a1 += ":" + directives["authzid"];
     const std::string a2 = method + directives["digest-uri"];
@@ -113,7 +113,7 @@ class DigestExchange final : public SaslExchange {
 
 }  // namespace
 
-SaslMechanism DigestMd5(PasswordsByUser passwords) {
+SaslMechanism MakeDigestMd5Mechanism(PasswordsByUser passwords) {
   return [shared = std::make_shared<const PasswordsByUser>(std::move(passwords))] {
     return std::make_unique<DigestExchange>(shared);
   };

@@ -42,22 +42,22 @@ std::string Gss::TakeName(Handle name) const {
   return TakeBytes(text);
 }
 
-Status Gss::Failure(Code major, Code minor) const {
+Status Gss::ToStatus(Code major, Code minor) const {
   constexpr Code kUnspecified = 13 << 16;
-  constexpr int kOfGss = 1, kOfMechanism = 2;
+  constexpr int kGssCode = 1, kMechanismCode = 2;
   constexpr std::size_t kMessageBytesMax = 400;
-  const auto words = [this](Code code, int kind) {
-    Code ignored = 0, more = 0;
+  const auto describe = [this](Code code, int kind) {
+    Code ignored = 0, message_context = 0;
     Buffer text;
-    display_status(&ignored, code, kind, nullptr, &more, &text);
+    display_status(&ignored, code, kind, nullptr, &message_context, &text);
     return TakeBytes(text).substr(0, kMessageBytesMax);
   };
-  std::string why = "Kerberos";
-  if (major != kUnspecified) why += ": " + words(major, kOfGss);
-  if (minor != 0) why += ": " + words(minor, kOfMechanism);
+  std::string message = "Kerberos";
+  if (major != kUnspecified) message += ": " + describe(major, kGssCode);
+  if (minor != 0) message += ": " + describe(minor, kMechanismCode);
   std::ranges::replace_if(
-      why, [](char c) { return c < ' ' || c > '~'; }, '?');  // it quotes names out of tickets
-  return Status::InvalidArgument(why);
+      message, [](char c) { return c < ' ' || c > '~'; }, '?');  // it quotes names out of tickets
+  return Status::InvalidArgument(message);
 }
 
 }  // namespace quorate::server::zookeeper

@@ -29,28 +29,28 @@ struct Gss {
     const Setting* settings;
   };
   static constexpr Code kComplete = 0, kContinueNeeded = 1;
-  static constexpr int kToAccept = 2;
+  static constexpr int kUsageAccept = 2;
 
   static Result<Gss> Load();
 
   // Both release what they are given.
   std::string TakeBytes(Buffer buffer) const;
   std::string TakeName(Handle name) const;
-  Status Failure(Code major, Code minor) const;  // fit for the log
+  Status ToStatus(Code major, Code minor) const;  // fit for the log
 
   const Oid* mechanism;
   const Oid* mechanisms;  // a set of Kerberos alone
   const Oid* principal_type;
   Code (*import_name)(Code* minor, const Buffer* text, Oid type, Handle* name);
-  Code (*canonicalize_name)(Code* minor, Handle name, Oid mechanism, Handle* whole);
+  Code (*canonicalize_name)(Code* minor, Handle name, Oid mechanism, Handle* canonical);
   Code (*display_name)(Code* minor, Handle name, Buffer* text, Oid* type);
-  Code (*display_status)(Code* minor, Code code, int kind, Oid mechanism, Code* more, Buffer* text);
+  Code (*display_status)(Code* minor, Code code, int kind, Oid mechanism, Code* message_context, Buffer* text);
   Code (*acquire_cred_from)(Code* minor, Handle name, Code seconds, Oid mechanisms, int usage, const Store* store,
-                            Handle* credentials, Oid* got, Code* lasts);
+                            Handle* credentials, Oid* actual_mechanisms, Code* lifetime);
   Code (*accept_sec_context)(Code* minor, Handle* context, Handle credentials, const Buffer* in, void* bindings,
-                             Handle* client, Oid* mechanism, Buffer* out, Code* flags, Code* lasts, Handle* delegated);
-  Code (*wrap)(Code* minor, Handle context, int secret, Code quality, const Buffer* in, int* is_secret, Buffer* out);
-  Code (*unwrap)(Code* minor, Handle context, const Buffer* in, Buffer* out, int* is_secret, Code* quality);
+                             Handle* client, Oid* mechanism, Buffer* out, Code* flags, Code* lifetime, Handle* delegated);
+  Code (*wrap)(Code* minor, Handle context, int encrypt, Code qop, const Buffer* in, int* encrypted, Buffer* out);
+  Code (*unwrap)(Code* minor, Handle context, const Buffer* in, Buffer* out, int* encrypted, Code* qop);
   Code (*delete_sec_context)(Code* minor, Handle* context, Buffer* out);
   Code (*release_buffer)(Code* minor, Buffer* buffer);
   Code (*release_name)(Code* minor, Handle* name);

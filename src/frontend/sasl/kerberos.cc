@@ -23,20 +23,20 @@ class KerberosService {
   }
 
   Status Open() {
-    const bool any = options_.principal == "*";
-    Gss::Handle name = any ? nullptr : WholeName(options_.principal);
-    if (name == nullptr && !any) {
+    const bool any_principal = options_.principal == "*";
+    Gss::Handle name = any_principal ? nullptr : CanonicalName(options_.principal);
+    if (name == nullptr && !any_principal) {
       return Status::InvalidArgument("principal " + options_.principal +
                                      " is not SERVICE/HOST@REALM, or krb5.conf is damaged");
     }
     const Gss::Setting keytab{"keytab", options_.keytab.c_str()};
     const Gss::Store store{1, &keytab};
     Gss::Code minor = 0;
-    const Gss::Code major = gss_.acquire_cred_from(&minor, name, 0, *gss_.mechanisms, Gss::kToAccept, &store,
+    const Gss::Code major = gss_.acquire_cred_from(&minor, name, 0, *gss_.mechanisms, Gss::kUsageAccept, &store,
                                                    &credentials_, nullptr, nullptr);
-    Status status = major == Gss::kComplete ? Status::Ok() : gss_.Failure(major, minor);
+    Status status = major == Gss::kComplete ? Status::Ok() : gss_.ToStatus(major, minor);
     gss_.release_name(&minor, &name);
-    default_realm_suffix_ = gss_.TakeName(WholeName("x")).erase(0, 1);
+    default_realm_suffix_ = gss_.TakeName(CanonicalName("x")).erase(0, 1);
     return status;
   }
 
@@ -53,14 +53,14 @@ class KerberosService {
 
  private:
   // In the default realm, unless it names one. Null: it is no name.
-  Gss::Handle WholeName(std::string_view principal) const {
+  Gss::Handle CanonicalName(std::string_view principal) const {
     const Gss::Buffer text{principal.size(), principal.data()};
     Gss::Code minor = 0;
-    Gss::Handle name = nullptr, whole = nullptr;
+    Gss::Handle name = nullptr, canonical = nullptr;
     gss_.import_name(&minor, &text, *gss_.principal_type, &name);
-    gss_.canonicalize_name(&minor, name, *gss_.mechanism, &whole);
+    gss_.canonicalize_name(&minor, name, *gss_.mechanism, &canonical);
     gss_.release_name(&minor, &name);
-    return whole;
+    return canonical;
   }
 
   const Gss gss_;
@@ -79,9 +79,9 @@ class KerberosExchange final : public SaslExchange {
 
   // A step that goes well names the next.
   Result<Step> ProcessToken(std::string_view token) override {
-    const Stage stage = std::exchange(stage_, Stage::kOver);
-    if (stage == Stage::kOffer) return Offer();
-    if (stage == Stage::kOver || token.empty() || token.size() > kTokenBytesMax) {
+    const Stage stage = std::exchange(stage_, Stage::kDone);
+    if (stage == Stage::kOffer) return OfferSecurityLayer();
+    if (stage == Stage::kDone || token.empty() || token.size() > kTokenBytesMax) {
       return Status::InvalidArgument("it does not speak Kerberos");
     }
     const Gss::Buffer in{token.size(), token.data()};
@@ -89,7 +89,7 @@ class KerberosExchange final : public SaslExchange {
   }
 
  private:
-  enum class Stage { kTicket, kOffer, kChoice, kOver };
+  enum class Stage { kTicket, kOffer, kChoice, kDone };
 
   Result<Step> AcceptTicket(const Gss::Buffer& in) {
     Gss::Handle client = nullptr;
@@ -98,17 +98,17 @@ class KerberosExchange final : public SaslExchange {
                                                     nullptr, &out, nullptr, nullptr, nullptr);
     std::string reply = gss_.TakeBytes(out);
     principal_ = gss_.TakeName(client);
-    if (major != Gss::kComplete && major != Gss::kContinueNeeded) return gss_.Failure(major, minor_);
-    if (major == Gss::kComplete && reply.empty()) return Offer();
+    if (major != Gss::kComplete && major != Gss::kContinueNeeded) return gss_.ToStatus(major, minor_);
+    if (major == Gss::kComplete && reply.empty()) return OfferSecurityLayer();
     stage_ = major == Gss::kComplete ? Stage::kOffer : Stage::kTicket;
     return Step{std::move(reply), std::nullopt};
   }
 
-  Result<Step> Offer() {
+  Result<Step> OfferSecurityLayer() {
     const Gss::Buffer in{kNoSecurityLayer.size(), kNoSecurityLayer.data()};
     Gss::Buffer out;
     const Gss::Code major = gss_.wrap(&minor_, context_, 0, 0, &in, nullptr, &out);
-    if (major != Gss::kComplete) return gss_.Failure(major, minor_);
+    if (major != Gss::kComplete) return gss_.ToStatus(major, minor_);
     stage_ = Stage::kChoice;
     return Step{gss_.TakeBytes(out), std::nullopt};
   }
@@ -117,7 +117,7 @@ class KerberosExchange final : public SaslExchange {
     Gss::Buffer out;
     const Gss::Code major = gss_.unwrap(&minor_, context_, &in, &out, nullptr, nullptr);
     const std::string choice = gss_.TakeBytes(out);
-    if (major != Gss::kComplete) return gss_.Failure(major, minor_);
+    if (major != Gss::kComplete) return gss_.ToStatus(major, minor_);
     if (!choice.starts_with(kNoSecurityLayer[0])) return Status::InvalidArgument("it wants a security layer: use TLS");
     gss_.delete_sec_context(&minor_, &context_, nullptr);
     return Step{std::nullopt, service_->UserOf(principal_)};
@@ -133,11 +133,11 @@ class KerberosExchange final : public SaslExchange {
 
 }  // namespace
 
-Result<SaslMechanism> Kerberos(const KerberosOptions& options) {
-  if (!options.configuration.empty()) {
-    const Status read = env::ReadWholeFile(options.configuration).status();  // the library would go on without it
-    if (!read.ok()) return Status::InvalidArgument(options.configuration + " " + read.message());
-    setenv("KRB5_CONFIG", options.configuration.c_str(), 1);
+Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options) {
+  if (!options.config_file.empty()) {
+    const Status status = env::ReadWholeFile(options.config_file).status();  // the library would go on without it
+    if (!status.ok()) return Status::InvalidArgument(options.config_file + " " + status.message());
+    setenv("KRB5_CONFIG", options.config_file.c_str(), 1);
   }
   const Result<Gss> gss = Gss::Load();
   if (!gss.ok()) return gss.status();

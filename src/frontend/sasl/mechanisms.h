@@ -19,16 +19,16 @@ using SaslMechanism = std::function<std::unique_ptr<SaslExchange>()>;
 
 // RFC 2831.
 using PasswordsByUser = std::map<std::string, std::string>;
-SaslMechanism DigestMd5(PasswordsByUser passwords);
+SaslMechanism MakeDigestMd5Mechanism(PasswordsByUser passwords);
 
 // RFC 4752, by the machine's MIT Kerberos, which is loaded now. The server never speaks to the KDC.
 struct KerberosOptions {
   std::string keytab;
   std::string principal;      // "*": any of the keytab's
-  std::string configuration;  // krb5.conf; empty: the machine's
+  std::string config_file;  // krb5.conf; empty: the machine's
   // From names of the default realm only: another realm's "admin" is somebody else.
   bool remove_host = false, remove_realm = false;
 };
-Result<SaslMechanism> Kerberos(const KerberosOptions& options);
+Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options);
 
 }  // namespace quorate::server::zookeeper

@@ -19,15 +19,15 @@ constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
 constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
-constexpr std::uint64_t kQueuedBytes = 512;            // a request, besides its body
+constexpr std::uint64_t kRequestOverheadBytes = 512;            // a request, besides its body
 constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
-constexpr std::size_t kReplyCodeAt = 16;               // behind length, xid and zxid
+constexpr std::size_t kReplyCodeOffset = 16;               // behind length, xid and zxid
 constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
 // The four-letter words whose answers grow with the connections, watches or ephemerals.
 constexpr std::array<std::string_view, 5> kListingWords = {"cons", "dump", "stat", "wchc", "wchp"};
 
-void Empty(std::string* buffer) {
+void ClearAndShrink(std::string* buffer) {
   buffer->clear();
   if (buffer->capacity() > kRetainedBufferBytes) buffer->shrink_to_fit();
 }
@@ -57,8 +57,8 @@ void Connection::Receive(std::string_view bytes) {
   } else {
     input_.erase(0, ProcessFrames(input_.append(bytes)));
   }
-  if (input_.empty() || closed()) Empty(&input_);
-  CountBuffers();
+  if (input_.empty() || closed()) ClearAndShrink(&input_);
+  UpdateBufferAccounting();
   service_.EnforceMemoryLimits();
 }
 
@@ -82,14 +82,14 @@ std::size_t Connection::ProcessFrames(std::string_view bytes) {
   return bytes.size() - rest.size();
 }
 
-bool Connection::HandleFourLetterWord(std::string_view sent) {
+bool Connection::HandleFourLetterWord(std::string_view input) {
   const auto& handler = service_.hooks_.handle_four_letter_word;
-  const bool expected = state_ == State::kNew && handler;
-  const bool lists = std::ranges::count(kListingWords, sent.substr(0, kLengthBytes)) > 0;
-  if (expected && lists && (awaits_turn_ || !service_.reads_.MayBuild())) return WaitForTurn();
-  const std::optional<std::string> answer = expected ? handler(sent) : std::nullopt;
+  const bool accepts_word = state_ == State::kNew && handler;
+  const bool is_listing = std::ranges::count(kListingWords, input.substr(0, kLengthBytes)) > 0;
+  if (accepts_word && is_listing && (awaits_turn_ || !service_.read_scheduler_.CanBuildResponse())) return WaitForTurn();
+  const std::optional<std::string> answer = accepts_word ? handler(input) : std::nullopt;
   if (answer) output_ += *answer;
-  if (answer && lists) service_.reads_.OnBuilt(answer->size());
+  if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());
   Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
   return true;
 }
@@ -101,11 +101,11 @@ bool Connection::HandleFrame(std::string_view frame) {
     HandleConnect(frame);
     return true;
   }
-  if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) Touch();
+  if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) ScheduleRenewal();
   JuteReader in(frame);
   const Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
-  const bool offered = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
-  if (offered && identity_.Suffices()) {
+  const bool supported = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
+  if (supported && identity_.HasRequiredScheme()) {
     if (IsRead(request.op)) return HandleRead(request, in.rest());
     if (IsWrite(request.op)) return HandleWrite(request, in.rest());
   }
@@ -133,36 +133,36 @@ bool Connection::HandleWrite(const Request& request, std::string_view body) {
   std::uint64_t bytes = std::max(body.size(), coord::AddsBytes(write->command));
   for (const coord::AclId& acl_id : write->command.caller.ids) bytes += acl_id.id.size();
   large_write_queued_ = large_write_queued_ || bytes > kShortResponseBytes;
-  Propose({.request = request, .bytes = bytes, .parts = std::move(write->parts)}, std::move(write->command));
+  Propose({.request = request, .bytes = bytes, .multi_ops = std::move(write->multi_ops)}, std::move(write->command));
   return true;
 }
 
 // Long pipelines get only half of the room, so that they keep nobody's first write waiting.
 bool Connection::HasQueueCapacity() {
-  const std::uint64_t most = service_.options_.writing_bytes_max;
-  if (!queue_.empty()) return queue_.size() < kQueuedMax && service_.writing_bytes_ < most / 2;
-  if (service_.writing_bytes_ < most) return true;
+  const std::uint64_t limit = service_.options_.inflight_write_bytes_max;
+  if (!queue_.empty()) return queue_.size() < kQueuedMax && service_.inflight_write_bytes_ < limit / 2;
+  if (service_.inflight_write_bytes_ < limit) return true;
   service_.waiting_to_write_.insert(id_);
   return false;
 }
 
-void Connection::Enqueue(Queued queued) {
-  service_.writing_bytes_ += kQueuedBytes + queued.bytes;
+void Connection::Enqueue(QueuedRequest queued) {
+  service_.inflight_write_bytes_ += kRequestOverheadBytes + queued.bytes;
   if (queued.sequence == 0) ++queued_reads_;
   queue_.push_back(std::move(queued));
 }
 
-Connection::Queued Connection::Dequeue() {
-  Queued first = std::move(queue_.front());
+Connection::QueuedRequest Connection::Dequeue() {
+  QueuedRequest first = std::move(queue_.front());
   queue_.pop_front();
   if (first.sequence == 0) --queued_reads_;
   if (queue_.empty()) large_write_queued_ = long_read_queued_ = false;
-  service_.WriteEnded(kQueuedBytes + first.bytes);
+  service_.ReleaseWriteBytes(kRequestOverheadBytes + first.bytes);
   return first;
 }
 
 // What was executed has been answered by the time that the backend tells of it.
-void Connection::Propose(Queued queued, coord::CommandBody body) {
+void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   coord::Command command{{}, std::move(body)};
   command.envelope.session = session_;
   command.envelope.sequence = queued.sequence = ++sequence_;
@@ -175,15 +175,15 @@ void Connection::Propose(Queued queued, coord::CommandBody body) {
 
 // ---- answers
 
-void Connection::OnExecuted(std::uint64_t sequence, const coord::CommandOutcome& outcome) {
+void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome) {
   if (queue_.empty() || sequence < queue_.front().sequence) return;  // a former connection's, which was refused
-  const Queued write = Dequeue();
+  const QueuedRequest write = Dequeue();
   const auto* written = std::get_if<coord::ZnodesWritten>(&outcome.body);
-  const coord::ZnodesWritten full{{}, Code::kQuotaExceeded};
-  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &full;
+  const coord::ZnodesWritten quota_exceeded{{}, Code::kQuotaExceeded};
+  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &quota_exceeded;
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) return Close("a write failed: " + outcome.status.message());
-  Reply(write.request, [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.parts, *written, out); });
+  Reply(write.request, [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
   ServeQueuedReads();
 }
 
@@ -192,7 +192,7 @@ void Connection::ServeQueuedReads() {
     const bool write_follows = queued_reads_ < queue_.size();
     if (write_follows && output().size() > service_.options_.response_bytes_max)
       return Close("it asks for more than it reads");
-    Queued read = Dequeue();
+    QueuedRequest read = Dequeue();
     if (write_follows) {
       ServeRead(read.request, read.body, /*may_be_long=*/true);
     } else if (output().size() >= kOutputFullBytes || !ServeReadOrWait(read.request, read.body)) {
@@ -202,35 +202,35 @@ void Connection::ServeQueuedReads() {
 }
 
 // With no write in flight, these reads can wait like any request that has not been taken yet.
-void Connection::ReturnReadsToInput(Queued first) {
+void Connection::ReturnReadsToInput(QueuedRequest first) {
   std::string frames;
   JuteWriter out(&frames);
-  for (Queued read = std::move(first);; read = Dequeue()) {
-    const std::size_t frame = out.Later();
+  for (QueuedRequest read = std::move(first);; read = Dequeue()) {
+    const std::size_t frame = out.ReserveInt();
     out.Int(read.request.xid).Int(read.request.op);
     frames += read.body;
-    out.FillLength(frame);
+    out.PatchLength(frame);
     for (std::uint64_t* received : {&traffic_.received, &service_.traffic_.received})
       *received -= *received > 0 ? 1 : 0;
     if (queue_.empty()) break;
   }
   input_.insert(0, frames);
   stalled_ = true;
-  CountBuffers();
+  UpdateBufferAccounting();
 }
 
 bool Connection::ServeReadOrWait(const Request& request, std::string_view body) {
-  return ServeRead(request, body, service_.reads_.MayBuild()) || WaitForTurn();
+  return ServeRead(request, body, service_.read_scheduler_.CanBuildResponse()) || WaitForTurn();
 }
 
 bool Connection::WaitForTurn() {
-  if (!std::exchange(awaits_turn_, true)) service_.reads_.Wait(id_);
+  if (!std::exchange(awaits_turn_, true)) service_.read_scheduler_.Enqueue(id_);
   return false;
 }
 
 void Connection::ResumeReading() {
   awaits_turn_ = false;
-  Proceed();
+  ProcessPendingInput();
   wake_();
 }
 
@@ -250,17 +250,17 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
     std::size_t work = 0;
     const std::optional<Code> code = ExecuteRead(read_context(), request.op, body, may_be_long, &out, &work);
     if (!code) {
-      out.CutTo(frame);
-      if (output_.empty()) Empty(&output_);
-      CountBuffers();
+      out.Truncate(frame);
+      if (output_.empty()) ClearAndShrink(&output_);
+      UpdateBufferAccounting();
       return false;
     }
-    if (work > kShortResponseBytes) service_.reads_.OnBuilt(work);
+    if (work > kShortResponseBytes) service_.read_scheduler_.OnResponseBuilt(work);
     EndReply(request, frame, *code);
   }
   const Watches& watches = service_.watches_;
-  const std::uint64_t most = service_.options_.watches_max;
-  if (most != 0 && watches.data.WatchesOf(id_).paths.size() + watches.children.WatchesOf(id_).paths.size() > most) {
+  const std::uint64_t limit = service_.options_.watches_max;
+  if (limit != 0 && watches.data.WatchesOf(id_).paths.size() + watches.children.WatchesOf(id_).paths.size() > limit) {
     Close("it has too many watches (maxWatches)");
   }
   return true;
@@ -269,7 +269,7 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
 void Connection::OnEvent(const coord::ZnodeEvent& event) {
   if (event.acl != nullptr && !event.acl->Allows(identity_.caller(), coord::AclEntry::kRead)) return;
   JuteWriter out(&output_);
-  const std::size_t frame = out.Later();
+  const std::size_t frame = out.ReserveInt();
   out.Int(kEventXid).Long(-1).Int(Code::kOk);
   out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
   EndFrame(frame);
@@ -279,29 +279,29 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
 
 std::size_t Connection::BeginReply(const Request& request) {
   JuteWriter out(&output_);
-  const std::size_t frame = out.Later();
+  const std::size_t frame = out.ReserveInt();
   // These come before a client has set its watches again, by the last zxid that it has seen.
-  const bool early = request.op == Op::kAuth || request.op == Op::kSasl;
+  const bool omit_zxid = request.op == Op::kAuth || request.op == Op::kSasl;
   traffic_.zxid = request.op == Op::kError ? -1 : service_.context_.feed.revision();
-  out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(early ? 0 : traffic_.zxid).Int(Code::kOk);
+  out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(omit_zxid ? 0 : traffic_.zxid).Int(Code::kOk);
   return frame;
 }
 
 void Connection::EndReply(const Request& request, std::size_t frame, Code code) {
   if (code != Code::kOk) {
     JuteWriter out(&output_);
-    out.CutTo(frame + kReplyCodeAt);
+    out.Truncate(frame + kReplyCodeOffset);
     out.Int(code);
     if (request.op == Op::kSasl) out.Buffer(std::nullopt);  // Java's client reads a token whatever the code is
   }
   traffic_.op = request.op;
   if (request.xid >= 0) traffic_.xid = request.xid;
   traffic_.last_response_ns = service_.context_.clock.MonotonicNs();
-  PortTraffic& all = service_.traffic_;
-  for (Spread* times : {&traffic_.latency_ns, &all.latency_ns, IsWrite(request.op) ? &all.write_ns : &all.read_ns}) {
-    times->Add(traffic_.last_response_ns - request.came_ns);
+  PortStats& port_traffic = service_.traffic_;
+  for (SampleStats* latency : {&traffic_.latency_ns, &port_traffic.latency_ns, IsWrite(request.op) ? &port_traffic.write_ns : &port_traffic.read_ns}) {
+    latency->Add(traffic_.last_response_ns - request.received_ns);
   }
-  all.response_bytes.Add(output_.size() - frame - kLengthBytes);
+  port_traffic.response_bytes.Add(output_.size() - frame - kLengthBytes);
   // The buffer grows by doubling, and all of it counts against the port's memory.
   if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
       (output_.size() < kOutputFullBytes || output_.size() - frame > kSpareOutputBytesMax))
@@ -310,21 +310,21 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
 }
 
 void Connection::EndFrame(std::size_t frame) {
-  JuteWriter(&output_).FillLength(frame);
+  JuteWriter(&output_).PatchLength(frame);
   ++traffic_.sent;
   ++service_.traffic_.sent;
-  CountBuffers();
+  UpdateBufferAccounting();
   wake_();
 }
 
 // Who takes a long answer is alive, although its pings wait behind it.
-void Connection::Sent(std::size_t bytes) {
+void Connection::OnSent(std::size_t bytes) {
   if (dropped() || bytes == 0) return;
-  sent_ += bytes;
-  output_moved_tick_ = service_.ticks_;
-  if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
-  if (output_.empty()) Empty(&output_);
-  CountBuffers();
+  sent_bytes_ += bytes;
+  output_progress_tick_ = service_.ticks_;
+  if (sent_bytes_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_bytes_, 0));
+  if (output_.empty()) ClearAndShrink(&output_);
+  UpdateBufferAccounting();
   if (closed()) last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (!stalled_) return;
   KeepAlive();
@@ -334,22 +334,22 @@ void Connection::Sent(std::size_t bytes) {
 void Connection::KeepAlive() {
   if (closed()) return;
   last_activity_ns_ = service_.context_.clock.MonotonicNs();
-  Touch();
+  ScheduleRenewal();
 }
 
-void Connection::CountBuffers() {
+void Connection::UpdateBufferAccounting() {
   const std::uint64_t output_bytes = output_.empty() ? 0 : output_.capacity();
-  if (output_bytes_ == 0 && output_bytes != 0) output_moved_tick_ = service_.ticks_;
-  service_.reads_.OnOutputChanged(std::exchange(output_bytes_, output_bytes), output_bytes);
+  if (output_bytes_ == 0 && output_bytes != 0) output_progress_tick_ = service_.ticks_;
+  service_.read_scheduler_.OnOutputChanged(std::exchange(output_bytes_, output_bytes), output_bytes);
   const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + output_bytes;
   service_.buffered_bytes_ += bytes - std::exchange(buffered_bytes_, bytes);
 }
 
 // ---- its end
 
-void Connection::Close(std::string_view why) {
+void Connection::Close(std::string_view reason) {
   if (closed()) return;
-  if (!why.empty()) service_.Complain(peer_, why);
+  if (!reason.empty()) service_.LogClose(peer_, reason);
   state_ = State::kClosed;
   stalled_ = false;
   last_activity_ns_ = service_.context_.clock.MonotonicNs();
@@ -365,15 +365,15 @@ void Connection::Drop() {
   const auto self = shared_from_this();
   Close();
   state_ = State::kDropped;
-  sent_ = 0;
-  Empty(&input_);
-  Empty(&output_);
-  CountBuffers();
-  service_.Forget(*this);
+  sent_bytes_ = 0;
+  ClearAndShrink(&input_);
+  ClearAndShrink(&output_);
+  UpdateBufferAccounting();
+  service_.RemoveConnection(*this);
   wake_();
 }
 
-bool Connection::IsOverdue(std::uint64_t now_ns) const {
+bool Connection::IsTimedOut(std::uint64_t now_ns) const {
   return !attached_ && now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
 }
 

@@ -36,12 +36,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // ---- for its owner; also when the service is gone
   void Receive(std::string_view bytes);
-  void Proceed() { Receive({}); }  // with what had to wait
+  void ProcessPendingInput() { Receive({}); }  // with what had to wait
   bool wants_input() const { return !stalled_; }
-  std::string_view output() const { return std::string_view(output_).substr(sent_); }
-  void Sent(std::size_t bytes);
+  std::string_view output() const { return std::string_view(output_).substr(sent_bytes_); }
+  void OnSent(std::size_t bytes);
   // The session lives on. What was answered is still to be sent; `why` is for the log.
-  void Close(std::string_view why = {});
+  void Close(std::string_view reason = {});
   bool closed() const { return state_ >= State::kClosed; }
   void Drop();  // the end: nothing is sent any more, and nothing counted
   bool dropped() const { return state_ == State::kDropped; }
@@ -49,12 +49,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // ---- for the service
   void OnEvent(const coord::ZnodeEvent& event);
-  void OnExecuted(std::uint64_t sequence, const coord::CommandOutcome& outcome);
+  void OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome);
   void Wake() { wake_(); }
   void ResumeReading();  // It is the turn of its long read.
   void KeepAlive();      // Counts the client as heard. Its pings are behind what it waits for.
-  std::uint64_t output_moved_tick() const { return output_moved_tick_; }  // when output last began or advanced
-  bool IsOverdue(std::uint64_t now_ns) const;                             // of those that no session's end will close
+  std::uint64_t output_progress_tick() const { return output_progress_tick_; }  // when output last began or advanced
+  bool IsTimedOut(std::uint64_t now_ns) const;                             // of those that no session's end will close
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
   ConnectionId id() const { return id_; }
@@ -63,7 +63,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   SessionId session() const { return session_; }
   std::uint64_t timeout_ms() const { return timeout_ms_; }
   std::size_t outstanding() const { return queue_.size(); }
-  ConnectionTraffic& traffic() { return traffic_; }
+  ConnectionStats& traffic() { return traffic_; }
 
  private:
   enum class State : std::uint8_t {
@@ -76,33 +76,33 @@ class Connection : public std::enable_shared_from_this<Connection> {
   struct Request {
     std::int32_t xid = 0;
     Op op = Op::kPing;
-    std::uint64_t came_ns = 0;
+    std::uint64_t received_ns = 0;
   };
-  struct Queued {
+  struct QueuedRequest {
     Request request;
     std::uint64_t sequence = 0;  // of a write
     std::uint64_t bytes = 0;     // that count as under way
-    std::vector<Op> parts = {};
+    std::vector<Op> multi_ops = {};
     std::string body = {};  // of a read
   };
-  struct Hello {
-    Revision seen = 0;
+  struct ConnectRequest {
+    Revision last_zxid_seen = 0;
     std::string password;
     std::optional<bool> read_only;  // clients from before 3.4 neither send it nor take it
   };
 
   // connection.cc: frames, and the pipeline. False: the frame has to wait.
   std::size_t ProcessFrames(std::string_view bytes);
-  bool HandleFourLetterWord(std::string_view sent);
+  bool HandleFourLetterWord(std::string_view input);
   bool HandleFrame(std::string_view frame);
   bool HandleRead(const Request& request, std::string_view body);
   bool HandleWrite(const Request& request, std::string_view body);
   bool HasQueueCapacity();
-  void Enqueue(Queued queued);
-  Queued Dequeue();
-  void Propose(Queued queued, coord::CommandBody body);
+  void Enqueue(QueuedRequest queued);
+  QueuedRequest Dequeue();
+  void Propose(QueuedRequest queued, coord::CommandBody body);
   void ServeQueuedReads();
-  void ReturnReadsToInput(Queued first);
+  void ReturnReadsToInput(QueuedRequest first);
   bool ServeReadOrWait(const Request& request, std::string_view body);
   bool WaitForTurn();  // always false
   // False: the answer is long, and nothing was done.
@@ -119,15 +119,15 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t BeginReply(const Request& request);
   void EndReply(const Request& request, std::size_t frame, Code code);
   void EndFrame(std::size_t frame);
-  void CountBuffers();
+  void UpdateBufferAccounting();
 
   // connection_session.cc: the handshake, and what is about the connection itself.
   void HandleConnect(std::string_view frame);
-  void Greet(const Hello& hello, bool current);
-  void OnAttached(const Hello& hello, const Result<coord::CommandOutcome>& outcome);
-  void Welcome(const Hello& hello);
-  void SendSessionExpired(const Hello& hello);
-  void Touch();
+  void EstablishSession(const ConnectRequest& handshake, bool caught_up);
+  void OnAttached(const ConnectRequest& handshake, const Result<coord::CommandOutcome>& outcome);
+  void SendConnectResponse(const ConnectRequest& handshake);
+  void SendSessionExpired(const ConnectRequest& handshake);
+  void ScheduleRenewal();
   void HandleExclusiveRequest(const Request& request, std::string_view body);
   void Authenticate(const Request& request, JuteReader in);
   void HandleSasl(const Request& request, JuteReader in);
@@ -135,8 +135,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Reconfigure(const Request& request, JuteReader in);
   void ReplyAndClose(const Request& request, Code code);
   // `then` for later, unless the connection is closed by then. Meanwhile no request is taken.
-  template <class Then>
-  auto Await(Then then);
+  template <class Callback>
+  auto SuspendUntil(Callback callback);
 
   Service& service_;
   const ConnectionId id_;
@@ -153,18 +153,18 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::uint64_t timeout_ms_ = 0;
   std::uint64_t sequence_ = 0;    // of the last write that was proposed
   std::uint64_t last_activity_ns_ = 0;    // last; of a closed one: since when
-  std::uint64_t renewal_ns_ = 0;  // what is heard before this is covered by a renewal that is yet to leave
+  std::uint64_t next_renewal_ns_ = 0;  // what is heard before this is covered by a renewal that is yet to leave
   Identity identity_;
   std::unique_ptr<SaslExchange> sasl_;
-  std::list<Queued> queue_;  // the first is a write
+  std::list<QueuedRequest> queue_;  // the first is a write
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
-  std::size_t sent_ = 0;                // of output_
+  std::size_t sent_bytes_ = 0;                // of output_
   std::size_t unread_event_bytes_ = 0;  // at most
   std::uint64_t buffered_bytes_ = 0;
   std::uint64_t output_bytes_ = 0;       // its part of buffered_bytes_
-  std::uint64_t output_moved_tick_ = 0;  // Ticks need no clock, and do not pass while the server stalls.
-  ConnectionTraffic traffic_;
+  std::uint64_t output_progress_tick_ = 0;  // Ticks need no clock, and do not pass while the server stalls.
+  ConnectionStats traffic_;
 };
 
 }  // namespace quorate::frontend::zookeeper

@@ -16,10 +16,10 @@ namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 // A busy session is renewed so often in its time-out, and at least each second. It may end later by that much.
-constexpr std::uint64_t kRenewalsOfTimeout = 8;
-constexpr std::uint64_t kRenewalGapMaxNs = 1'000'000'000;
+constexpr std::uint64_t kRenewalsPerTimeout = 8;
+constexpr std::uint64_t kRenewalIntervalMaxNs = 1'000'000'000;
 
-bool HasPassword(const coord::ZnodeTree& tree, SessionId session, std::string_view password) {
+bool PasswordMatches(const coord::ZnodeTree& tree, SessionId session, std::string_view password) {
   const auto found = tree.sessions().find(session);
   return found != tree.sessions().end() && found->second.size() == password.size() &&
          CRYPTO_memcmp(found->second.data(), password.data(), password.size()) == 0;
@@ -27,52 +27,52 @@ bool HasPassword(const coord::ZnodeTree& tree, SessionId session, std::string_vi
 
 }  // namespace
 
-template <class Then>
-auto Connection::Await(Then then) {
+template <class Callback>
+auto Connection::SuspendUntil(Callback callback) {
   state_ = State::kWaiting;
-  return [self = shared_from_this(), then = std::move(then)](const auto& result) {
+  return [self = shared_from_this(), callback = std::move(callback)](const auto& result) {
     if (self->closed()) return;
     self->state_ = State::kOpen;
-    then(result);
+    callback(result);
   };
 }
 
 // ---- the handshake
 
 void Connection::HandleConnect(std::string_view frame) {
-  service_.FindMode();
+  service_.UpdateMode();
   const Options& options = service_.options_;
   JuteReader in(frame);
-  Hello hello;
+  ConnectRequest handshake;
   in.Int();  // the protocol's version
-  hello.seen = in.Long();
+  handshake.last_zxid_seen = in.Long();
   timeout_ms_ =
       std::clamp<std::uint64_t>(std::max(in.Int(), 0), options.session_timeout_min_ms, options.session_timeout_max_ms);
   session_ = SessionId(static_cast<std::uint64_t>(in.Long()));
-  hello.password = in.Buffer().value_or("").substr(0, kPasswordBytes + 1);
-  if (!in.rest().empty()) hello.read_only = in.Bool();
+  handshake.password = in.Buffer().value_or("").substr(0, kPasswordBytes + 1);
+  if (!in.rest().empty()) handshake.read_only = in.Bool();
   if (!in.ok()) return Close("its first frame is no connect request");
   read_only_ = service_.mode_ == Service::Mode::kReadOnly;
-  if (service_.mode_ == Service::Mode::kDown || (read_only_ && !hello.read_only.value_or(false))) return Close();
+  if (service_.mode_ == Service::Mode::kDown || (read_only_ && !handshake.read_only.value_or(false))) return Close();
   state_ = State::kOpen;
-  Greet(hello, false);
+  EstablishSession(handshake, false);
 }
 
 // Nobody is told "expired" by a member that may merely be behind.
-void Connection::Greet(const Hello& hello, bool current) {
+void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_up) {
   const Service::Context& context = service_.context_;
-  const bool behind = hello.seen > context.feed.revision();
-  if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_)) return Welcome(hello);
+  const bool behind = handshake.last_zxid_seen > context.feed.revision();
+  if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_)) return SendConnectResponse(handshake);
   if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !context.feed.LastSequence(session_))
-    return SendSessionExpired(hello);
-  if (QUORATE_BUG(zk_expired_session_replaced) && current && !context.feed.LastSequence(session_)) session_ = {};
-  if (behind || (session_ && !HasPassword(context.feed.tree(), session_, hello.password))) {
+    return SendSessionExpired(handshake);
+  if (QUORATE_BUG(zk_expired_session_replaced) && caught_up && !context.feed.LastSequence(session_)) session_ = {};
+  if (behind || (session_ && !PasswordMatches(context.feed.tree(), session_, handshake.password))) {
     if (read_only_ || context.feed.tree().importing()) return Close();
-    if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : SendSessionExpired(hello);
+    if (caught_up) return behind ? Close("it has seen a higher zxid than this cluster has") : SendSessionExpired(handshake);
     return context.backend.ReadBarrier(
-        {}, Await([this, hello](const Status& passed) { passed.ok() ? Greet(hello, true) : Close(); }));
+        {}, SuspendUntil([this, handshake](const Status& status) { status.ok() ? EstablishSession(handshake, true) : Close(); }));
   }
-  Hello granted = hello;
+  ConnectRequest granted = handshake;
   coord::CommandBody body = coord::AttachZnodeSession{session_, timeout_ms_};
   if (session_) {
     ++service_.traffic_.sessions_resumed;
@@ -86,19 +86,19 @@ void Connection::Greet(const Hello& hello, bool current) {
       return Close("too many sessions (maxSessions, maxSessionsPerAddress)");
     }
   }
-  if (read_only_) return Welcome(granted);
-  auto attached = Await([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
+  if (read_only_) return SendConnectResponse(granted);
+  auto on_attached = SuspendUntil([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
   context.backend.Propose({}, {{}, std::move(body)},
                          [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
-                          attached = std::move(attached)](const Result<coord::CommandOutcome>& outcome) {
+                          on_attached = std::move(on_attached)](const Result<coord::CommandOutcome>& outcome) {
                            if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
-                           attached(outcome);
+                           on_attached(outcome);
                          });
 }
 
-void Connection::OnAttached(const Hello& hello, const Result<coord::CommandOutcome>& outcome) {
+void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord::CommandOutcome>& outcome) {
   const Status status = outcome.ok() ? outcome->status : outcome.status();
-  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return SendSessionExpired(hello);
+  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return SendSessionExpired(handshake);
   if (coord::ReasonOf(status) == coord::Reason::kNotCapable) {
     return Close("the cluster's feature level is too low for znodes: see quorate upgrade check");
   }
@@ -107,30 +107,30 @@ void Connection::OnAttached(const Hello& hello, const Result<coord::CommandOutco
   if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // it has moved on in the same turn
   attached_ = true;
   service_.by_session_[session_.value] = this;
-  Welcome(hello);
+  SendConnectResponse(handshake);
 }
 
-void Connection::Welcome(const Hello& hello) {
+void Connection::SendConnectResponse(const ConnectRequest& handshake) {
   JuteWriter out(&output_);
-  const std::size_t frame = out.Later();
-  out.Int(0).Count(timeout_ms_).Long(static_cast<std::int64_t>(session_.value)).Buffer(hello.password);
-  if (hello.read_only) out.Bool(read_only_);
+  const std::size_t frame = out.ReserveInt();
+  out.Int(0).Count(timeout_ms_).Long(static_cast<std::int64_t>(session_.value)).Buffer(handshake.password);
+  if (handshake.read_only) out.Bool(read_only_);
   EndFrame(frame);
 }
 
-void Connection::SendSessionExpired(const Hello& hello) {
+void Connection::SendSessionExpired(const ConnectRequest& handshake) {
   session_ = {};
   timeout_ms_ = 0;
-  Welcome({0, std::string(kPasswordBytes, '\0'), hello.read_only});
+  SendConnectResponse({0, std::string(kPasswordBytes, '\0'), handshake.read_only});
   Close();
 }
 
 // Clients ping after a third of their time-out. If the renewal takes another third, one is left to go elsewhere.
-void Connection::Touch() {
-  if (!attached_ || last_activity_ns_ < renewal_ns_) return;
+void Connection::ScheduleRenewal() {
+  if (!attached_ || last_activity_ns_ < next_renewal_ns_) return;
   const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
-  renewal_ns_ = std::max(last_activity_ns_, renewal_ns_ + std::min(timeout_ns / kRenewalsOfTimeout, kRenewalGapMaxNs));
-  service_.renewals_.Add(renewal_ns_, {session_, id_, renewal_ns_ + timeout_ns / 3});
+  next_renewal_ns_ = std::max(last_activity_ns_, next_renewal_ns_ + std::min(timeout_ns / kRenewalsPerTimeout, kRenewalIntervalMaxNs));
+  service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns / 3});
 }
 
 // ---- requests that stand alone
@@ -139,7 +139,7 @@ void Connection::HandleExclusiveRequest(const Request& request, std::string_view
   const JuteReader in(body);
   if (request.op == Op::kAuth) return Authenticate(request, in);
   if (request.op == Op::kSasl) return HandleSasl(request, in);
-  if (!identity_.Suffices()) return ReplyAndClose(request, Code::kAuthRequired);
+  if (!identity_.HasRequiredScheme()) return ReplyAndClose(request, Code::kAuthRequired);
   switch (request.op) {
     case Op::kSync:
       return read_only_ ? Reply(request, Code::kNotReadOnly) : Sync(request, in);
@@ -150,7 +150,7 @@ void Connection::HandleExclusiveRequest(const Request& request, std::string_view
       state_ = State::kWaiting;
       return Propose({request}, coord::CloseSessionRequest{session_});
     default:
-      return ReplyAndClose({request.xid, Op::kError, request.came_ns}, Code::kUnimplemented);
+      return ReplyAndClose({request.xid, Op::kError, request.received_ns}, Code::kUnimplemented);
   }
 }
 
@@ -165,8 +165,8 @@ void Connection::Authenticate(const Request& request, JuteReader in) {
   const std::string_view scheme = in.Buffer().value_or("");
   const std::optional<std::string_view> secret = in.Buffer();
   if (!in.ok()) return Close("its credentials cannot be read");
-  const bool known = (secret || scheme != "digest") && identity_.Authenticate(scheme, secret.value_or(""));
-  known ? Reply(request, Code::kOk) : ReplyAndClose(request, Code::kAuthFailed);
+  const bool authenticated = (secret || scheme != "digest") && identity_.Authenticate(scheme, secret.value_or(""));
+  authenticated ? Reply(request, Code::kOk) : ReplyAndClose(request, Code::kAuthFailed);
 }
 
 // A server without SASL answers with no token, and the client goes on without.
@@ -176,7 +176,7 @@ void Connection::HandleSasl(const Request& request, JuteReader in) {
   if (sasl_ == nullptr && service_.hooks_.begin_sasl) sasl_ = service_.hooks_.begin_sasl();
   const Result<SaslExchange::Step> step = sasl_ == nullptr ? SaslExchange::Step() : sasl_->ProcessToken(token);
   if (!step.ok() || (step->user && !identity_.Add({"sasl", step->user.value_or("")}))) {
-    service_.Complain(peer_, "SASL failed: " + step.status().message());
+    service_.LogClose(peer_, "SASL failed: " + step.status().message());
     const bool required = std::ranges::count(service_.options_.required_schemes, "sasl") > 0;
     return ReplyAndClose(request, required ? Code::kAuthRequired : Code::kAuthFailed);
   }
@@ -189,8 +189,8 @@ void Connection::HandleSasl(const Request& request, JuteReader in) {
 void Connection::Sync(const Request& request, JuteReader in) {
   const std::optional<std::string> path(in.Buffer());
   if (!in.ok()) return Reply(request, Code::kMarshalling);
-  auto send_reply = Await([this, request, path](const Status& passed) {
-    if (!passed.ok()) return Close("a sync failed: " + passed.message());
+  auto send_reply = SuspendUntil([this, request, path](const Status& status) {
+    if (!status.ok()) return Close("a sync failed: " + status.message());
     Reply(request, [&](JuteWriter* out) {
       out->Buffer(path);
       return Code::kOk;
@@ -203,20 +203,20 @@ void Connection::Sync(const Request& request, JuteReader in) {
 }
 
 void Connection::Reconfigure(const Request& request, JuteReader in) {
-  using Text = std::optional<std::string>;
+  using OptionalString = std::optional<std::string>;
   const coord::ZnodeTree& tree = service_.context_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
   const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
-  Reconfiguration reconfig{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
+  ReconfigRequest reconfig{OptionalString(in.Buffer()), OptionalString(in.Buffer()), OptionalString(in.Buffer()), in.Long(), allowed};
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
-  service_.hooks_.reconfigure(std::move(reconfig), Await([this, request](std::optional<Code> code) {
+  service_.hooks_.reconfigure(std::move(reconfig), SuspendUntil([this, request](std::optional<Code> code) {
                                 if (!code) return Close("the outcome of its reconfig is unknown");
-                                const coord::ZnodeTree& now = service_.context_.feed.tree();
-                                const coord::Znode node = now.Find(coord::kConfigZnode).value_or(coord::Znode());
-                                Reply(request, [&, known = *code](JuteWriter* out) {
-                                  out->Buffer(node.data).Stat(now.StatOf(coord::kConfigZnode, node));
-                                  return known;
+                                const coord::ZnodeTree& updated_tree = service_.context_.feed.tree();
+                                const coord::Znode node = updated_tree.Find(coord::kConfigZnode).value_or(coord::Znode());
+                                Reply(request, [&, reply_code = *code](JuteWriter* out) {
+                                  out->Buffer(node.data).Stat(updated_tree.StatOf(coord::kConfigZnode, node));
+                                  return reply_code;
                                 });
                               }));
 }

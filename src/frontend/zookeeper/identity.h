@@ -19,18 +19,18 @@ class Identity {
   // False: it has too many. They go into the log with each write.
   bool Add(coord::AclId id);
   bool Authenticate(std::string_view scheme, std::string_view secret);
-  bool Suffices() const;  // for the schemes that are required
+  bool HasRequiredScheme() const;  // for the schemes that are required
 
   // As it is stored: without duplicates, and with who this is in place of `auth`. Nothing: it is invalid, or needs
   // more than `*bytes_left`, which it is taken from.
-  std::optional<coord::Acl> Resolve(const coord::Acl& requested, std::int64_t* bytes_left) const;
-  void Describe(JuteWriter* out) const;  // whoAmI's answer
+  std::optional<coord::Acl> ResolveAcl(const coord::Acl& requested, std::int64_t* bytes_left) const;
+  void WriteWhoAmI(JuteWriter* out) const;  // whoAmI's answer
   const coord::ZnodeCaller& caller() const { return caller_; }
 
  private:
-  bool Has(std::string_view scheme) const;
-  bool Knows(std::string_view scheme) const;
-  std::vector<coord::AclId> MeantBy(const coord::AclId& named) const;  // nobody: it is invalid
+  bool HasScheme(std::string_view scheme) const;
+  bool IsSchemeEnabled(std::string_view scheme) const;
+  std::vector<coord::AclId> ExpandId(const coord::AclId& acl_id) const;  // nobody: it is invalid
 
   const Options& options_;
   coord::ZnodeCaller caller_;

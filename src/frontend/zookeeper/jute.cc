@@ -16,27 +16,27 @@ std::optional<std::string_view> JuteReader::Buffer() {
   return in_.GetRaw(static_cast<std::uint32_t>(length));
 }
 
-std::string_view JuteReader::Text() {
+std::string_view JuteReader::String() {
   const std::optional<std::string_view> text = Buffer();
   if (!text) Fail();
   return text.value_or("");
 }
 
-std::vector<std::string_view> JuteReader::Texts() {
-  std::vector<std::string_view> texts;
-  std::int32_t left = Int();
-  if (left == -1) Fail();
-  for (; left > 0 && ok(); --left) texts.push_back(Text());
-  return texts;
+std::vector<std::string_view> JuteReader::Strings() {
+  std::vector<std::string_view> strings;
+  std::int32_t remaining = Int();
+  if (remaining == -1) Fail();
+  for (; remaining > 0 && ok(); --remaining) strings.push_back(String());
+  return strings;
 }
 
 coord::Acl JuteReader::Acl() {
   coord::Acl acl;
-  for (std::int32_t left = Int(); left > 0 && ok(); --left) {
+  for (std::int32_t remaining = Int(); remaining > 0 && ok(); --remaining) {
     coord::AclEntry& entry = acl.emplace_back();
     entry.permissions = static_cast<std::uint32_t>(Int());
-    entry.who.scheme = Buffer().value_or("");
-    entry.who.id = entry.who.scheme == "world" ? Text() : Buffer().value_or("");
+    entry.id.scheme = Buffer().value_or("");
+    entry.id.id = entry.id.scheme == "world" ? String() : Buffer().value_or("");
   }
   return acl;
 }
@@ -45,7 +45,7 @@ coord::ZnodeStat JuteReader::Stat() {
   return {Long(), Long(), Long(), Long(), Int(), Int(), Int(), Long(), Int(), Int(), Long()};
 }
 
-std::optional<Op> JuteReader::NextOfMulti() {
+std::optional<Op> JuteReader::NextMultiOp() {
   const auto op = static_cast<Op>(Int());
   const bool done = Bool();
   Int();
@@ -58,14 +58,14 @@ JuteWriter& JuteWriter::Bool(bool value) {
 }
 
 JuteWriter& JuteWriter::Int(std::int32_t value) {
-  const std::uint32_t ordered = htobe32(static_cast<std::uint32_t>(value));
-  out_.append(reinterpret_cast<const char*>(&ordered), sizeof ordered);
+  const std::uint32_t big_endian = htobe32(static_cast<std::uint32_t>(value));
+  out_.append(reinterpret_cast<const char*>(&big_endian), sizeof big_endian);
   return *this;
 }
 
 JuteWriter& JuteWriter::Long(std::int64_t value) {
-  const std::uint64_t ordered = htobe64(static_cast<std::uint64_t>(value));
-  out_.append(reinterpret_cast<const char*>(&ordered), sizeof ordered);
+  const std::uint64_t big_endian = htobe64(static_cast<std::uint64_t>(value));
+  out_.append(reinterpret_cast<const char*>(&big_endian), sizeof big_endian);
   return *this;
 }
 
@@ -79,7 +79,7 @@ JuteWriter& JuteWriter::Buffer(std::optional<std::string_view> bytes) {
 JuteWriter& JuteWriter::Acl(const coord::Acl& acl) {
   if (acl.empty()) return Count(1).Count(coord::AclEntry::kAll).Buffer("world").Buffer("anyone");
   Count(acl.size());
-  for (const coord::AclEntry& entry : acl) Count(entry.permissions).Buffer(entry.who.scheme).Buffer(entry.who.id);
+  for (const coord::AclEntry& entry : acl) Count(entry.permissions).Buffer(entry.id.scheme).Buffer(entry.id.id);
   return *this;
 }
 
@@ -89,9 +89,9 @@ JuteWriter& JuteWriter::Stat(const coord::ZnodeStat& stat) {
   return Long(stat.ephemeral_owner).Int(stat.data_length).Int(stat.children).Long(stat.pzxid);
 }
 
-void JuteWriter::Fill(std::size_t place, std::size_t number) {
-  const std::uint32_t ordered = htobe32(static_cast<std::uint32_t>(number));
-  std::memcpy(&out_[place], &ordered, sizeof ordered);
+void JuteWriter::PatchInt(std::size_t offset, std::size_t number) {
+  const std::uint32_t big_endian = htobe32(static_cast<std::uint32_t>(number));
+  std::memcpy(&out_[offset], &big_endian, sizeof big_endian);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -72,11 +72,11 @@ class JuteReader {
   std::int32_t Int();
   std::int64_t Long() { return static_cast<std::int64_t>(in_.GetOrdered64()); }
   std::optional<std::string_view> Buffer();  // nothing: null
-  std::string_view Text();                   // null fails
-  std::vector<std::string_view> Texts();     // here too
+  std::string_view String();                   // null fails
+  std::vector<std::string_view> Strings();     // here too
   coord::Acl Acl();                          // null is empty
   coord::ZnodeStat Stat();
-  std::optional<Op> NextOfMulti();  // nothing: its end
+  std::optional<Op> NextMultiOp();  // nothing: its end
 
   bool ok() const { return in_.ok(); }
   std::string_view rest() const { return in_.rest(); }
@@ -100,20 +100,20 @@ class JuteWriter {
   JuteWriter& Buffer(std::optional<std::string_view> bytes);
   JuteWriter& Acl(const coord::Acl& acl);  // the empty one as world:anyone
   JuteWriter& Stat(const coord::ZnodeStat& stat);
-  JuteWriter& PartOfMulti(Op op) { return Int(op).Bool(false).Int(Code::kOk); }
-  JuteWriter& ErrorOfMulti(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
-  JuteWriter& EndOfMulti() { return Int(-1).Bool(true).Int(-1); }
+  JuteWriter& MultiHeader(Op op) { return Int(op).Bool(false).Int(Code::kOk); }
+  JuteWriter& MultiError(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
+  JuteWriter& MultiEnd() { return Int(-1).Bool(true).Int(-1); }
 
   void Reserve(std::size_t more_bytes) { out_.reserve(out_.size() + more_bytes); }
   // Appends a copy of earlier output.
-  void Repeat(std::size_t place, std::size_t bytes) { out_.append(out_, place, bytes); }
+  void Repeat(std::size_t offset, std::size_t bytes) { out_.append(out_, offset, bytes); }
 
   // Room for a number that is known later; where it is.
-  std::size_t Later() { return Int(0).size() - kLengthBytes; }
-  void Fill(std::size_t place, std::size_t number);
-  void FillLength(std::size_t place) { Fill(place, size() - place - kLengthBytes); }  // of all behind it
+  std::size_t ReserveInt() { return Int(0).size() - kLengthBytes; }
+  void PatchInt(std::size_t offset, std::size_t number);
+  void PatchLength(std::size_t offset) { PatchInt(offset, size() - offset - kLengthBytes); }  // of all behind it
   std::size_t size() const { return out_.size(); }
-  void CutTo(std::size_t size) { out_.resize(size); }
+  void Truncate(std::size_t size) { out_.resize(size); }
 
  private:
   std::string& out_;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::int32_t kEphemeralFlag = 1;
 
-std::string Nth(const std::string& prefix, std::size_t n) {
+std::string NumberedPath(const std::string& prefix, std::size_t n) {
   return prefix + std::to_string(1'000'000 + n);
 }
 
@@ -24,17 +24,17 @@ std::string MultiFrame(std::size_t count, Part part, Op op = Op::kMulti) {
   return Frame([&](JuteWriter& out) {
     out.Int(1).Int(op);
     for (std::size_t i = 0; i < count; ++i) part(i, out);
-    out.EndOfMulti();
+    out.MultiEnd();
   });
 }
 void AddCreate(JuteWriter& out, std::string_view path, const coord::Acl& acl = {}, std::int32_t flags = 0) {
-  out.PartOfMulti(Op::kCreate).Buffer(path).Buffer("").Acl(acl).Int(flags);
+  out.MultiHeader(Op::kCreate).Buffer(path).Buffer("").Acl(acl).Int(flags);
 }
 void AddSet(JuteWriter& out, std::string_view path) {
-  out.PartOfMulti(Op::kSetData).Buffer(path).Buffer("x").Int(-1);
+  out.MultiHeader(Op::kSetData).Buffer(path).Buffer("x").Int(-1);
 }
 void AddCheck(JuteWriter& out, std::string_view path) {
-  out.PartOfMulti(Op::kCheck).Buffer(path).Int(-1);
+  out.MultiHeader(Op::kCheck).Buffer(path).Int(-1);
 }
 std::string AddWatchFrame(std::string_view path, bool recursive) {
   return Frame([&](JuteWriter& out) { out.Int(1).Int(Op::kAddWatch).Buffer(path).Int(recursive ? 1 : 0); });
@@ -54,7 +54,7 @@ struct LoadedPort : TestPort {
     Write(CreateFrame("/a"));
     if (children > 0)
       Write(MultiFrame(children,
-                       [](std::size_t i, JuteWriter& out) { AddCreate(out, Nth("/a/", i), {}, kEphemeralFlag); }));
+                       [](std::size_t i, JuteWriter& out) { AddCreate(out, NumberedPath("/a/", i), {}, kEphemeralFlag); }));
   }
   // The request must succeed and change something.
   void Write(const std::string& frame) {
@@ -92,12 +92,12 @@ TEST(ZooKeeperCostTest, ManyOperationsOnAZnodeWithALongAclAreLinear) {
       if (i == 0) AddCreate(out, "/b", LongAcl(n));
       AddCheck(out, "/b");
       AddSet(out, "/b");
-      AddCreate(out, Nth("/b/", i));
-      out.PartOfMulti(Op::kCheckNotExists).Buffer("/b/none").Int(-1);
-      out.PartOfMulti(Op::kDelete).Buffer(Nth("/b/", i)).Int(-1);
+      AddCreate(out, NumberedPath("/b/", i));
+      out.MultiHeader(Op::kCheckNotExists).Buffer("/b/none").Int(-1);
+      out.MultiHeader(Op::kDelete).Buffer(NumberedPath("/b/", i)).Int(-1);
     });
     std::string reads = MultiFrame(
-        n, [](std::size_t, JuteWriter& out) { out.PartOfMulti(Op::kGetData).Buffer("/b").Bool(false); },
+        n, [](std::size_t, JuteWriter& out) { out.MultiHeader(Op::kGetData).Buffer("/b").Bool(false); },
         Op::kMultiRead);
     for (std::size_t i = 0; i < n; ++i) reads += ReadFrame(Op::kGetChildren, "/b");
     reads += ReadFrame(Op::kGetAcl, "/b");
@@ -122,7 +122,7 @@ TEST(ZooKeeperCostTest, RecreatingTheStatisticsOfAQuotaIsLinear) {
     port.Write(CreateFrame("/zookeeper/quota/a"));
     return port.CostOfWrite(MultiFrame(n, [](std::size_t, JuteWriter& out) {
       AddCreate(out, "/zookeeper/quota/a/zookeeper_stats");
-      out.PartOfMulti(Op::kDelete).Buffer("/zookeeper/quota/a/zookeeper_stats").Int(-1);
+      out.MultiHeader(Op::kDelete).Buffer("/zookeeper/quota/a/zookeeper_stats").Int(-1);
     }));
   }));
 }
@@ -146,17 +146,17 @@ TEST(ZooKeeperCostTest, ManyWritesUnderManyGuardsAreLinear) {
   EXPECT_TRUE(CostGrowsLinearly(40, [](std::size_t n) {
     LoadedPort port;
     const auto apply = [&port](coord::CommandBody body) {
-      return port.group.Execute(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
+      return port.group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
     };
     apply(coord::LeaseGrantRequest{1, 10});
     std::vector<Revision> tokens;
     for (std::size_t i = 0; i < n; ++i) {
-      apply(coord::AddGuard{Nth("lock", i), coord::GuardedKeyOf("/a")});
-      apply(coord::AcquireLock{.lock = Nth("lock", i), .owner = "o", .session = 1});
+      apply(coord::AddGuard{NumberedPath("lock", i), coord::GuardedKeyOf("/a")});
+      apply(coord::AcquireLock{.lock = NumberedPath("lock", i), .owner = "o", .session = 1});
       tokens.push_back(port.machine->revision());
     }
     return port.CostOfWrite(MultiFrame(2 * n, [&](std::size_t i, JuteWriter& out) {
-      i < n ? AddCheck(out, "/quorate-fence-" + std::to_string(tokens[i])) : AddCreate(out, Nth("/a/", i));
+      i < n ? AddCheck(out, "/quorate-fence-" + std::to_string(tokens[i])) : AddCreate(out, NumberedPath("/a/", i));
     }));
   }));
 }
@@ -176,12 +176,12 @@ TEST(ZooKeeperCostTest, AnEventDoesNotVisitThePlainWatchesOfItsAncestors) {
 }
 
 TEST(ZooKeeperCostTest, RequestsOnManyZnodesAreLinear) {
-  const auto plain = [](Op op) {
+  const auto make_frame = [](Op op) {
     return Frame([op](JuteWriter& out) { out.Int(1).Int(op).Buffer("/a").Int(1 << 30); });
   };
   for (const Op op :
        {Op::kGetChildren, Op::kGetChildren2, Op::kGetEphemerals, Op::kRemoveRecursive, Op::kCloseSession}) {
-    EXPECT_TRUE(CostGrowsLinearly(100, [&](std::size_t n) { return LoadedPort(n).CostOfRead(plain(op)); }))
+    EXPECT_TRUE(CostGrowsLinearly(100, [&](std::size_t n) { return LoadedPort(n).CostOfRead(make_frame(op)); }))
         << static_cast<int>(op);
   }
   EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
@@ -189,7 +189,7 @@ TEST(ZooKeeperCostTest, RequestsOnManyZnodesAreLinear) {
       out.Int(1).Int(Op::kSetWatches2).Long(1 << 30);
       for (int list = 0; list < 5; ++list) {
         out.Count(n);
-        for (std::size_t i = 0; i < n; ++i) out.Buffer(Nth(list == 1 ? "/absent" : "/a/", i));
+        for (std::size_t i = 0; i < n; ++i) out.Buffer(NumberedPath(list == 1 ? "/absent" : "/a/", i));
       }
     }));
   }));
@@ -199,8 +199,8 @@ TEST(ZooKeeperCostTest, ShortAnswersDoNotVisitManyZnodes) {
   EXPECT_TRUE(CostStaysFlat(100, [](std::size_t n) {
     LoadedPort port(n);
     port.Write(MultiFrame(n, [](std::size_t i, JuteWriter& out) {
-      AddCreate(out, Nth("/p", i));
-      AddCreate(out, Nth("/p", i) + "/child");
+      AddCreate(out, NumberedPath("/p", i));
+      AddCreate(out, NumberedPath("/p", i) + "/child");
     }));
     std::string reads;
     for (int i = 0; i < 50; ++i) {
@@ -214,7 +214,7 @@ TEST(ZooKeeperCostTest, ShortAnswersDoNotVisitManyZnodes) {
 TEST(ZooKeeperCostTest, RepeatingAFilteredListInAMultiReadIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
     const auto persistent_children = [](std::size_t, JuteWriter& out) {
-      out.PartOfMulti(Op::kFilteredList).Buffer("/a").Bool(false).Bool(true);
+      out.MultiHeader(Op::kFilteredList).Buffer("/a").Bool(false).Bool(true);
     };
     return LoadedPort(n).CostOfRead(MultiFrame(n, persistent_children, Op::kMultiRead));
   }));
@@ -223,7 +223,7 @@ TEST(ZooKeeperCostTest, RepeatingAFilteredListInAMultiReadIsLinear) {
 // Returns a multiRead that asks `count` times for the value and the children of /a.
 std::string RepeatedReadsFrame(std::size_t count) {
   const auto value_and_children = [](std::size_t, JuteWriter& out) {
-    out.PartOfMulti(Op::kGetData).Buffer("/a").Bool(false).PartOfMulti(Op::kGetChildren).Buffer("/a").Bool(false);
+    out.MultiHeader(Op::kGetData).Buffer("/a").Bool(false).MultiHeader(Op::kGetChildren).Buffer("/a").Bool(false);
   };
   return MultiFrame(count, value_and_children, Op::kMultiRead);
 }
@@ -233,7 +233,7 @@ TEST(ZooKeeperCostTest, AMultiReadAboveTheAnswerLimitIsRefusedWithoutBuildingIts
   options.response_bytes_max = 32 << 20;
   LoadedPort port(5'000, options);
   port.Write(MultiFrame(1, [](std::size_t, JuteWriter& out) {
-    out.PartOfMulti(Op::kSetData).Buffer("/a").Buffer(std::string(50'000, 'v')).Int(-1);
+    out.MultiHeader(Op::kSetData).Buffer("/a").Buffer(std::string(50'000, 'v')).Int(-1);
   }));
   std::string answer;
   const Cost cost = MeasureCost([&] { answer = port.client.Exchange(RepeatedReadsFrame(1'000)); });
@@ -245,12 +245,12 @@ TEST(ZooKeeperCostTest, AMultiReadAboveTheAnswerLimitIsRefusedWithoutBuildingIts
 
 constexpr std::size_t kLongValueBytes = 300'000;
 
-struct Crowd : LoadedPort {
-  explicit Crowd(std::uint64_t buffered_bytes_max) : LoadedPort(0, WithBuffers(buffered_bytes_max)) {
+struct ManyReaders : LoadedPort {
+  explicit ManyReaders(std::uint64_t buffered_bytes_max) : LoadedPort(0, OptionsWithBufferLimit(buffered_bytes_max)) {
     Write(CreateFrame("/long", std::string(kLongValueBytes, 'v')));
     for (int i = 0; i < 30; ++i) readers.emplace_back(*this);
   }
-  static Options WithBuffers(std::uint64_t bytes) {
+  static Options OptionsWithBufferLimit(std::uint64_t bytes) {
     Options options;
     options.buffered_bytes_max = bytes;
     return options;
@@ -259,9 +259,9 @@ struct Crowd : LoadedPort {
   std::size_t ReadAll() {
     std::size_t bytes = 0;
     for (TestClient& reader : readers) {
-      reader.connection->Proceed();
+      reader.connection->ProcessPendingInput();
       bytes += reader.connection->output().size();
-      reader.connection->Sent(reader.connection->output().size());
+      reader.connection->OnSent(reader.connection->output().size());
     }
     return bytes;
   }
@@ -274,54 +274,54 @@ TEST(ZooKeeperLongReadsTest, ATurnBuildsABoundedAmountOfAnswersAlsoBehindWrites)
   const std::string write = MultiFrame(1, [](std::size_t, JuteWriter& out) { AddSet(out, "/a"); });
   const std::string reads_between_writes = write + read + read + write;
   for (const std::string& requests : {read + read, reads_between_writes}) {
-    Crowd crowd(512 << 20);
-    for (TestClient& reader : crowd.readers) reader.connection->Receive(requests);
-    std::size_t all = 0;
+    ManyReaders port(512 << 20);
+    for (TestClient& reader : port.readers) reader.connection->Receive(requests);
+    std::size_t total_bytes = 0;
     for (int turn = 0; turn < 1'000; ++turn) {
-      const std::size_t bytes = crowd.ReadAll();
+      const std::size_t bytes = port.ReadAll();
       EXPECT_LT(bytes, ReadScheduler::kWorkPerTurn + 2 * kLongValueBytes);
-      all += bytes;
-      if (crowd.executor.waiting() > 0) crowd.executor.RunFirst();
+      total_bytes += bytes;
+      if (port.executor.waiting() > 0) port.executor.RunFirst();
     }
-    EXPECT_EQ(all / kLongValueBytes, 2 * crowd.readers.size());
+    EXPECT_EQ(total_bytes / kLongValueBytes, 2 * port.readers.size());
   }
 }
 
 TEST(ZooKeeperLongReadsTest, WhenMemoryIsShortReadersWaitAndShortReadsPass) {
-  Crowd crowd(3 << 20);
-  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
-  crowd.executor.RunDue();
-  EXPECT_NE(crowd.client.Exchange(ReadFrame(Op::kGetData, "/a")), "");
-  std::size_t all = 0;
-  for (std::size_t bytes = 1; bytes > 0; crowd.executor.RunDue()) all += bytes = crowd.ReadAll();
-  EXPECT_EQ(all / kLongValueBytes, crowd.readers.size());
-  for (const TestClient& reader : crowd.readers) EXPECT_FALSE(reader.connection->closed());
+  ManyReaders port(3 << 20);
+  for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  port.executor.RunDue();
+  EXPECT_NE(port.client.Exchange(ReadFrame(Op::kGetData, "/a")), "");
+  std::size_t total_bytes = 0;
+  for (std::size_t bytes = 1; bytes > 0; port.executor.RunDue()) total_bytes += bytes = port.ReadAll();
+  EXPECT_EQ(total_bytes / kLongValueBytes, port.readers.size());
+  for (const TestClient& reader : port.readers) EXPECT_FALSE(reader.connection->closed());
 }
 
 TEST(ZooKeeperLongReadsTest, AWaitingReaderKeepsItsSessionAndClientsThatDoNotReadAreDropped) {
-  Crowd crowd(3 << 20);
-  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
-  const Connection& last = *crowd.readers.back().connection;
+  ManyReaders port(3 << 20);
+  for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  const Connection& last = *port.readers.back().connection;
   for (int seconds = 0; last.output().empty(); ++seconds) {
     ASSERT_LT(seconds, 200);
-    crowd.Pass(host::kSecond);
-    crowd.group.Execute(
+    port.AdvanceTime(host::kSecond);
+    port.group.ApplyCommand(
         coord::EncodeCommand({{}, coord::ExpireRequest{{static_cast<std::int64_t>(last.session().value)}}}));
     ASSERT_FALSE(last.closed());
   }
-  EXPECT_TRUE(crowd.readers.front().connection->dropped());
+  EXPECT_TRUE(port.readers.front().connection->dropped());
 }
 
 TEST(ZooKeeperLongReadsTest, AReadThatWaitsSetsNoWatchAndDoesNotSeeTheNextWrite) {
-  Crowd crowd(3 << 20);
-  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  ManyReaders port(3 << 20);
+  for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
   std::string answers =
-      crowd.client.Exchange(CreateFrame("/b") + ReadFrame(Op::kGetData, "/long", true) + DeleteFrame("/long"));
-  EXPECT_EQ(crowd.service.watches().data.size(), 0U);
-  while (crowd.ReadAll() > 0) crowd.executor.RunDue();
-  answers += crowd.client.Exchange({});
+      port.client.Exchange(CreateFrame("/b") + ReadFrame(Op::kGetData, "/long", true) + DeleteFrame("/long"));
+  EXPECT_EQ(port.service.watches().data.size(), 0U);
+  while (port.ReadAll() > 0) port.executor.RunDue();
+  answers += port.client.Exchange({});
   EXPECT_GT(answers.size(), kLongValueBytes);
-  EXPECT_FALSE(crowd.machine->znodes().tree().Find("/long").has_value());
+  EXPECT_FALSE(port.machine->znodes().tree().Find("/long").has_value());
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ struct Options {
   std::uint64_t server_id = 0;  // the highest byte of the ids of sessions
   std::uint64_t session_timeout_min_ms = 4'000;
   std::uint64_t session_timeout_max_ms = 40'000;
-  std::uint64_t leaderless_ns = 1'500'000'000;  // clients are kept so long without a leader: an election or two
+  std::uint64_t leaderless_grace_ns = 1'500'000'000;  // clients are kept so long without a leader: an election or two
   bool read_only_mode = false;
   bool ttl_nodes = false;
   bool enforce_quotas = false;
@@ -36,7 +36,7 @@ struct Options {
   std::uint64_t response_bytes_max = 256 << 20;
   std::uint64_t buffered_bytes_max = 512 << 20;  // of all connections, in both directions; who holds most is closed
   std::uint64_t watch_bytes_max = 1 << 30;       // the same
-  std::uint64_t writing_bytes_max = 8 << 20;     // of all writes under way; further ones wait
+  std::uint64_t inflight_write_bytes_max = 8 << 20;     // of all writes under way; further ones wait
   // 0: no limit.
   std::uint64_t connections_max = 0;
   std::uint64_t connections_per_address_max = 0;
@@ -56,7 +56,7 @@ class SaslExchange {
   virtual Result<Step> ProcessToken(std::string_view token) = 0;
 };
 
-struct Reconfiguration {
+struct ReconfigRequest {
   std::optional<std::string> joining, leaving, members;
   std::int64_t from_version = -1;
   bool allowed = false;  // by the ACL of /zookeeper/config
@@ -64,10 +64,10 @@ struct Reconfiguration {
 
 struct Hooks {
   // Of all that a connection has sent, if that begins with no length. Nothing: it is no four-letter word.
-  std::function<std::optional<std::string>(std::string_view sent)> handle_four_letter_word;
+  std::function<std::optional<std::string>(std::string_view input)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
   // `done` once this member's /zookeeper/config says so; with nothing if the outcome is unknown.
-  std::function<void(Reconfiguration, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;
+  std::function<void(ReconfigRequest, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;
 };
 
 }  // namespace quorate::frontend::zookeeper

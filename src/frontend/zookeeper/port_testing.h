@@ -14,9 +14,9 @@ namespace quorate::frontend::zookeeper {
 struct TestPort : host::TestMember, private env::Random {
   explicit TestPort(Options options = {})
       : service(std::move(options), {}, {backend, machine->znodes(), executor, clock, *this}) {}
-  std::uint64_t Next() override { return ++draws << 9; }
+  std::uint64_t Next() override { return ++random_counter << 9; }
 
-  std::uint64_t draws = 0;
+  std::uint64_t random_counter = 0;
   Service service;
 };
 
@@ -25,12 +25,12 @@ template <class Write>
 std::string Frame(Write write) {
   std::string frame;
   JuteWriter out(&frame);
-  const std::size_t length = out.Later();
+  const std::size_t length = out.ReserveInt();
   write(out);
-  out.FillLength(length);
+  out.PatchLength(length);
   return frame;
 }
-inline std::string HelloFrame() {
+inline std::string ConnectFrame() {
   return Frame([](JuteWriter& out) { out.Int(0).Long(0).Int(6'000).Long(0).Buffer("").Bool(false); });
 }
 inline std::string CreateFrame(std::string_view path, std::string_view data = {}, std::int32_t flags = 0) {
@@ -44,19 +44,19 @@ inline std::string ReadFrame(Op op, std::string_view path, bool watch = false) {
 }
 
 struct TestClient {
-  explicit TestClient(TestPort& to, std::string_view hello = HelloFrame())
-      : port(to), connection(port.service.Accept("10.0.0.1:4711", [] {})) {
-    Exchange(hello);
+  explicit TestClient(TestPort& test_port, std::string_view connect_frame = ConnectFrame())
+      : port(test_port), connection(port.service.Accept("10.0.0.1:4711", [] {})) {
+    Exchange(connect_frame);
   }
 
   // All that is answered.
   std::string Exchange(std::string_view bytes) {
     std::string responses;
-    for (connection->Receive(bytes);; connection->Proceed()) {
+    for (connection->Receive(bytes);; connection->ProcessPendingInput()) {
       port.executor.RunDue();
       if (connection->output().empty()) return responses;
       responses += connection->output();
-      connection->Sent(connection->output().size());
+      connection->OnSent(connection->output().size());
     }
   }
 

@@ -2,12 +2,12 @@
 
 namespace quorate::frontend::zookeeper {
 
-void ReadScheduler::Wait(ConnectionId id) {
+void ReadScheduler::Enqueue(ConnectionId id) {
   waiting_.push_back(id);
   ScheduleTurn();
 }
 
-void ReadScheduler::OnBuilt(std::size_t work) {
+void ReadScheduler::OnResponseBuilt(std::size_t work) {
   work_ += work;
   ScheduleTurn();
 }

@@ -29,9 +29,9 @@ class ReadScheduler {
   ReadScheduler(env::Executor& executor, std::uint64_t output_bytes_max, std::function<void(ConnectionId)> resume)
       : executor_(executor), output_bytes_max_(output_bytes_max), resume_(std::move(resume)) {}
 
-  bool MayBuild() const { return (waiting_.empty() || resuming_) && HasCapacity(); }
-  void Wait(ConnectionId id);
-  void OnBuilt(std::size_t work);
+  bool CanBuildResponse() const { return (waiting_.empty() || resuming_) && HasCapacity(); }
+  void Enqueue(ConnectionId id);
+  void OnResponseBuilt(std::size_t work);
   void OnOutputChanged(std::uint64_t bytes_before, std::uint64_t bytes_now);  // of one connection
 
   bool waits_for_memory() const { return !waiting_.empty() && output_bytes_ >= output_bytes_max_; }

@@ -21,19 +21,19 @@ enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2
 constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
 constexpr std::size_t kSkippedChildBytes = 4;  // A child that a filter leaves out counts as so much output.
 
-void WatchForGood(const ReadContext& context, std::string_view path, WatchMode mode) {
+void AddPersistentWatch(const ReadContext& context, std::string_view path, WatchMode mode) {
   context.watches.data.Add(path, context.connection, mode);
   context.watches.children.Add(path, context.connection, mode);
 }
 
-class Reading {
+class ReadHandler {
  public:
   enum class Mode : std::uint8_t {
     kAnswer,
     kMeasure,  // Only work() is wanted. No watch is set, and values and repeated lists are counted but not written.
   };
 
-  Reading(const ReadContext& context, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
+  ReadHandler(const ReadContext& context, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
       : context_(context),
         tree_(context.tree),
         in_(body),
@@ -43,24 +43,24 @@ class Reading {
         mode_(mode) {}
 
   Code Execute(Op op) {
-    const Code code = Run(op);
+    const Code code = Dispatch(op);
     return failed() ? Code::kMarshalling : code;
   }
-  std::size_t work() const { return out_.size() - start_ + skipped_; }
+  std::size_t work() const { return out_.size() - start_ + skipped_bytes_; }
 
  private:
   struct Listing {
-    std::size_t place = 0, bytes = 0;  // in the output
+    std::size_t offset = 0, bytes = 0;  // in the output
   };
 
   bool failed() const { return !in_.ok() || work() > work_max_; }
   // Returns false, and fails the read, if `bytes` more would be too many.
   bool Fits(std::size_t bytes) {
-    if (work() + bytes > work_max_) skipped_ += bytes;
+    if (work() + bytes > work_max_) skipped_bytes_ += bytes;
     return !failed();
   }
 
-  Code Run(Op op) {
+  Code Dispatch(Op op) {
     switch (op) {
       case Op::kExists:
         return Exists();
@@ -82,9 +82,9 @@ class Reading {
         return AddWatch();
       case Op::kCheckWatches:
       case Op::kRemoveWatches:
-        return FindWatches(op);
+        return CheckOrRemoveWatches(op);
       case Op::kWhoAmI:
-        context_.identity.Describe(&out_);
+        context_.identity.WriteWhoAmI(&out_);
         return Code::kOk;
       default:
         return Code::kOk;  // a ping
@@ -92,35 +92,35 @@ class Reading {
   }
 
   // Reads the path, and looks the znode up.
-  Code Open(std::uint32_t permissions = AclEntry::kRead) {
-    path_ = in_.Text();
+  Code LookUpNode(std::uint32_t permissions = AclEntry::kRead) {
+    path_ = in_.String();
     const std::optional<coord::Znode> found = tree_.Find(path_);
     if (!found) return Code::kNoNode;
     node_ = *found;
-    return May(permissions) ? Code::kOk : Code::kNoAuth;
+    return HasPermission(permissions) ? Code::kOk : Code::kNoAuth;
   }
-  bool May(std::uint32_t permissions) const {
+  bool HasPermission(std::uint32_t permissions) const {
     return tree_.AclOf(node_)->Allows(context_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
     if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, context_.connection, WatchMode::kOnce);
   }
-  Code EndWithStat() {
+  Code AppendStat() {
     out_.Stat(tree_.StatOf(path_, node_));
     return Code::kOk;
   }
 
   // Asks for no permission.
   Code Exists() {
-    const Code code = Open();
+    const Code code = LookUpNode();
     const bool watch = in_.Bool();
     if (path_.find('\0') != std::string_view::npos) return Code::kBadArguments;
     WatchIf(watch, context_.watches.data);
-    return code == Code::kNoNode ? code : EndWithStat();
+    return code == Code::kNoNode ? code : AppendStat();
   }
 
   Code GetData() {
-    const Code code = Open();
+    const Code code = LookUpNode();
     const bool watch = in_.Bool();
     if (context_.options.clickhouse_operations && path_ == kKeeperFlagsPath) {
       out_.Buffer(kKeeperFlags).Stat({.data_length = kKeeperFlags.size()});
@@ -129,73 +129,73 @@ class Reading {
     if (code != Code::kOk) return code;
     if (!Fits(node_.data.size())) return Code::kMarshalling;
     if (mode_ == Mode::kMeasure) {
-      skipped_ += kLengthBytes + node_.data.size();
+      skipped_bytes_ += kLengthBytes + node_.data.size();
     } else {
       out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
     }
-    EndWithStat();
+    AppendStat();
     WatchIf(watch, context_.watches.data);
     return Code::kOk;
   }
 
   Code GetChildren(Op op) {
-    const Code code = Open();
+    const Code code = LookUpNode();
     const bool watch = in_.Bool();
     const auto filter = op == Op::kFilteredList ? static_cast<ListFilter>(in_.Byte()) : ListFilter::kAll;
     if (code != Code::kOk) return code;
     if (filter > ListFilter::kEphemeral) return Code::kBadArguments;
-    multi_ ? ListOnce(filter) : List(filter);
-    if (op != Op::kGetChildren) EndWithStat();
+    multi_ ? ListCached(filter) : List(filter);
+    if (op != Op::kGetChildren) AppendStat();
     WatchIf(watch, context_.watches.children);
     return Code::kOk;
   }
 
   // A multiRead may ask for the same list thousands of times. Copying it is much cheaper than walking the children.
-  void ListOnce(ListFilter filter) {
-    const auto [listing, fresh] = listings_.try_emplace({path_, filter}, Listing{out_.size()});
-    if (fresh) {
+  void ListCached(ListFilter filter) {
+    const auto [listing, inserted] = listings_.try_emplace({path_, filter}, Listing{out_.size()});
+    if (inserted) {
       List(filter);
-      listing->second.bytes = out_.size() - listing->second.place;
+      listing->second.bytes = out_.size() - listing->second.offset;
     } else if (mode_ == Mode::kMeasure) {
-      skipped_ += listing->second.bytes;
+      skipped_bytes_ += listing->second.bytes;
     } else if (Fits(listing->second.bytes)) {
-      out_.Repeat(listing->second.place, listing->second.bytes);
+      out_.Repeat(listing->second.offset, listing->second.bytes);
     }
   }
 
   void List(ListFilter filter) {
-    const std::size_t place = out_.Later();
+    const std::size_t offset = out_.ReserveInt();
     std::size_t count = 0;
     for (const coord::PackedZnode& child : tree_.ChildrenOf(path_)) {
       if (filter != ListFilter::kAll &&
           (child.Unpack().lifetime == coord::Lifetime::kEphemeral) != (filter == ListFilter::kEphemeral)) {
-        skipped_ += kSkippedChildBytes;
+        skipped_bytes_ += kSkippedChildBytes;
       } else {
         out_.Buffer(child.name());
         ++count;
       }
       if (failed()) break;
     }
-    out_.Fill(place, count);
+    out_.PatchInt(offset, count);
   }
 
   Code GetAcl() {
-    if (const Code code = Open(AclEntry::kRead | AclEntry::kAdmin); code != Code::kOk) return code;
-    const bool sees_hashes = May(AclEntry::kAdmin);
+    if (const Code code = LookUpNode(AclEntry::kRead | AclEntry::kAdmin); code != Code::kOk) return code;
+    const bool sees_hashes = HasPermission(AclEntry::kAdmin);
     coord::Acl acl;
     std::size_t bytes = 0;
     for (const AclEntry& entry : tree_.AclOf(node_)->entries()) {
-      bytes += kLengthBytes + entry.who.id.size();
+      bytes += kLengthBytes + entry.id.id.size();
       if (!Fits(bytes)) return Code::kMarshalling;
-      coord::AclId& who = acl.emplace_back(entry).who;
-      if (who.scheme == "digest" && !sees_hashes) who.id = who.id.substr(0, who.id.find(':')) + ":x";
+      coord::AclId& acl_id = acl.emplace_back(entry).id;
+      if (acl_id.scheme == "digest" && !sees_hashes) acl_id.id = acl_id.id.substr(0, acl_id.id.find(':')) + ":x";
     }
     out_.Acl(acl);
-    return EndWithStat();
+    return AppendStat();
   }
 
   Code CountAllChildren() {
-    const Code code = Open();
+    const Code code = LookUpNode();
     if (code == Code::kOk)
       out_.Count(path_.empty() ? tree_.size() : static_cast<std::uint64_t>(tree_.UsageBelow(path_).count));
     return code;
@@ -205,54 +205,54 @@ class Reading {
     std::string_view prefix = in_.Buffer().value_or("");
     if (Trim(prefix).empty() || Trim(prefix) == "/") prefix = {};
     const auto owner = static_cast<std::int64_t>(context_.session.value);
-    const coord::ZnodeTree::Ephemerals& all = tree_.ephemerals();
-    const std::size_t place = out_.Later();
+    const coord::ZnodeTree::Ephemerals& ephemerals = tree_.ephemerals();
+    const std::size_t offset = out_.ReserveInt();
     std::size_t count = 0;
-    for (auto at = all.lower_bound({owner, std::string(prefix)});
-         at != all.end() && at->first == owner && at->second.starts_with(prefix) && !failed(); ++at, ++count) {
-      out_.Buffer(at->second);
+    for (auto it = ephemerals.lower_bound({owner, std::string(prefix)});
+         it != ephemerals.end() && it->first == owner && it->second.starts_with(prefix) && !failed(); ++it, ++count) {
+      out_.Buffer(it->second);
     }
-    out_.Fill(place, count);
+    out_.PatchInt(offset, count);
     return Code::kOk;
   }
 
   Code MultiRead() {
     multi_ = true;
-    while (const std::optional<Op> op = in_.NextOfMulti()) {
-      const bool keepers = *op == Op::kExists || *op == Op::kGetChildren2 || *op == Op::kFilteredList;
-      const bool fits =
-          *op == Op::kGetData || *op == Op::kGetChildren || (keepers && context_.options.clickhouse_operations);
-      if (!fits || failed()) return Code::kMarshalling;
+    while (const std::optional<Op> op = in_.NextMultiOp()) {
+      const bool is_keeper_op = *op == Op::kExists || *op == Op::kGetChildren2 || *op == Op::kFilteredList;
+      const bool supported =
+          *op == Op::kGetData || *op == Op::kGetChildren || (is_keeper_op && context_.options.clickhouse_operations);
+      if (!supported || failed()) return Code::kMarshalling;
       const std::size_t before = out_.size();
-      out_.PartOfMulti(*op);
-      if (const Code code = Run(*op); code != Code::kOk && !failed()) {
-        out_.CutTo(before);
-        out_.ErrorOfMulti(code);
+      out_.MultiHeader(*op);
+      if (const Code code = Dispatch(*op); code != Code::kOk && !failed()) {
+        out_.Truncate(before);
+        out_.MultiError(code);
       }
     }
-    out_.EndOfMulti();
+    out_.MultiEnd();
     return Code::kOk;
   }
 
   Code AddWatch() {
-    path_ = in_.Text();
+    path_ = in_.String();
     const std::int32_t mode = in_.Int();
     if (!in_.ok() || mode < 0 || mode > 1) return Code::kMarshalling;
-    WatchForGood(context_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
+    AddPersistentWatch(context_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
     out_.Int(Code::kOk);
     return Code::kOk;
   }
 
   // checkWatches is content with anybody's watch, as ZooKeeper 3.8's is.
-  Code FindWatches(Op op) {
-    path_ = in_.Text();
-    const std::int32_t which = in_.Int();
-    if (which < kChildWatchers || which > kAnyWatchers) return Code::kMarshalling;
+  Code CheckOrRemoveWatches(Op op) {
+    path_ = in_.String();
+    const std::int32_t watcher_type = in_.Int();
+    if (watcher_type < kChildWatchers || watcher_type > kAnyWatchers) return Code::kMarshalling;
     const auto find = [&](WatchTable& table) {
       return op == Op::kRemoveWatches ? table.Remove(path_, context_.connection) : table.by_path().contains(path_);
     };
-    const bool children = which != kDataWatchers && find(context_.watches.children);
-    const bool data = which != kChildWatchers && find(context_.watches.data);
+    const bool children = watcher_type != kDataWatchers && find(context_.watches.children);
+    const bool data = watcher_type != kChildWatchers && find(context_.watches.data);
     return children || data ? Code::kOk : Code::kNoWatcher;
   }
 
@@ -263,7 +263,7 @@ class Reading {
   const std::size_t start_;
   const std::size_t work_max_;
   const Mode mode_;
-  std::size_t skipped_ = 0;  // work that the output does not show, in bytes
+  std::size_t skipped_bytes_ = 0;  // work that the output does not show, in bytes
   std::map<std::pair<std::string_view, ListFilter>, Listing> listings_;
   bool multi_ = false;
   std::string_view path_;
@@ -274,9 +274,9 @@ class Reading {
 std::size_t MeasureRead(const ReadContext& context, Op op, std::string_view body, std::size_t work_max) {
   std::string discarded;
   JuteWriter out(&discarded);
-  Reading reading(context, body, &out, work_max, Reading::Mode::kMeasure);
-  reading.Execute(op);
-  return reading.work();
+  ReadHandler handler(context, body, &out, work_max, ReadHandler::Mode::kMeasure);
+  handler.Execute(op);
+  return handler.work();
 }
 
 }  // namespace
@@ -322,10 +322,10 @@ std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_v
     }
     out->Reserve(bytes);
   }
-  Reading reading(context, body, out, work_max, Reading::Mode::kAnswer);
-  const Code code = reading.Execute(op);
-  *work += reading.work();
-  return may_be_long || reading.work() <= kShortResponseBytes ? std::optional(code) : std::nullopt;
+  ReadHandler handler(context, body, out, work_max, ReadHandler::Mode::kAnswer);
+  const Code code = handler.Execute(op);
+  *work += handler.work();
+  return may_be_long || handler.work() <= kShortResponseBytes ? std::optional(code) : std::nullopt;
 }
 
 bool IsLongRead(const ReadContext& context, Op op, std::string_view body) {
@@ -335,9 +335,9 @@ bool IsLongRead(const ReadContext& context, Op op, std::string_view body) {
 Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {
   using Type = coord::ZnodeEvent::Type;
   JuteReader in(body);
-  const Revision seen = in.Long();
+  const Revision last_zxid_seen = in.Long();
   std::array<std::vector<std::string_view>, 5> lists;
-  for (std::size_t at = 0; at < (op == Op::kSetWatches ? 3 : 5); ++at) lists.at(at) = in.Texts();
+  for (std::size_t i = 0; i < (op == Op::kSetWatches ? 3 : 5); ++i) lists.at(i) = in.Strings();
   if (!in.ok()) return Code::kMarshalling;
   const auto& [data, absent, children, persistent, recursive] = lists;
   const auto restore = [&](std::string_view path, bool fires, Type type, WatchTable& table) {
@@ -346,7 +346,7 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
   };
   for (const std::string_view path : data) {
     const std::optional<coord::Znode> node = context.tree.Find(path);
-    restore(path, !node || node->mzxid > seen, node ? Type::kDataChanged : Type::kDeleted, context.watches.data);
+    restore(path, !node || node->mzxid > last_zxid_seen, node ? Type::kDataChanged : Type::kDeleted, context.watches.data);
   }
   for (const std::string_view path : absent) {
     restore(path, context.tree.Find(path).has_value(), Type::kCreated, context.watches.data);
@@ -354,11 +354,11 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
   for (const std::string_view path : children) {
     if (QUORATE_BUG(zk_child_watches_not_restored)) break;
     const std::optional<coord::Znode> node = context.tree.Find(path);
-    const bool fires = !node || context.tree.CountsOf(path, *node).pzxid > seen;
+    const bool fires = !node || context.tree.CountsOf(path, *node).pzxid > last_zxid_seen;
     restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, context.watches.children);
   }
-  for (const std::string_view path : persistent) WatchForGood(context, path, WatchMode::kPersistent);
-  for (const std::string_view path : recursive) WatchForGood(context, path, WatchMode::kRecursive);
+  for (const std::string_view path : persistent) AddPersistentWatch(context, path, WatchMode::kPersistent);
+  for (const std::string_view path : recursive) AddPersistentWatch(context, path, WatchMode::kRecursive);
   return Code::kOk;
 }
 

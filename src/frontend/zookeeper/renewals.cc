@@ -6,37 +6,37 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kGatherNs = 20'000'000;
+constexpr std::uint64_t kBatchDelayNs = 20'000'000;
 constexpr std::size_t kRenewalsMax = 5'000;  // in one command
 
 }  // namespace
 
-void Renewals::Add(std::uint64_t not_before_ns, const Wanted& wanted) {
-  waiting_.emplace(not_before_ns, wanted);
-  Arm();
+void SessionRenewer::Add(std::uint64_t not_before_ns, const Renewal& renewal) {
+  pending_.emplace(not_before_ns, renewal);
+  ArmTimer();
 }
 
-void Renewals::Arm() {
-  if (timer_ != 0 || waiting_.empty()) return;
-  timer_ = executor_.After(kGatherNs, [this] {
+void SessionRenewer::ArmTimer() {
+  if (timer_ != 0 || pending_.empty()) return;
+  timer_ = executor_.After(kBatchDelayNs, [this] {
     timer_ = 0;
     ProposeDue();
-    Arm();
+    ArmTimer();
   });
 }
 
-void Renewals::ProposeDue() {
+void SessionRenewer::ProposeDue() {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  std::vector<Wanted> due;
+  std::vector<Renewal> due;
   coord::RenewSessionsRequest renew;
-  while (!waiting_.empty() && waiting_.begin()->first <= now_ns && due.size() < kRenewalsMax) {
-    due.push_back(waiting_.begin()->second);
+  while (!pending_.empty() && pending_.begin()->first <= now_ns && due.size() < kRenewalsMax) {
+    due.push_back(pending_.begin()->second);
     renew.ids.push_back(due.back().session);
-    waiting_.erase(waiting_.begin());
+    pending_.erase(pending_.begin());
   }
   if (due.empty()) return;
   coord::RequestContext context;
-  context.deadline_ns = std::max(now_ns + kGatherNs, std::ranges::min(due, {}, &Wanted::by_ns).by_ns);
+  context.deadline_ns = std::max(now_ns + kBatchDelayNs, std::ranges::min(due, {}, &Renewal::deadline_ns).deadline_ns);
   backend_.Propose(
       context, {{}, std::move(renew)},
       [this, due = std::move(due), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
@@ -44,9 +44,9 @@ void Renewals::ProposeDue() {
       });
 }
 
-void Renewals::Retry(const std::vector<Wanted>& failed) {
+void SessionRenewer::Retry(const std::vector<Renewal>& failed) {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  for (const Wanted& wanted : failed) now_ns < wanted.by_ns ? Add(now_ns, wanted) : give_up_(wanted.connection);
+  for (const Renewal& renewal : failed) now_ns < renewal.deadline_ns ? Add(now_ns, renewal) : on_failure_(renewal.connection);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -18,31 +18,31 @@
 
 namespace quorate::frontend::zookeeper {
 
-class Renewals {
+class SessionRenewer {
  public:
-  struct Wanted {
+  struct Renewal {
     SessionId session;
     ConnectionId connection = 0;
-    std::uint64_t by_ns = 0;
+    std::uint64_t deadline_ns = 0;
   };
 
-  Renewals(coord::Backend& backend, env::Executor& executor, const env::Clock& clock,
-           std::function<void(ConnectionId)> give_up)
-      : backend_(backend), executor_(executor), clock_(clock), give_up_(std::move(give_up)) {}
-  ~Renewals() { executor_.Cancel(timer_); }
+  SessionRenewer(coord::Backend& backend, env::Executor& executor, const env::Clock& clock,
+           std::function<void(ConnectionId)> on_failure)
+      : backend_(backend), executor_(executor), clock_(clock), on_failure_(std::move(on_failure)) {}
+  ~SessionRenewer() { executor_.Cancel(timer_); }
 
-  void Add(std::uint64_t not_before_ns, const Wanted& wanted);
+  void Add(std::uint64_t not_before_ns, const Renewal& renewal);
 
  private:
-  void Arm();
+  void ArmTimer();
   void ProposeDue();
-  void Retry(const std::vector<Wanted>& failed);
+  void Retry(const std::vector<Renewal>& failed);
 
   coord::Backend& backend_;
   env::Executor& executor_;
   const env::Clock& clock_;
-  const std::function<void(ConnectionId)> give_up_;
-  absl::btree_multimap<std::uint64_t, Wanted> waiting_;
+  const std::function<void(ConnectionId)> on_failure_;
+  absl::btree_multimap<std::uint64_t, Renewal> pending_;
   env::TimerId timer_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

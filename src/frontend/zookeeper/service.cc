@@ -11,21 +11,21 @@ namespace quorate::frontend::zookeeper {
 namespace {
 
 constexpr std::uint64_t kServiceTickNs = 100'000'000;
-constexpr std::uint64_t kTicksOfSweep = 20;
-constexpr int kComplaintsOfSweep = 4;
+constexpr std::uint64_t kTicksPerSweep = 20;
+constexpr int kWarningsPerSweep = 4;
 // Long answers wait while a third of the buffers is in use. The rest holds the largest answer, requests and events.
 constexpr std::uint64_t kLongResponseMemoryDivisor = 3;
 constexpr std::uint64_t kUnreadOutputTicks = 50;
 
 // "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
-std::string AddressOf(std::string_view peer) {
+std::string PeerHost(std::string_view peer) {
   std::string_view host = peer.substr(0, peer.rfind(':'));
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
   if (host.find('.') != std::string_view::npos) host.remove_prefix(host.rfind(':') + 1);
   return std::string(host);
 }
 
-bool Reached(std::uint64_t count, std::uint64_t limit) {
+bool LimitReached(std::uint64_t count, std::uint64_t limit) {
   return limit != 0 && count >= limit;
 }
 
@@ -35,47 +35,47 @@ Service::Service(Options options, Hooks hooks, const Context& context)
     : options_(std::move(options)),
       hooks_(std::move(hooks)),
       context_(context),
-      renewals_(context.backend, context.executor, context.clock,
+      renewer_(context.backend, context.executor, context.clock,
                 [this](ConnectionId id) {
-                  if (const auto connection = Find(id)) connection->Close("its session could not be renewed in time");
+                  if (const auto connection = FindConnection(id)) connection->Close("its session could not be renewed in time");
                 }),
-      reads_(context.executor, options_.buffered_bytes_max / kLongResponseMemoryDivisor,
+      read_scheduler_(context.executor, options_.buffered_bytes_max / kLongResponseMemoryDivisor,
              [this](ConnectionId id) {
-               if (const auto connection = Find(id)) connection->ResumeReading();
+               if (const auto connection = FindConnection(id)) connection->ResumeReading();
              }),
-      serves_until_ns_(context.clock.MonotonicNs() + options_.leaderless_ns) {
-  context_.feed.Listen(this);
+      serves_until_ns_(context.clock.MonotonicNs() + options_.leaderless_grace_ns) {
+  context_.feed.SetListener(this);
   Tick();
 }
 
 Service::~Service() {
-  context_.feed.Listen(nullptr);
+  context_.feed.SetListener(nullptr);
   context_.executor.Cancel(timer_);
   for (const auto& [id, connection] : Connections(connections_)) connection->Drop();
 }
 
 std::shared_ptr<Connection> Service::Accept(const std::string& peer, std::function<void()> wake) {
-  std::string address = AddressOf(peer);
+  std::string address = PeerHost(peer);
   ++traffic_.connections;
-  const bool full = Reached(connections_.size(), options_.connections_max);
-  if (full || Reached(connections_from_[address], options_.connections_per_address_max)) {
+  const bool full = LimitReached(connections_.size(), options_.connections_max);
+  if (full || LimitReached(connections_per_address_[address], options_.connections_per_address_max)) {
     ++traffic_.connections_refused;
-    Complain(peer, full ? "too many connections (maxCnxns)" : "too many from its address (maxClientCnxns)");
+    LogClose(peer, full ? "too many connections (maxCnxns)" : "too many from its address (maxClientCnxns)");
     return nullptr;
   }
-  ++connections_from_[address];
+  ++connections_per_address_[address];
   auto connection = std::make_shared<Connection>(*this, ++last_id_, peer, std::move(address), std::move(wake));
   connections_.emplace(last_id_, connection);
   return connection;
 }
 
-std::shared_ptr<Connection> Service::Find(ConnectionId id) const {
+std::shared_ptr<Connection> Service::FindConnection(ConnectionId id) const {
   const auto found = connections_.find(id);
   return found == connections_.end() ? nullptr : found->second;
 }
 
-void Service::Forget(const Connection& connection) {
-  if (--connections_from_[connection.address()] == 0) connections_from_.erase(connection.address());
+void Service::RemoveConnection(const Connection& connection) {
+  if (--connections_per_address_[connection.address()] == 0) connections_per_address_.erase(connection.address());
   waiting_to_write_.erase(connection.id());
   connections_.erase(connection.id());
 }
@@ -97,7 +97,7 @@ void Service::OnEvent(const coord::ZnodeEvent& event) {
   std::sort(watchers.begin(), watchers.end());
   watchers.erase(std::unique(watchers.begin(), watchers.end()), watchers.end());
   for (const ConnectionId id : watchers) {
-    if (const auto connection = Find(id)) connection->OnEvent(event);
+    if (const auto connection = FindConnection(id)) connection->OnEvent(event);
     EnforceMemoryLimits();
   }
 }
@@ -105,7 +105,7 @@ void Service::OnEvent(const coord::ZnodeEvent& event) {
 void Service::OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) {
   const auto found = by_session_.find(session.value);
   if (found == by_session_.end()) return;
-  found->second->OnExecuted(sequence, outcome);
+  found->second->OnApplied(sequence, outcome);
   EnforceMemoryLimits();
 }
 
@@ -115,43 +115,43 @@ void Service::OnDetached(SessionId session) {
 }
 
 // Clients set their watches again when they come back, and so hear of what they have missed.
-void Service::OnReplaced() {
+void Service::OnSnapshotInstalled() {
   if (!QUORATE_BUG(zk_events_lost_in_snapshot)) CloseAll();
-  for (const auto& [session, address] : std::map(opened_from_)) ForgetSessionIfEnded(session);
+  for (const auto& [session, address] : std::map(session_addresses_)) ForgetSessionIfEnded(session);
 }
 
 // ---- whether it serves
 
 void Service::Tick() {
-  FindMode();
-  TendWaitingReads();
-  if (ticks_++ % kTicksOfSweep == 0) {
-    complaints_left_ = kComplaintsOfSweep;
+  UpdateMode();
+  MaintainWaitingReads();
+  if (ticks_++ % kTicksPerSweep == 0) {
+    warnings_left_ = kWarningsPerSweep;
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
-    for (auto at = connections_.begin(); at != connections_.end();) {
-      Connection& connection = *at++->second;
-      if (connection.IsOverdue(now_ns)) connection.Drop();
+    for (auto it = connections_.begin(); it != connections_.end();) {
+      Connection& connection = *it++->second;
+      if (connection.IsTimedOut(now_ns)) connection.Drop();
     }
   }
   timer_ = context_.executor.After(kServiceTickNs, [this] { Tick(); });
 }
 
-void Service::TendWaitingReads() {
-  for (const ConnectionId id : reads_.waiting()) {
-    if (const auto connection = Find(id)) connection->KeepAlive();
+void Service::MaintainWaitingReads() {
+  for (const ConnectionId id : read_scheduler_.waiting()) {
+    if (const auto connection = FindConnection(id)) connection->KeepAlive();
   }
   // A client that has stopped reading must not hold the memory that other clients wait for.
-  for (auto at = connections_.begin(); at != connections_.end() && reads_.waits_for_memory();) {
-    Connection& connection = *at++->second;
-    if (connection.output().empty() || ticks_ < connection.output_moved_tick() + kUnreadOutputTicks) continue;
+  for (auto it = connections_.begin(); it != connections_.end() && read_scheduler_.waits_for_memory();) {
+    Connection& connection = *it++->second;
+    if (connection.output().empty() || ticks_ < connection.output_progress_tick() + kUnreadOutputTicks) continue;
     connection.Close("it does not read its answers, and other clients wait for the memory");
     connection.Drop();
   }
 }
 
-void Service::FindMode() {
+void Service::UpdateMode() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
-  if (context_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_ns;
+  if (context_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_grace_ns;
   Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
   if (now_ns <= serves_until_ns_) mode = Mode::kServing;
   if (context_.feed.tree().importing()) mode = Mode::kDown;
@@ -164,63 +164,63 @@ void Service::FindMode() {
 // ---- limits
 
 bool Service::AdmitSession(SessionId session, const std::string& address) {
-  if (Reached(std::max(context_.feed.tree().sessions().size(), opened_from_.size()), options_.sessions_max) ||
-      Reached(sessions_from_[address], options_.sessions_per_address_max)) {
+  if (LimitReached(std::max(context_.feed.tree().sessions().size(), session_addresses_.size()), options_.sessions_max) ||
+      LimitReached(sessions_per_address_[address], options_.sessions_per_address_max)) {
     return false;
   }
-  if (opened_from_.emplace(session, address).second) ++sessions_from_[address];
+  if (session_addresses_.emplace(session, address).second) ++sessions_per_address_[address];
   return true;
 }
 
 void Service::ForgetSessionIfEnded(SessionId session) {
-  const auto opened = opened_from_.find(session);
-  if (opened == opened_from_.end() || context_.feed.tree().sessions().contains(session)) return;
-  if (--sessions_from_[opened->second] == 0) sessions_from_.erase(opened->second);
-  opened_from_.erase(opened);
+  const auto entry = session_addresses_.find(session);
+  if (entry == session_addresses_.end() || context_.feed.tree().sessions().contains(session)) return;
+  if (--sessions_per_address_[entry->second] == 0) sessions_per_address_.erase(entry->second);
+  session_addresses_.erase(entry);
 }
 
-void Service::WriteEnded(std::uint64_t bytes) {
-  writing_bytes_ -= bytes;
-  if (waiting_to_write_.empty() || writing_bytes_ > options_.writing_bytes_max / 2) return;
+void Service::ReleaseWriteBytes(std::uint64_t bytes) {
+  inflight_write_bytes_ -= bytes;
+  if (waiting_to_write_.empty() || inflight_write_bytes_ > options_.inflight_write_bytes_max / 2) return;
   for (const ConnectionId id : std::exchange(waiting_to_write_, {})) connections_.at(id)->Wake();
 }
 
 template <class Measure>
-void Service::DropLargest(Measure measure, const char* why) {
+void Service::DropLargest(Measure measure, const char* reason) {
   Connection& largest =
-      *std::ranges::max_element(connections_, {}, [&](const auto& one) { return measure(*one.second); })->second;
-  largest.Close(why);
+      *std::ranges::max_element(connections_, {}, [&](const auto& candidate) { return measure(*candidate.second); })->second;
+  largest.Close(reason);
   largest.Drop();
 }
 
 void Service::EnforceMemoryLimits() {
   while (buffered_bytes_ > options_.buffered_bytes_max) {
-    DropLargest([](const Connection& one) { return one.buffered_bytes(); },
+    DropLargest([](const Connection& candidate) { return candidate.buffered_bytes(); },
                 "too much waits for clients, and most of it for this one");
   }
   while (watches_.data.bytes() + watches_.children.bytes() > options_.watch_bytes_max) {
     DropLargest(
-        [this](const Connection& one) {
-          return watches_.data.WatchesOf(one.id()).bytes + watches_.children.WatchesOf(one.id()).bytes;
+        [this](const Connection& candidate) {
+          return watches_.data.WatchesOf(candidate.id()).bytes + watches_.children.WatchesOf(candidate.id()).bytes;
         },
         "watches take too much memory, and this one's most");
   }
 }
 
-void Service::Complain(const std::string& peer, std::string_view why) {
-  if (complaints_left_ == 0) return;
-  --complaints_left_;
-  LogWarn("ZooKeeper connection from " + peer + " closed: " + std::string(why));
+void Service::LogClose(const std::string& peer, std::string_view reason) {
+  if (warnings_left_ == 0) return;
+  --warnings_left_;
+  LogWarn("ZooKeeper connection from " + peer + " closed: " + std::string(reason));
 }
 
 Accounts Service::accounts() const {
-  return {{"addresses with connections", connections_from_.size()},
+  return {{"addresses with connections", connections_per_address_.size()},
           {"attached sessions", by_session_.size()},
           {"bytes of watches", watches_.data.bytes() + watches_.children.bytes()},
           {"buffered bytes", buffered_bytes_},
-          {"bytes of writes under way", writing_bytes_},
+          {"bytes of writes under way", inflight_write_bytes_},
           {"who wait to write", waiting_to_write_.size()},
-          {"long reads that wait", reads_.waiting().size()}};
+          {"long reads that wait", read_scheduler_.waiting().size()}};
 }
 
 }  // namespace quorate::frontend::zookeeper

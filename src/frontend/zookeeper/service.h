@@ -47,51 +47,51 @@ class Service final : private coord::ZnodeListener {
   const Options& options() const { return options_; }
   const Connections& connections() const { return connections_; }
   const Watches& watches() const { return watches_; }
-  PortTraffic& traffic() { return traffic_; }
+  PortStats& traffic() { return traffic_; }
   Accounts accounts() const;  // all zero without connections
 
  private:
   friend class Connection;
-  using Counts = std::map<std::string, std::uint64_t>;  // by address; none is 0
+  using CountByAddress = std::map<std::string, std::uint64_t>;  // by address; none is 0
 
   void OnEvent(const coord::ZnodeEvent& event) override;
   void OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) override;
   void OnDetached(SessionId session) override;
-  void OnReplaced() override;
+  void OnSnapshotInstalled() override;
 
   void Tick();
-  void TendWaitingReads();
-  void FindMode();
-  std::shared_ptr<Connection> Find(ConnectionId id) const;
-  void Forget(const Connection& connection);
+  void MaintainWaitingReads();
+  void UpdateMode();
+  std::shared_ptr<Connection> FindConnection(ConnectionId id) const;
+  void RemoveConnection(const Connection& connection);
   bool AdmitSession(SessionId session, const std::string& address);
   void ForgetSessionIfEnded(SessionId session);
-  void WriteEnded(std::uint64_t bytes);
+  void ReleaseWriteBytes(std::uint64_t bytes);
   void EnforceMemoryLimits();
   template <class Measure>
-  void DropLargest(Measure measure, const char* why);
-  void Complain(const std::string& peer, std::string_view why);
+  void DropLargest(Measure measure, const char* reason);
+  void LogClose(const std::string& peer, std::string_view reason);
 
   const Options options_;
   const Hooks hooks_;
   const Context context_;
-  Renewals renewals_;
-  ReadScheduler reads_;
+  SessionRenewer renewer_;
+  ReadScheduler read_scheduler_;
   Mode mode_ = Mode::kDown;
   std::uint64_t serves_until_ns_ = 0;  // unless a leader is known again
   env::TimerId timer_ = 0;
   std::uint64_t ticks_ = 0;
-  int complaints_left_ = 0;
+  int warnings_left_ = 0;
 
   ConnectionId last_id_ = 0;
   Connections connections_;
   std::unordered_map<std::uint64_t, Connection*> by_session_;
-  Counts connections_from_, sessions_from_;
-  std::map<SessionId, std::string> opened_from_;
+  CountByAddress connections_per_address_, sessions_per_address_;
+  std::map<SessionId, std::string> session_addresses_;
   Watches watches_;
-  std::uint64_t buffered_bytes_ = 0, writing_bytes_ = 0;
+  std::uint64_t buffered_bytes_ = 0, inflight_write_bytes_ = 0;
   absl::btree_set<ConnectionId> waiting_to_write_;
-  PortTraffic traffic_;
+  PortStats traffic_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -8,7 +8,7 @@
 
 namespace quorate::frontend::zookeeper {
 
-struct Spread {
+struct SampleStats {
   std::uint64_t count = 0, sum = 0, min = 0, max = 0, last = 0;
 
   void Add(std::uint64_t value) {
@@ -18,12 +18,12 @@ struct Spread {
   }
 };
 
-struct Traffic {
+struct TrafficStats {
   std::uint64_t received = 0, sent = 0;  // frames
-  Spread latency_ns;
+  SampleStats latency_ns;
 };
 
-struct ConnectionTraffic : Traffic {
+struct ConnectionStats : TrafficStats {
   std::uint64_t opened_ns = 0;
   // Of the last answer:
   Op op = Op::kCreateSession;
@@ -32,8 +32,8 @@ struct ConnectionTraffic : Traffic {
   std::uint64_t last_response_ns = 0;
 };
 
-struct PortTraffic : Traffic {
-  Spread read_ns, write_ns, response_bytes;
+struct PortStats : TrafficStats {
+  SampleStats read_ns, write_ns, response_bytes;
   std::uint64_t connections = 0, connections_refused = 0, sessions_resumed = 0, auth_failures = 0;
   std::uint64_t bytes_received = 0;
 };

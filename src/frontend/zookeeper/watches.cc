@@ -5,30 +5,30 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kWatchBytes = 160;  // besides its path
+constexpr std::uint64_t kWatchOverheadBytes = 160;  // besides its path
 
 }  // namespace
 
 void WatchTable::Add(std::string_view path, ConnectionId watcher, WatchMode mode) {
   auto watched = by_path_.lower_bound(path);
   if (watched == by_path_.end() || watched->first != path) watched = by_path_.try_emplace(watched, std::string(path));
-  const auto [watch, fresh] = watched->second.try_emplace(watcher, WatchMode::kOnce);
+  const auto [watch, inserted] = watched->second.try_emplace(watcher, WatchMode::kOnce);
   if (watch->second == WatchMode::kRecursive || mode == WatchMode::kRecursive)
     SetRecursive(watched->first, watcher, mode == WatchMode::kRecursive);
   watch->second = mode;
-  if (!fresh) return;
+  if (!inserted) return;
   WatcherState& state = by_watcher_[watcher];
   state.paths.insert(watched->first);
-  state.bytes += kWatchBytes + path.size();
-  bytes_ += kWatchBytes + path.size();
+  state.bytes += kWatchOverheadBytes + path.size();
+  bytes_ += kWatchOverheadBytes + path.size();
   ++size_;
 }
 
 bool WatchTable::Remove(std::string_view path, ConnectionId watcher) {
   const auto state = by_watcher_.find(watcher);
   if (state == by_watcher_.end() || state->second.paths.erase(path) == 0) return false;
-  state->second.bytes -= kWatchBytes + path.size();
-  bytes_ -= kWatchBytes + path.size();
+  state->second.bytes -= kWatchOverheadBytes + path.size();
+  bytes_ -= kWatchOverheadBytes + path.size();
   --size_;
   if (state->second.paths.empty()) by_watcher_.erase(state);
   const auto watched = by_path_.find(path);
@@ -52,11 +52,11 @@ void WatchTable::RemoveAll(ConnectionId watcher) {
 }
 
 void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<ConnectionId>* notified) {
-  std::vector<ConnectionId> over;
+  std::vector<ConnectionId> one_shot_watchers;
   if (const auto watched = by_path_.find(path); watched != by_path_.end()) {
     for (const auto& [watcher, mode] : watched->second) {
       if (mode != WatchMode::kRecursive) notified->push_back(watcher);
-      if (mode == WatchMode::kOnce) over.push_back(watcher);
+      if (mode == WatchMode::kOnce) one_shot_watchers.push_back(watcher);
     }
   }
   // No watched prefix of `rest` is longer than what `rest` shares with the watched path before it. That skips most
@@ -65,18 +65,18 @@ void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<
     auto before = recursive_.upper_bound(rest);
     if (before == recursive_.begin()) break;
     const auto& [watched, watchers] = *--before;
-    const auto shared = static_cast<std::size_t>(std::ranges::mismatch(rest, watched).in1 - rest.begin());
+    const auto common_length = static_cast<std::size_t>(std::ranges::mismatch(rest, watched).in1 - rest.begin());
     const bool covers =
-        shared == watched.size() && shared > 0 && (shared == path.size() || path[shared] == '/' || watched == "/");
+        common_length == watched.size() && common_length > 0 && (common_length == path.size() || path[common_length] == '/' || watched == "/");
     if (covers) notified->insert(notified->end(), watchers.begin(), watchers.end());
-    rest = rest.substr(0, shared == watched.size() && shared > 0 ? shared - 1 : shared);
+    rest = rest.substr(0, common_length == watched.size() && common_length > 0 ? common_length - 1 : common_length);
   }
-  for (const ConnectionId watcher : over) Remove(path, watcher);
+  for (const ConnectionId watcher : one_shot_watchers) Remove(path, watcher);
 }
 
 const WatchTable::WatcherState& WatchTable::WatchesOf(ConnectionId watcher) const {
   const auto state = by_watcher_.find(watcher);
-  return state == by_watcher_.end() ? nothing_ : state->second;
+  return state == by_watcher_.end() ? empty_state_ : state->second;
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -46,7 +46,7 @@ class WatchTable {
   // The recursive watches once more, so that an event does not visit the other watches of its ancestors.
   absl::btree_map<std::string_view, absl::btree_set<ConnectionId>> recursive_;  // by keys of ByPath
   absl::btree_map<ConnectionId, WatcherState> by_watcher_;
-  const WatcherState nothing_ = {};
+  const WatcherState empty_state_ = {};
   std::uint64_t size_ = 0, bytes_ = 0;
 };
 

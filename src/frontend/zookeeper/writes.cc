@@ -15,7 +15,7 @@ constexpr std::int64_t kTtlMaxMs = (std::int64_t{1} << 40) - 1;
 struct CreateMode {
   std::int32_t flags = 0;
 
-  bool known() const { return flags >= 0 && flags <= 6; }
+  bool valid() const { return flags >= 0 && flags <= 6; }
   bool ephemeral() const { return flags == 1 || flags == 3; }
   bool sequential() const { return flags == 2 || flags == 3 || flags == 6; }
   bool container() const { return flags == 4; }
@@ -24,19 +24,19 @@ struct CreateMode {
 
 class WriteParser {
  public:
-  WriteParser(std::string_view body, const Identity& who, const Options& options)
+  WriteParser(std::string_view body, const Identity& identity, const Options& options)
       : in_(body),
-        who_(who),
+        identity_(identity),
         options_(options),
         acl_bytes_left_(static_cast<std::int64_t>(options.request_bytes_max)) {}
 
   std::optional<ParsedWrite> Parse(Op op) {
-    ParsedWrite write{{{}, who_.caller(), options_.enforce_quotas}, {}};
+    ParsedWrite write{{{}, identity_.caller(), options_.enforce_quotas}, {}};
     multi_ = op == Op::kMulti;
     if (!multi_) ParseOne(op, &write.command.ops.emplace_back());
-    while (const std::optional<Op> part = multi_ ? in_.NextOfMulti() : std::nullopt) {
+    while (const std::optional<Op> part = multi_ ? in_.NextMultiOp() : std::nullopt) {
       if (*part == Op::kSetAcl || (*part >= Op::kFilteredList && !options_.clickhouse_operations)) in_.Fail();
-      write.parts.push_back(ParseOne(*part, &write.command.ops.emplace_back()));
+      write.multi_ops.push_back(ParseOne(*part, &write.command.ops.emplace_back()));
     }
     return in_.ok() ? std::optional(std::move(write)) : std::nullopt;
   }
@@ -45,7 +45,7 @@ class WriteParser {
   // As what it is answered in a multi.
   Op ParseOne(Op op, ZnodeOp* out) {
     const bool null_is_invalid = op == Op::kSetData || op == Op::kSetAcl || op == Op::kCheck;  // and not unreadable
-    out->path = null_is_invalid ? in_.Buffer().value_or("") : in_.Text();
+    out->path = null_is_invalid ? in_.Buffer().value_or("") : in_.String();
     switch (op) {
       case Op::kCreate:
       case Op::kCreate2:
@@ -91,7 +91,7 @@ class WriteParser {
     const CreateMode mode{in_.Int()};
     const std::int64_t ttl_ms = op == Op::kCreateTtl ? in_.Long() : -1;
     const bool container = multi_ ? mode.container() : op == Op::kCreateContainer;
-    const bool ttl_fits = mode.ttl() ? ttl_ms > 0 && ttl_ms <= kTtlMaxMs : multi_ || op != Op::kCreateTtl;
+    const bool ttl_valid = mode.ttl() ? ttl_ms > 0 && ttl_ms <= kTtlMaxMs : multi_ || op != Op::kCreateTtl;
     out->sequential = mode.sequential();
     if (mode.ephemeral()) out->lifetime = Lifetime::kEphemeral;
     if (container) out->lifetime = Lifetime::kContainer;
@@ -102,7 +102,7 @@ class WriteParser {
     if (mode.ttl() && !options_.ttl_nodes) {
       out->refusal = Code::kUnimplemented;
     } else {
-      out->refusal = mode.known() && ttl_fits && coord::NamesParent(out->path) ? acl : Code::kBadArguments;
+      out->refusal = mode.valid() && ttl_valid && coord::HasParentPath(out->path) ? acl : Code::kBadArguments;
     }
     if (op == Op::kCreateIfNotExists) return op;
     return container || mode.ttl() ? Op::kCreate2 : Op::kCreate;
@@ -115,23 +115,23 @@ class WriteParser {
   }
 
   Code ParseAcl(ZnodeOp* out) {
-    std::optional<coord::Acl> acl = who_.Resolve(in_.Acl(), &acl_bytes_left_);
+    std::optional<coord::Acl> acl = identity_.ResolveAcl(in_.Acl(), &acl_bytes_left_);
     if (!acl) return Code::kInvalidAcl;
     out->acl = *std::move(acl);
     return Code::kOk;
   }
 
   JuteReader in_;
-  const Identity& who_;
+  const Identity& identity_;
   const Options& options_;
   std::int64_t acl_bytes_left_;
   bool multi_ = false;
 };
 
-void WriteResult(Op op, const coord::ZnodeResult& result, JuteWriter* out) {
-  const bool both = op == Op::kCreate2 || op == Op::kCreateContainer || op == Op::kCreateTtl;
-  if (both || op == Op::kCreate || op == Op::kCreateIfNotExists) out->Buffer(result.path);
-  if (both || op == Op::kSetData || op == Op::kSetAcl) out->Stat(result.stat);
+void EncodeOpResult(Op op, const coord::ZnodeResult& result, JuteWriter* out) {
+  const bool path_and_stat = op == Op::kCreate2 || op == Op::kCreateContainer || op == Op::kCreateTtl;
+  if (path_and_stat || op == Op::kCreate || op == Op::kCreateIfNotExists) out->Buffer(result.path);
+  if (path_and_stat || op == Op::kSetData || op == Op::kSetAcl) out->Stat(result.stat);
 }
 
 }  // namespace
@@ -156,26 +156,26 @@ bool IsWrite(Op op) {
   }
 }
 
-std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& who, const Options& options) {
-  return WriteParser(body, who, options).Parse(op);
+std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& identity, const Options& options) {
+  return WriteParser(body, identity, options).Parse(op);
 }
 
-Code EncodeWriteResponse(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out) {
-  const std::size_t passed = written.results.size();
+Code EncodeWriteResponse(Op op, const std::vector<Op>& multi_ops, const coord::ZnodesWritten& written, JuteWriter* out) {
+  const std::size_t succeeded = written.results.size();
   if (op != Op::kMulti) {
-    if (passed > 0) WriteResult(op, written.results[0], out);
+    if (succeeded > 0) EncodeOpResult(op, written.results[0], out);
     return written.code;
   }
-  for (std::size_t at = 0; at < parts.size(); ++at) {
-    if (at >= passed) {
-      out->ErrorOfMulti(at == passed ? written.code : Code::kNotAttempted);
+  for (std::size_t i = 0; i < multi_ops.size(); ++i) {
+    if (i >= succeeded) {
+      out->MultiError(i == succeeded ? written.code : Code::kNotAttempted);
     } else if (written.code != Code::kOk) {
-      out->ErrorOfMulti(Code::kOk);
+      out->MultiError(Code::kOk);
     } else {
-      WriteResult(parts[at], written.results[at], &out->PartOfMulti(parts[at]));
+      EncodeOpResult(multi_ops[i], written.results[i], &out->MultiHeader(multi_ops[i]));
     }
   }
-  out->EndOfMulti();
+  out->MultiEnd();
   return Code::kOk;
 }
 

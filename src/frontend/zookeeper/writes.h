@@ -17,12 +17,12 @@ bool IsWrite(Op op);
 
 struct ParsedWrite {
   coord::WriteZnodes command;
-  std::vector<Op> parts;  // of a multi: as what each is answered
+  std::vector<Op> multi_ops;  // of a multi: as what each is answered
 };
 // Nothing: it cannot be read. REQUIRES IsWrite(op).
-std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& who, const Options& options);
+std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& identity, const Options& options);
 
 // The body of the answer, and the code for its header.
-Code EncodeWriteResponse(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out);
+Code EncodeWriteResponse(Op op, const std::vector<Op>& multi_ops, const coord::ZnodesWritten& written, JuteWriter* out);
 
 }  // namespace quorate::frontend::zookeeper

@@ -13,17 +13,17 @@ TEST(GroupControlTest, LeadsOnceItsTermHasBegun) {
   FakeGroup group;
   const GroupControl control(group);
   EXPECT_FALSE(control.leads());
-  group.now.leadership.role = consensus::Role::kLeader;
+  group.current_status.leadership.role = consensus::Role::kLeader;
   EXPECT_FALSE(control.leads()) << "elected, and nobody knows it yet";
-  group.now.leadership.established = true;
+  group.current_status.leadership.established = true;
   EXPECT_TRUE(control.leads());
-  group.now.leadership.role = consensus::Role::kFollower;
+  group.current_status.leadership.role = consensus::Role::kFollower;
   EXPECT_FALSE(control.leads());
 }
 
 TEST(GroupControlTest, CaughtUpIsWhoIsThereAndHasNearlyAll) {
   FakeGroup group;
-  group.now.commit = LogIndex(5'000);
+  group.current_status.commit = LogIndex(5'000);
   const auto add = [&group](std::uint64_t id, std::uint64_t match, bool live = true, bool snapshot = false) {
     replica::PeerProgress& peer = group.peers[ReplicaId(id)];
     peer.match = LogIndex(match);
@@ -36,7 +36,7 @@ TEST(GroupControlTest, CaughtUpIsWhoIsThereAndHasNearlyAll) {
   add(4, 5'000, /*live=*/false);
   add(5, 5'000, /*live=*/true, /*snapshot=*/true);
   EXPECT_EQ(GroupControl(group).CaughtUp(), (std::set{ReplicaId(1), ReplicaId(2)}));
-  group.now.commit = LogIndex(10);
+  group.current_status.commit = LogIndex(10);
   group.peers.clear();
   add(6, 0);
   EXPECT_TRUE(GroupControl(group).CaughtUp().empty()) << "of whom nothing is known";

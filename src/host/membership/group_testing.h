@@ -15,9 +15,9 @@ using replica::Fate;
 
 class FakeGroup final : public replica::IdleGroup {
  public:
-  void Lead(std::uint64_t leader, std::uint64_t ballot) {
-    now.leadership.leader = leader == 0 ? std::nullopt : std::optional(ReplicaId(leader));
-    now.leadership.ballot.number = ballot;
+  void SetLeader(std::uint64_t leader, std::uint64_t ballot) {
+    current_status.leadership.leader = leader == 0 ? std::nullopt : std::optional(ReplicaId(leader));
+    current_status.leadership.ballot.number = ballot;
   }
   void CompleteBarriers(Fate fate) {
     for (const auto& done : std::exchange(barriers, {})) done(fate);

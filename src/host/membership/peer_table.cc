@@ -24,23 +24,23 @@ PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::
   for (const coord::MemberInfo& member : startup_members_) known_[member.id] = member;
 }
 
-bool PeerTable::IsDue() const {
-  return catch_up_state_.now() && (followed_ != machine_.member_changes() || followed_membership_ != group_.membership());
+bool PeerTable::NeedsSync() const {
+  return catch_up_state_.caught_up() && (synced_changes_ != machine_.member_changes() || synced_membership_ != group_.membership());
 }
 
 void PeerTable::OnApplied() {
-  if (posted_ || !IsDue()) return;
-  posted_ = true;
+  if (sync_posted_ || !NeedsSync()) return;
+  sync_posted_ = true;
   executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
-    posted_ = false;
-    if (IsDue()) Sync();
+    sync_posted_ = false;
+    if (NeedsSync()) Sync();
   });
 }
 
 void PeerTable::Sync() {
-  followed_ = machine_.member_changes();
-  followed_membership_ = group_.membership();
+  synced_changes_ = machine_.member_changes();
+  synced_membership_ = group_.membership();
   MemberList table = machine_.feature_level() < kTableLevel ? startup_members_ : machine_.members();
   if (table.empty()) table = startup_members_;
   std::map<ReplicaId, coord::MemberInfo> peers;
@@ -48,17 +48,17 @@ void PeerTable::Sync() {
     known_[member.id] = member;
     peers[member.id] = member;
   }
-  for (const auto* part :
-       {&followed_membership_.voters, &followed_membership_.outgoing, &followed_membership_.learners}) {
-    for (const ReplicaId id : *part) {
+  for (const auto* ids :
+       {&synced_membership_.voters, &synced_membership_.outgoing, &synced_membership_.learners}) {
+    for (const ReplicaId id : *ids) {
       const auto known = known_.find(id);
       if (known != known_.end()) peers.insert(*known);
     }
   }
   MemberList dialled;
   for (const auto& [id, member] : peers) dialled.push_back(member);
-  const Status followed = sinks_.transport(dialled, machine_.removed_members());
-  if (!followed.ok()) LogError("cannot follow the member table: " + followed.message());
+  const Status updated = sinks_.transport(dialled, machine_.removed_members());
+  if (!updated.ok()) LogError("cannot follow the member table: " + updated.message());
   // A member that is leaving keeps its own last word of who it was.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
   const Status written = sinks_.file(dialled);  // a leaver's vote may be needed after a restart, too

@@ -36,7 +36,7 @@ class PeerTable {
   void OnApplied();  // and when the table has come to the present
 
  private:
-  bool IsDue() const;
+  bool NeedsSync() const;
   void Sync();
 
   const ReplicaId self_;
@@ -47,9 +47,9 @@ class PeerTable {
   env::Executor& executor_;
   const Sinks sinks_;
   std::map<ReplicaId, coord::MemberInfo> known_;  // all that were ever followed in this life
-  std::uint64_t followed_ = ~std::uint64_t{0};    // Machine::member_changes
-  consensus::Membership followed_membership_;
-  bool posted_ = false;
+  std::uint64_t synced_changes_ = ~std::uint64_t{0};    // Machine::member_changes
+  consensus::Membership synced_membership_;
+  bool sync_posted_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -4,35 +4,35 @@ namespace quorate::members {
 namespace {
 
 // There may be hours of log to execute.
-constexpr std::uint64_t kNever = ~std::uint64_t{0};
+constexpr std::uint64_t kNoDeadline = ~std::uint64_t{0};
 
 }  // namespace
 
-CatchUpState::CatchUpState(replica::Group& group, std::function<void()> reached) : group_(group), reached_(std::move(reached)) {}
+CatchUpState::CatchUpState(replica::Group& group, std::function<void()> on_caught_up) : group_(group), on_caught_up_(std::move(on_caught_up)) {}
 
-std::optional<CatchUpState::Met> CatchUpState::Leader() const {
+std::optional<CatchUpState::LeaderTerm> CatchUpState::CurrentLeader() const {
   const consensus::Leadership leadership = group_.leadership();
   if (!leadership.leader) return std::nullopt;
-  return Met(*leadership.leader, leadership.ballot);
+  return LeaderTerm(*leadership.leader, leadership.ballot);
 }
 
-bool CatchUpState::now() const {
-  return passed_ && passed_ == Leader();
+bool CatchUpState::caught_up() const {
+  return barrier_leader_ && barrier_leader_ == CurrentLeader();
 }
 
 // What one barrier shows stays true under the next leader; but who was without one for a while has missed something.
 void CatchUpState::Poll() {
-  const std::optional<Met> leader = Leader();
-  if (!leader) passed_.reset();
-  if (!leader || asking_ || passed_ == leader) return;
-  asking_ = true;
-  group_.ReadBarrier(kNever, [this, leader, alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
+  const std::optional<LeaderTerm> leader = CurrentLeader();
+  if (!leader) barrier_leader_.reset();
+  if (!leader || barrier_in_flight_ || barrier_leader_ == leader) return;
+  barrier_in_flight_ = true;
+  group_.ReadBarrier(kNoDeadline, [this, leader, alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
     if (alive.expired()) return;
-    asking_ = false;
+    barrier_in_flight_ = false;
     if (fate != replica::Fate::kApplied) return;  // a snapshot is being loaded: the next look asks again
-    passed_ = leader;
-    once_ = true;
-    if (now()) reached_();
+    barrier_leader_ = leader;
+    caught_up_once_ = true;
+    if (caught_up()) on_caught_up_();
   });
 }
 

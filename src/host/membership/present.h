@@ -25,24 +25,24 @@ namespace quorate::members {
 class CatchUpState {
  public:
   // `reached`: now() has become true.
-  CatchUpState(replica::Group& group, std::function<void()> reached);
+  CatchUpState(replica::Group& group, std::function<void()> on_caught_up);
 
-  bool now() const;
+  bool caught_up() const;
   // Whether they ever were of the present in this life: they are newer then than what it was told at its start.
-  bool once() const { return once_; }
+  bool caught_up_once() const { return caught_up_once_; }
 
   void Poll();                     // about every 100 ms
-  void Passed() { once_ = true; }  // a read barrier that somebody else had asked for
+  void OnReadBarrierPassed() { caught_up_once_ = true; }  // a read barrier that somebody else had asked for
 
  private:
-  using Met = std::pair<ReplicaId, consensus::Ballot>;
-  std::optional<Met> Leader() const;
+  using LeaderTerm = std::pair<ReplicaId, consensus::Ballot>;
+  std::optional<LeaderTerm> CurrentLeader() const;
 
   replica::Group& group_;
-  const std::function<void()> reached_;
-  std::optional<Met> passed_;  // whose barrier was passed last
-  bool asking_ = false;
-  bool once_ = false;
+  const std::function<void()> on_caught_up_;
+  std::optional<LeaderTerm> barrier_leader_;  // whose barrier was passed last
+  bool barrier_in_flight_ = false;
+  bool caught_up_once_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

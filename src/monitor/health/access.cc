@@ -27,29 +27,29 @@ enum Asset : unsigned {
 
 // What a caller without credentials gets from one listener in one space.
 struct Grant {
-  std::string text;
+  std::string description;
   unsigned protects = 0;
   unsigned exposes = 0;
   Remedy fix = {};  // Set if the listener exposes anything.
 };
 
 Remedy EnableUsersRemedy(const std::string& space) {
-  const std::string in = space.empty() ? "" : " --space " + space;
+  const std::string space_flag = space.empty() ? "" : " --space " + space;
   return {Concat("Enable users in ", space.empty() ? "default" : "each of these spaces",
               ", or close the ports that expose it (docs/access.md)"),
-          Concat("quorate user add root", in, " && quorate auth enable", in)};
+          Concat("quorate user add root", space_flag, " && quorate auth enable", space_flag)};
 }
 
 // The root of `default` can back up and delete any space. If `default` has no users, anyone is that root.
-Grant GrantOfRoot(const SpaceAccess& space) {
+Grant GrantForRoot(const SpaceAccess& space) {
   return {"anyone can back up and delete the space, because default has no users",
-          space.users ? unsigned{kAllAssets} : 0U, kAllAssets, EnableUsersRemedy("")};
+          space.has_users ? unsigned{kAllAssets} : 0U, kAllAssets, EnableUsersRemedy("")};
 }
 
-Grant GrantOfEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
-  if (space.users && anyone_is_root) return GrantOfRoot(space);
-  if (space.users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
-  const std::string name = space.is_default ? "" : ShellWord(space.names.empty() ? "" : space.names[0], "SPACE");
+Grant GrantForEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
+  if (space.has_users && anyone_is_root) return GrantForRoot(space);
+  if (space.has_users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
+  const std::string name = space.is_default ? "" : ShellQuote(space.names.empty() ? "" : space.names[0], "SPACE");
   return {Concat("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
               "and take a snapshot with all znodes and Consul tokens"),
           0, kAllAssets, EnableUsersRemedy(name)};
@@ -66,18 +66,18 @@ Grant GrantForZooKeeper(const Port& port, const SpaceAccess& space) {
           {"Set ACLs on the znodes and leave skipACL off, or require authentication (docs/access.md)"}};
 }
 
-Grant GrantOfConsul(const Port& port, const SpaceAccess& space) {
+Grant GrantForConsul(const Port& port, const SpaceAccess& space) {
   if (port.protection == Port::kAclDeny) {
     return {"anyone can do what the anonymous or default token allows", kConsulData | kConsulTokens};
   }
-  const std::string can =
+  const std::string capability =
       Concat("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
   const Remedy fix{"Start the members with --consul acl.enabled=true,acl.default_policy=deny"};
-  if (port.protection == Port::kAclAllow) return {can + ", but not read tokens", kConsulTokens, kConsulData, fix};
-  return {can, 0, kConsulData | kConsulTokens, fix};
+  if (port.protection == Port::kAclAllow) return {capability + ", but not read tokens", kConsulTokens, kConsulData, fix};
+  return {capability, 0, kConsulData | kConsulTokens, fix};
 }
 
-Grant GrantOfDns(const Port& port) {
+Grant GrantForDns(const Port& port) {
   if (port.protection == Port::kAclDeny)
     return {"anyone can look up the services and nodes that the DNS token may read"};
   return {"anyone can look up all services and nodes",
@@ -87,7 +87,7 @@ Grant GrantOfDns(const Port& port) {
            "--dns token_file=FILE"}};
 }
 
-Grant GrantOfPeerPort(const Port& port) {
+Grant GrantForPeerPort(const Port& port) {
   // Certificates between members do not show that the operator wants to keep clients out, so they cause no warning.
   if (port.protection == Port::kCertificate) return {"a member's certificate is required"};
   if (port.protection == Port::kLoopback) return {"anyone can pose as a member, but only from the same machine"};
@@ -97,10 +97,10 @@ Grant GrantOfPeerPort(const Port& port) {
           {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/access.md)"}};
 }
 
-std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool anyone_is_root) {
+std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bool anyone_is_root) {
   if (std::ranges::count(kKnownProtections, port.protection) == 0) return std::nullopt;
   const std::string& protocol = port.protocol;
-  if (protocol == Port::kPeer) return GrantOfPeerPort(port);
+  if (protocol == Port::kPeer) return GrantForPeerPort(port);
   if (port.protection == Port::kSocketFile) return Grant{"the permissions of the socket file decide who connects"};
   if (port.protection == Port::kMonitoring) return Grant{"anyone can read health and metrics only"};
   if (port.protection == Port::kCertificate) {
@@ -110,10 +110,10 @@ std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool an
                                                          : 0U;
     return Grant{"a client certificate is required", assets};
   }
-  if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantOfEtcdApi(space, anyone_is_root);
+  if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantForEtcdApi(space, anyone_is_root);
   if (protocol == Port::kZooKeeper) return GrantForZooKeeper(port, space);
-  if (protocol == Port::kConsul) return GrantOfConsul(port, space);
-  if (protocol == Port::kDns) return GrantOfDns(port);
+  if (protocol == Port::kConsul) return GrantForConsul(port, space);
+  if (protocol == Port::kDns) return GrantForDns(port);
   if (protocol != Port::kAdminServer) return std::nullopt;
   return Grant{"anyone can list clients, and the paths of ephemeral and watched znodes",
                0,
@@ -123,7 +123,7 @@ std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool an
 
 bool HasSameProtection(const SpaceAccess& a, const SpaceAccess& b) {
   if (a.is_default || b.is_default) return a.is_default == b.is_default;
-  return std::tie(a.users, a.znode_acls, a.listeners) == std::tie(b.users, b.znode_acls, b.listeners);
+  return std::tie(a.has_users, a.znode_acls, a.listeners) == std::tie(b.has_users, b.znode_acls, b.listeners);
 }
 
 std::string FormatFirstNames(std::vector<std::string> names, bool more) {
@@ -137,43 +137,43 @@ std::string FormatFirstNames(std::vector<std::string> names, bool more) {
 std::string FormatSpaces(const SpaceAccess& group) {
   if (group.is_default) return "space default";
   if (group.names.empty()) return "some spaces";
-  return Concat(group.names.size() == 1 && !group.more ? "space " : "spaces ", FormatFirstNames(group.names, group.more));
+  return Concat(group.names.size() == 1 && !group.has_more_names ? "space " : "spaces ", FormatFirstNames(group.names, group.has_more_names));
 }
 
 // One kind of listener, with the members that have it.
 struct GrantedPort {
   std::string title;
-  std::vector<std::string> places;
+  std::vector<std::string> locations;
   Grant grant;
 };
 
 std::vector<GrantedPort> PortsOfGroup(const SpaceAccess& group, const std::vector<MemberAccess>& members,
                                       bool default_has_users) {
   std::vector<GrantedPort> ports;
-  const auto add = [&](std::string_view member, const char* whose, const Port& port, std::optional<Grant> grant) {
+  const auto add = [&](std::string_view member, const char* prefix, const Port& port, std::optional<Grant> grant) {
     if (!grant) return;
-    const std::string title = Concat(whose, port.protocol, " port");
-    auto known = std::ranges::find_if(
-        ports, [&](const GrantedPort& one) { return one.title == title && one.grant.text == grant->text; });
-    if (known == ports.end()) known = ports.insert(known, {title, {}, *std::move(grant)});
-    const std::string place = Concat(member, port.address.empty() ? "" : " at ", port.address);
-    if (std::ranges::count(known->places, place) == 0) known->places.push_back(place);
+    const std::string title = Concat(prefix, port.protocol, " port");
+    auto existing = std::ranges::find_if(
+        ports, [&](const GrantedPort& one) { return one.title == title && one.grant.description == grant->description; });
+    if (existing == ports.end()) existing = ports.insert(existing, {title, {}, *std::move(grant)});
+    const std::string location = Concat(member, port.address.empty() ? "" : " at ", port.address);
+    if (std::ranges::count(existing->locations, location) == 0) existing->locations.push_back(location);
   };
   for (const MemberAccess& member : members) {
     for (const Port& port : member.report->listeners)
-      add(member.name, "the ", port, GrantOf(port, group, !default_has_users));
+      add(member.name, "the ", port, GrantForPort(port, group, !default_has_users));
     for (const SpaceAccess& owner : member.report->spaces) {
       for (const Port& port : owner.listeners) {
         if (HasSameProtection(owner, group)) {
-          add(member.name, group.is_default ? "the " : "the space's own ", port, GrantOf(port, group, false));
+          add(member.name, group.is_default ? "the " : "the space's own ", port, GrantForPort(port, group, false));
         } else if (owner.is_default && !default_has_users && port.protocol == Port::kEtcd &&
                    port.protection == Port::kOpen) {
-          add(member.name, "default's ", port, GrantOfRoot(group));
+          add(member.name, "default's ", port, GrantForRoot(group));
         }
       }
     }
   }
-  for (GrantedPort& port : ports) std::ranges::sort(port.places);
+  for (GrantedPort& port : ports) std::ranges::sort(port.locations);
   return ports;
 }
 
@@ -191,7 +191,7 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   std::vector<std::string> exposing, protecting;
   for (const GrantedPort& port : ports) {
     const Grant& grant = port.grant;
-    finding.details.push_back(Concat(port.title, " (", FormatFirstNames(port.places, false), "): ", grant.text));
+    finding.details.push_back(Concat(port.title, " (", FormatFirstNames(port.locations, false), "): ", grant.description));
     if ((grant.protects & all_exposed & ~grant.exposes) != 0) AddOnce(port.title, &protecting);
     if ((grant.exposes & all_protected) == 0) continue;
     AddOnce(port.title, &exposing);
@@ -205,39 +205,39 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
     state = Concat(FormatNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ", FormatNames(protecting),
                 protecting.size() == 1 ? " protects" : " protect");
   }
-  finding.what = Concat(FormatSpaces(group), ": ", state);
+  finding.message = Concat(FormatSpaces(group), ": ", state);
   return finding;
 }
 
 }  // namespace
 
 void AccessReport::Add(const SpaceAccess& group) {
-  const auto known =
+  const auto existing =
       std::ranges::find_if(spaces, [&](const SpaceAccess& one) { return HasSameProtection(one, group); });
-  if (known == spaces.end()) return spaces.push_back(group);
-  for (const std::string& name : group.names) AddOnce(name, &known->names);
-  std::ranges::sort(known->names);
-  known->more = known->more || group.more || known->names.size() > kAccessNamesMax;
-  known->names.resize(std::min(known->names.size(), kAccessNamesMax));
+  if (existing == spaces.end()) return spaces.push_back(group);
+  for (const std::string& name : group.names) AddOnce(name, &existing->names);
+  std::ranges::sort(existing->names);
+  existing->has_more_names = existing->has_more_names || group.has_more_names || existing->names.size() > kAccessNamesMax;
+  existing->names.resize(std::min(existing->names.size(), kAccessNamesMax));
 }
 
-void AccessReport::Withhold() {
+void AccessReport::Redact() {
   for (Port& port : listeners) port.address.clear();
   for (SpaceAccess& group : spaces) {
     for (Port& port : group.listeners) port.address.clear();
     group.names.clear();
-    group.more = true;
+    group.has_more_names = true;
   }
 }
 
 void AccessReport::KeepOnly(std::string_view name) {
   std::erase_if(spaces, [&](const SpaceAccess& group) {
-    return !group.is_default && !group.more && std::ranges::count(group.names, name) == 0;
+    return !group.is_default && !group.has_more_names && std::ranges::count(group.names, name) == 0;
   });
   for (SpaceAccess& group : spaces) {
     if (std::ranges::count(group.names, name) == 0) continue;
     group.names = {std::string(name)};
-    group.more = false;
+    group.has_more_names = false;
   }
 }
 
@@ -247,7 +247,7 @@ Findings CheckAccess(const std::vector<MemberAccess>& members) {
     for (const SpaceAccess& group : member.report->spaces) all.Add(group);
   }
   const bool default_has_users =
-      std::ranges::any_of(all.spaces, [](const SpaceAccess& group) { return group.is_default && group.users; });
+      std::ranges::any_of(all.spaces, [](const SpaceAccess& group) { return group.is_default && group.has_users; });
   Findings findings;
   for (const SpaceAccess& group : all.spaces) {
     const std::vector<GrantedPort> ports = PortsOfGroup(group, members, default_has_users);

@@ -40,11 +40,11 @@ struct ListenerAccess {
 // A group of spaces that are protected in the same way.
 struct SpaceAccess {
   bool is_default = false;
-  bool users = false;
+  bool has_users = false;
   bool znode_acls = false;
   std::vector<ListenerAccess> listeners;  // They lead to these spaces only.
   std::vector<std::string> names;         // The first few, sorted.
-  bool more = false;                      // The group has spaces that `names` omits.
+  bool has_more_names = false;                      // The group has spaces that `names` omits.
 };
 
 struct AccessReport {
@@ -54,7 +54,7 @@ struct AccessReport {
   // Adds `group`, or merges its names into the group that has the same protection.
   void Add(const SpaceAccess& group);
   // Removes addresses and the names of spaces.
-  void Withhold();
+  void Redact();
   // Removes the groups that cannot contain the space `name`. `default` stays, because its root controls every space.
   void KeepOnly(std::string_view name);
 };

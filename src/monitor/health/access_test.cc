@@ -5,7 +5,7 @@
 namespace quorate::server::health {
 namespace {
 
-using Listens = ListenerAccess;
+using Listener = ListenerAccess;
 
 AccessReport ReportOfDefault(std::vector<ListenerAccess> listeners) {
   return {std::move(listeners), {{true, false, false, {}, {}}}};
@@ -17,42 +17,42 @@ Severity SeverityOfAccess(const AccessReport& n1, const AccessReport& n2 = {}) {
 
 TEST(AccessCheckTest, OpenPeerPortIsAWarningOnlyIfOtherMachinesReachItAndClientsAreKeptOut) {
   const auto severity = [](const char* clients, const char* peers) {
-    return SeverityOfAccess(ReportOfDefault({{Listens::kEtcd, clients}, {Listens::kPeer, peers}}));
+    return SeverityOfAccess(ReportOfDefault({{Listener::kEtcd, clients}, {Listener::kPeer, peers}}));
   };
-  EXPECT_EQ(severity(Listens::kCertificate, Listens::kOpen), Severity::kWarning);
-  EXPECT_EQ(severity(Listens::kCertificate, Listens::kLoopback), Severity::kNote);
-  EXPECT_EQ(severity(Listens::kCertificate, Listens::kCertificate), Severity::kNote);
-  EXPECT_EQ(severity(Listens::kOpen, Listens::kOpen), Severity::kNote);
-  EXPECT_EQ(severity(Listens::kOpen, Listens::kCertificate), Severity::kNote);
+  EXPECT_EQ(severity(Listener::kCertificate, Listener::kOpen), Severity::kWarning);
+  EXPECT_EQ(severity(Listener::kCertificate, Listener::kLoopback), Severity::kNote);
+  EXPECT_EQ(severity(Listener::kCertificate, Listener::kCertificate), Severity::kNote);
+  EXPECT_EQ(severity(Listener::kOpen, Listener::kOpen), Severity::kNote);
+  EXPECT_EQ(severity(Listener::kOpen, Listener::kCertificate), Severity::kNote);
 }
 
 TEST(AccessCheckTest, OneMemberWithoutClientCertificatesIsAWarning) {
-  const AccessReport secured = ReportOfDefault({{Listens::kEtcd, Listens::kCertificate}});
-  EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listens::kEtcd, Listens::kOpen}})), Severity::kWarning);
-  EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listens::kEtcd, Listens::kSocketFile}})), Severity::kNote);
+  const AccessReport secured = ReportOfDefault({{Listener::kEtcd, Listener::kCertificate}});
+  EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listener::kEtcd, Listener::kOpen}})), Severity::kWarning);
+  EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listener::kEtcd, Listener::kSocketFile}})), Severity::kNote);
 }
 
 TEST(AccessCheckTest, DnsExposesAProtectedCatalogueUnlessAclsDeny) {
   const auto severity = [](const char* dns) {
-    return SeverityOfAccess(ReportOfDefault({{Listens::kConsul, Listens::kCertificate}, {Listens::kDns, dns}}));
+    return SeverityOfAccess(ReportOfDefault({{Listener::kConsul, Listener::kCertificate}, {Listener::kDns, dns}}));
   };
-  EXPECT_EQ(severity(Listens::kOpen), Severity::kWarning);
-  EXPECT_EQ(severity(Listens::kAclDeny), Severity::kNote);
+  EXPECT_EQ(severity(Listener::kOpen), Severity::kWarning);
+  EXPECT_EQ(severity(Listener::kAclDeny), Severity::kNote);
 }
 
 TEST(AccessCheckTest, PortBoundToDefaultExposesASpaceWithUsersWhileDefaultHasNone) {
   AccessReport report;
-  report.Add({true, false, false, {{Listens::kEtcd, Listens::kOpen}}, {}});
-  report.Add({false, true, false, {{Listens::kEtcd, Listens::kOpen}}, {"tenant"}});
-  EXPECT_EQ(CheckAccess({{"n1", &report}}).at(1).what,
+  report.Add({true, false, false, {{Listener::kEtcd, Listener::kOpen}}, {}});
+  report.Add({false, true, false, {{Listener::kEtcd, Listener::kOpen}}, {"tenant"}});
+  EXPECT_EQ(CheckAccess({{"n1", &report}}).at(1).message,
             "space tenant: default's etcd port exposes what the space's own etcd port protects");
-  report.spaces[0].users = true;
+  report.spaces[0].has_users = true;
   EXPECT_EQ(CheckAccess({{"n1", &report}}).at(1).severity, Severity::kNote);
 }
 
 TEST(AccessCheckTest, ReportsOfOlderAndNewerBuildsCauseNoFinding) {
   const AccessReport older;
-  const AccessReport newer = ReportOfDefault({{"gopher", Listens::kOpen}, {Listens::kConsul, "iris-scan"}});
+  const AccessReport newer = ReportOfDefault({{"gopher", Listener::kOpen}, {Listener::kConsul, "iris-scan"}});
   EXPECT_TRUE(CheckAccess({{"n1", &older}, {"n2", &newer}}).empty());
 }
 
@@ -61,7 +61,7 @@ TEST(AccessCheckTest, ReportDoesNotGrowWithTheNumberOfSpaces) {
   for (int i = 0; i < 10'000; ++i) report.Add({false, i % 2 == 0, false, {}, {std::to_string(i)}});
   ASSERT_EQ(report.spaces.size(), 2);
   EXPECT_EQ(report.spaces[0].names.size(), 5);
-  EXPECT_TRUE(report.spaces[0].more);
+  EXPECT_TRUE(report.spaces[0].has_more_names);
 }
 
 }  // namespace

@@ -12,32 +12,32 @@ namespace {
 constexpr std::int64_t kQuotaNearPercent = 80;
 constexpr std::int64_t kUncompactedRevisions = 100'000;
 constexpr std::int64_t kInDoubtSeconds = 60;
-constexpr std::int64_t kClocksApartMs = 1'000;
+constexpr std::int64_t kClockSkewMaxMs = 1'000;
 constexpr std::int64_t kSettledSeconds = 10;  // a new cluster has its feature level by then
 
-std::int64_t Greatest(const ClusterHealth& cluster, std::int64_t HealthReport::*field) {
-  std::int64_t most = 0;
-  for (const HealthReport& member : cluster.reports()) most = std::max(most, member.*field);
-  return most;
+std::int64_t MaxOverMembers(const ClusterHealth& cluster, std::int64_t HealthReport::*field) {
+  std::int64_t max = 0;
+  for (const HealthReport& member : cluster.reports()) max = std::max(max, member.*field);
+  return max;
 }
 
-Remedy CompactRemedy(const HealthReport& of) {
-  return {Concat("Forget old revisions (", FormatBytes(of.size_bytes - of.in_use_bytes),
+Remedy CompactRemedy(const HealthReport& report) {
+  return {Concat("Forget old revisions (", FormatBytes(report.size_bytes - report.in_use_bytes),
               "); watchers that are behind then read anew"),
-          Concat("quorate compact ", of.revision)};
+          Concat("quorate compact ", report.revision)};
 }
 
 void CheckData(const ClusterHealth& cluster, Findings* out) {
-  const HealthReport& best = cluster.best();
+  const HealthReport& best = cluster.best_report();
   std::int64_t quota = 0;  // each member has its own, and the smallest raises the alarm for all
   for (const HealthReport& member : cluster.reports()) {
     if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
   }
-  const auto near = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
+  const auto near_quota = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
   const std::string usage =
       Concat("the keyspace has ", FormatBytes(best.size_bytes), quota > 0 ? Concat(" of ", FormatBytes(quota)) : "");
   std::vector<Remedy> fixes;
-  if (near(best.in_use_bytes)) {
+  if (near_quota(best.in_use_bytes)) {
     fixes.push_back(
         {"Raise --quota-backend-bytes on every member; or delete keys and ask again", "quorate del --prefix PREFIX"});
   } else if (best.compact_revision < best.revision && best.size_bytes > best.in_use_bytes) {
@@ -46,7 +46,7 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
   if (best.alarm_no_space) {
     fixes.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
     out->push_back({Severity::kCritical, Check::kAlarm, "", Concat("the alarm NOSPACE refuses writes: ", usage), fixes});
-  } else if (near(best.size_bytes)) {
+  } else if (near_quota(best.size_bytes)) {
     out->push_back(
         {Severity::kWarning, Check::kQuota, "", Concat("the quota is near, at which writes are refused: ", usage), fixes});
   }
@@ -60,8 +60,8 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
                      {"Then end the alarm", "quorate alarm disarm"}}});
   }
   const auto history = best.size_bytes - best.in_use_bytes;  // znodes and locks take revisions, and leave none
-  const bool much = (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
-  if (much && best.compact_revision <= 0 && !best.compacts) {
+  const bool large_history = (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
+  if (large_history && best.compact_revision <= 0 && !best.auto_compaction) {
     out->push_back(
         {Severity::kWarning,
          Check::kCompaction,
@@ -107,10 +107,10 @@ void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
 }
 
 void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* out) {
-  const std::int64_t saved_ms = Greatest(cluster, &HealthReport::backup_ms);
-  if (saved_ms == 0 && cluster.IsTrial()) return;
+  const std::int64_t saved_ms = MaxOverMembers(cluster, &HealthReport::backup_ms);
+  if (saved_ms == 0 && cluster.IsLocalCluster()) return;
   const std::int64_t age =
-      saved_ms == 0 ? Greatest(cluster, &HealthReport::uptime_seconds) : (cluster.best().wall_ms - saved_ms) / 1000;
+      saved_ms == 0 ? MaxOverMembers(cluster, &HealthReport::uptime_seconds) : (cluster.best_report().wall_ms - saved_ms) / 1000;
   if (age <= age_max) return;
   out->push_back({Severity::kWarning,
                   Check::kBackup,
@@ -123,48 +123,48 @@ void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* o
 void CheckClocks(const ClusterHealth& cluster, Findings* out) {
   std::set<std::string> ahead;
   std::set<std::string> behind;
-  std::int64_t most_ms = 0;
+  std::int64_t max_skew_ms = 0;
   for (const HealthReport& member : cluster.reports()) {
     for (const MemberStatus& peer : member.members) {
-      if (!peer.reached || peer.clock_ahead_ms < kClocksApartMs) continue;
+      if (!peer.reachable || peer.clock_ahead_ms < kClockSkewMaxMs) continue;
       ahead.insert(cluster.NameOf(peer.id));
       behind.insert(member.name);
-      most_ms = std::max(most_ms, peer.clock_ahead_ms);
+      max_skew_ms = std::max(max_skew_ms, peer.clock_ahead_ms);
     }
   }
   if (ahead.empty()) return;
   out->push_back({Severity::kWarning,
                   Check::kClocks,
                   "",
-                  Concat("clocks are ", FormatSeconds((most_ms + 500) / 1000), " apart: ",
+                  Concat("clocks are ", FormatSeconds((max_skew_ms + 500) / 1000), " apart: ",
                       FormatNames({ahead.begin(), ahead.end()}), " ahead of ", FormatNames({behind.begin(), behind.end()}),
                       ". Leases do not mind; certificates, JWTs and restores to a moment do"),
                   {{"On each machine", "timedatectl set-ntp true"}}});
 }
 
 void CheckVersions(const ClusterHealth& cluster, Findings* out) {
-  const HealthReport& best = cluster.best();
-  std::map<std::string, std::vector<std::string>> who;
-  bool level_waits = best.leader && best.uptime_seconds >= kSettledSeconds;
+  const HealthReport& best = cluster.best_report();
+  std::map<std::string, std::vector<std::string>> names_by_version;
+  bool raise_pending = best.leader && best.uptime_seconds >= kSettledSeconds;
   for (const MemberStatus& peer : best.members) {
-    const HealthReport* own = cluster.Of(peer.id);
-    level_waits = level_waits && own != nullptr && own->feature_level_max > best.feature_level;
-    if (own != nullptr) {
-      who[own->version].push_back(own->name);
-    } else if (peer.reached && best.mixed_seconds > 0) {
-      who["an older one"].push_back(cluster.NameOf(peer.id));
+    const HealthReport* report = cluster.FindReport(peer.id);
+    raise_pending = raise_pending && report != nullptr && report->feature_level_max > best.feature_level;
+    if (report != nullptr) {
+      names_by_version[report->version].push_back(report->name);
+    } else if (peer.reachable && best.mixed_versions_seconds > 0) {
+      names_by_version["an older one"].push_back(cluster.NameOf(peer.id));
     }
   }
-  if (who.size() > 1) {
-    const std::int64_t seconds = Greatest(cluster, &HealthReport::mixed_seconds);
+  if (names_by_version.size() > 1) {
+    const std::int64_t seconds = MaxOverMembers(cluster, &HealthReport::mixed_versions_seconds);
     std::string list;
-    for (const auto& [version, names] : who) list += Concat(list.empty() ? "" : "; ", version, " on ", FormatNames(names));
+    for (const auto& [version, names] : names_by_version) list += Concat(list.empty() ? "" : "; ", version, " on ", FormatNames(names));
     out->push_back({seconds > kSecondsPerDay ? Severity::kWarning : Severity::kNote,
                     Check::kVersions,
                     "",
                     Concat("versions have been mixed for ", FormatSeconds(seconds), ": ", list),
                     {{"Upgrade the rest, one at a time; before each", "quorate upgrade check"}}});
-  } else if (level_waits) {
+  } else if (raise_pending) {
     out->push_back(
         {Severity::kNote,
          Check::kVersions,
@@ -176,8 +176,8 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
 }
 
 void CheckLayout(const ClusterHealth& cluster, Findings* out) {
-  const HealthReport& best = cluster.best();
-  const std::int64_t voters = best.Voters();
+  const HealthReport& best = cluster.best_report();
+  const std::int64_t voters = best.VoterCount();
   // With a member that has no vote yet, the number is about to change.
   if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
     out->push_back(
@@ -188,20 +188,20 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
          {{"While all are well, add one", "quorate member add NAME --peer HOST:PORT"},
           {"Or remove one", "quorate member remove NAME"}}});
   }
-  if (cluster.IsTrial()) return;
-  std::map<std::string, std::vector<std::string>> on;
+  if (cluster.IsLocalCluster()) return;
+  std::map<std::string, std::vector<std::string>> names_by_machine;
   for (const MemberStatus& peer : best.members) {
-    const HealthReport* own = cluster.Of(peer.id);
-    if (peer.votes && own != nullptr && !own->machine.empty()) on[own->machine].push_back(own->name);
+    const HealthReport* report = cluster.FindReport(peer.id);
+    if (peer.is_voter && report != nullptr && !report->machine.empty()) names_by_machine[report->machine].push_back(report->name);
   }
-  for (const auto& [machine, names] : on) {
+  for (const auto& [machine, names] : names_by_machine) {
     if (names.size() < 2 || 2 * std::ssize(names) < voters) continue;
     out->push_back({Severity::kWarning,
-                    Check::kOnePlace,
+                    Check::kSameMachine,
                     "",
                     Concat(FormatNames(names), " run on one machine: without it there is no majority"),
                     {{"Move them to machines of their own, one at a time",
-                      Concat("quorate member replace ", ShellWord(names.back()), " --peer HOST:PORT")}}});
+                      Concat("quorate member replace ", ShellQuote(names.back()), " --peer HOST:PORT")}}});
   }
 }
 
@@ -210,7 +210,7 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out) {
   CheckData(cluster, out);
   CheckBackup(cluster, backup_age_seconds, out);
-  CheckTransactions(cluster.best(), out);
+  CheckTransactions(cluster.best_report(), out);
   CheckRecovery(cluster, out);
   CheckClocks(cluster, out);
   CheckVersions(cluster, out);

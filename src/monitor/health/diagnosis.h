@@ -24,12 +24,12 @@ class ClusterHealth {
 
   const std::vector<HealthReport>& reports() const { return reports_; }
   // Whose word counts for the whole: the leader's, or else that of who has come furthest.
-  const HealthReport& best() const { return reports_.front(); }
-  const HealthReport* Of(ReplicaId member) const;  // null: it was not heard
-  bool Runs(ReplicaId member) const;         // it was heard, or somebody reaches it
+  const HealthReport& best_report() const { return reports_.front(); }
+  const HealthReport* FindReport(ReplicaId member) const;  // null: it was not heard
+  bool IsUp(ReplicaId member) const;         // it was heard, or somebody reaches it
   std::string NameOf(ReplicaId member) const;
   // Several members on 127.0.0.1, as `quorate local` makes them: nobody counts on those outliving their machine.
-  bool IsTrial() const;
+  bool IsLocalCluster() const;
   // "n1 leads, 3 of 3 members are up"
   std::string Summary() const;
 
@@ -52,8 +52,8 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
 
 // For those who know more than vitals say. Arguments may be empty.
-Remedy ReplaceRemedy(const std::string& when, const std::string& name);
-Remedy RecoverRemedy(const std::string& when, const std::string& data_dir);
+Remedy ReplaceRemedy(const std::string& condition, const std::string& name);
+Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir);
 Remedy BackupRemedy(const std::string& folder);
 
 }  // namespace quorate::server::health

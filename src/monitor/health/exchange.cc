@@ -11,36 +11,36 @@ constexpr std::size_t kReportBytesMax = 64 << 10;
 
 }  // namespace
 
-Bytes Exchange::OwnFrame() const {
-  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({own_()}));
+Bytes ReportExchange::EncodeLocalReport() const {
+  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({local_report_()}));
 }
 
-void Exchange::Broadcast() {
+void ReportExchange::Broadcast() {
   Bytes frame;
   for (const auto& [peer, state] : peers_) {
     if (!state.report) continue;
-    if (frame.empty()) frame = OwnFrame();
+    if (frame.empty()) frame = EncodeLocalReport();
     transport_.Send(peer, frame);
   }
 }
 
-void Exchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+void ReportExchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
   peers_[peer] = {true, std::nullopt, clock_.MonotonicNs()};
   group_.OnLinkUp(peer, link, incarnation);
-  transport_.Send(peer, OwnFrame());
+  transport_.Send(peer, EncodeLocalReport());
 }
 
-void Exchange::OnLinkDown(ReplicaId peer, LinkId link) {
+void ReportExchange::OnLinkDown(ReplicaId peer, LinkId link) {
   PeerState& state = peers_[peer];
-  state = {false, std::nullopt, state.report ? state.at_ns : clock_.MonotonicNs()};
+  state = {false, std::nullopt, state.report ? state.last_contact_ns : clock_.MonotonicNs()};
   group_.OnLinkDown(peer, link);
 }
 
-void Exchange::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
+void ReportExchange::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   if (!TryHandleReport(peer, frame.view())) group_.OnFrame(peer, link, std::move(frame));
 }
 
-bool Exchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
+bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   if (!frame.starts_with(kReportFramePrefix) || frame.size() > kReportBytesMax) return false;
   std::optional<std::vector<HealthReport>> reports = DecodeHealthReports(frame.substr(kReportFramePrefix.size()));
   if (!reports || reports->front().id != peer) return false;

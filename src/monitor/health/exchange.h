@@ -19,19 +19,19 @@
 
 namespace quorate::server::health {
 
-class Exchange final : public env::TransportListener {
+class ReportExchange final : public env::TransportListener {
  public:
   struct PeerState {
     bool linked = false;
     std::optional<HealthReport> report;
-    std::uint64_t at_ns = 0;  // of the last contact
+    std::uint64_t last_contact_ns = 0;  // of the last contact
     // The time that a frame was on its way makes a clock seem behind, never ahead.
     std::int64_t clock_ahead_ms = 0;
   };
 
-  Exchange(env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
-           std::function<HealthReport()> own)
-      : transport_(transport), group_(group), clock_(clock), own_(std::move(own)) {}
+  ReportExchange(env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
+           std::function<HealthReport()> local_report)
+      : transport_(transport), group_(group), clock_(clock), local_report_(std::move(local_report)) {}
 
   void Broadcast();
   const std::map<ReplicaId, PeerState>& peers() const { return peers_; }
@@ -42,13 +42,13 @@ class Exchange final : public env::TransportListener {
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override;
 
  private:
-  Bytes OwnFrame() const;
+  Bytes EncodeLocalReport() const;
   bool TryHandleReport(ReplicaId peer, std::string_view frame);
 
   env::Transport& transport_;
   env::TransportListener& group_;
   const env::Clock& clock_;
-  const std::function<HealthReport()> own_;
+  const std::function<HealthReport()> local_report_;
   std::map<ReplicaId, PeerState> peers_;
 };
 

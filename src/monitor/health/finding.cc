@@ -62,8 +62,8 @@ std::string FormatNames(const std::vector<std::string>& names) {
   return text;
 }
 
-std::string ShellWord(const std::string& text, std::string_view otherwise) {
-  if (text.empty()) return std::string(otherwise);
+std::string ShellQuote(const std::string& text, std::string_view placeholder) {
+  if (text.empty()) return std::string(placeholder);
   const auto plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
            std::string_view("-_./:,=@+").find(c) != std::string_view::npos;

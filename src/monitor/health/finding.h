@@ -42,7 +42,7 @@ enum class Check : std::uint8_t {
   kDescriptors,
   kClocks,
   kVersions,
-  kOnePlace,
+  kSameMachine,
   kEvenVoters,
   kBackup,
   kAccess,
@@ -60,7 +60,7 @@ struct Finding {
   Severity severity = Severity::kNote;
   Check check = Check::kQuorum;
   std::string member;  // empty: it is about the cluster
-  std::string what;
+  std::string message;
   std::vector<Remedy> fixes;
   std::vector<std::string> details = {};  // Each is shown on a line of its own.
 };
@@ -76,7 +76,7 @@ std::string FormatBytes(std::int64_t bytes);                     // "1.5 GiB"
 std::string FormatSeconds(std::int64_t seconds);                 // "3 min"
 std::string FormatNames(const std::vector<std::string>& names);  // "n1, n2 and n3"
 // For a shell; `otherwise` stands for a text that is not known.
-std::string ShellWord(const std::string& text, std::string_view otherwise = "DIR");
+std::string ShellQuote(const std::string& text, std::string_view placeholder = "DIR");
 
 // The parts, texts and whole numbers, one behind the other.
 template <class... Parts>

@@ -12,135 +12,135 @@ namespace quorate::server::health {
 namespace {
 
 struct DiagnosisTest : ::testing::Test {
-  std::string Found() const { return Headings(Diagnose(ClusterHealth(all))); }
-  std::string Advised() const { return CommandsOf(Diagnose(ClusterHealth(all)).at(0)); }
+  std::string FindingHeadings() const { return Headings(Diagnose(ClusterHealth(reports))); }
+  std::string AdvisedCommands() const { return CommandsOf(Diagnose(ClusterHealth(reports)).at(0)); }
   // Nothing is found at `good`, and this at `bad`; afterwards it is as before.
-  std::string Beyond(std::int64_t& number, std::int64_t good, std::int64_t bad) const {
+  std::string FindingsPastLimit(std::int64_t& number, std::int64_t good, std::int64_t bad) const {
     const std::int64_t before = std::exchange(number, good);
-    EXPECT_EQ(Found(), "") << good;
+    EXPECT_EQ(FindingHeadings(), "") << good;
     number = bad;
-    std::string found = Found();
+    std::string found = FindingHeadings();
     number = before;
     return found;
   }
-  std::vector<HealthReport> all = HealthyMembers(3);
+  std::vector<HealthReport> reports = HealthyMembers(3);
 };
 
 TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
   EXPECT_EQ(CheckName(Check::kAccess), CheckNames().back());
-  HealthReport& n1 = all[0];
-  HealthReport& n2 = all[1];
+  HealthReport& n1 = reports[0];
+  HealthReport& n2 = reports[1];
   n2.syncs = 5;
   n2.certificates = {{"--cert-file", "c.pem", 2 * kTestNow, ""}};
-  EXPECT_EQ(Beyond(n2.sync_mean_us, 49'999, 50'000), "warning slow-disk n2");
-  EXPECT_EQ(Beyond(n2.sync_waits_ms, 4'999, 5'000), "critical slow-disk n2");
-  EXPECT_EQ(Beyond(n2.lag_seconds, 9, 10), "warning behind n2");
-  EXPECT_EQ(Beyond(n2.disk.free_bytes, 512 << 20, 511 << 20), "warning room n2");
-  EXPECT_EQ(Beyond(n2.disk.free_bytes, 512 << 20, 15 << 20), "critical disk-full n2");
-  EXPECT_EQ(Beyond(n2.open_files_max, 4096, 4095), "warning descriptors n2");
-  EXPECT_EQ(Beyond(n2.connections, 799, 800), "warning descriptors n2");
-  EXPECT_EQ(Beyond(n2.connections, 799, 1000), "critical descriptors n2");
+  EXPECT_EQ(FindingsPastLimit(n2.sync_mean_us, 49'999, 50'000), "warning slow-disk n2");
+  EXPECT_EQ(FindingsPastLimit(n2.sync_in_flight_ms, 4'999, 5'000), "critical slow-disk n2");
+  EXPECT_EQ(FindingsPastLimit(n2.lag_seconds, 9, 10), "warning behind n2");
+  EXPECT_EQ(FindingsPastLimit(n2.disk.free_bytes, 512 << 20, 511 << 20), "warning room n2");
+  EXPECT_EQ(FindingsPastLimit(n2.disk.free_bytes, 512 << 20, 15 << 20), "critical disk-full n2");
+  EXPECT_EQ(FindingsPastLimit(n2.open_files_max, 4096, 4095), "warning descriptors n2");
+  EXPECT_EQ(FindingsPastLimit(n2.connections, 799, 800), "warning descriptors n2");
+  EXPECT_EQ(FindingsPastLimit(n2.connections, 799, 1000), "critical descriptors n2");
   const std::int64_t soon = kTestNow + 21 * kSecondsPerDay;
-  EXPECT_EQ(Beyond(n2.certificates[0].ends, soon, soon - 1), "warning certificate n2");
-  EXPECT_EQ(Beyond(n2.certificates[0].ends, soon, kTestNow), "critical certificate n2");
-  EXPECT_EQ(Beyond(n2.members[2].clock_ahead_ms, 999, 1000), "warning clocks");
-  EXPECT_EQ(Beyond(n2.uptime_seconds, 26 * 3600, 27 * 3600), "warning backup");
-  EXPECT_EQ(Beyond(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000), "warning backup");
+  EXPECT_EQ(FindingsPastLimit(n2.certificates[0].not_after, soon, soon - 1), "warning certificate n2");
+  EXPECT_EQ(FindingsPastLimit(n2.certificates[0].not_after, soon, kTestNow), "critical certificate n2");
+  EXPECT_EQ(FindingsPastLimit(n2.members[2].clock_ahead_ms, 999, 1000), "warning clocks");
+  EXPECT_EQ(FindingsPastLimit(n2.uptime_seconds, 26 * 3600, 27 * 3600), "warning backup");
+  EXPECT_EQ(FindingsPastLimit(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000), "warning backup");
   n1.size_bytes = n1.in_use_bytes + 1;
-  EXPECT_EQ(Beyond(n1.revision, 99'999, 100'000), "warning compaction");
-  EXPECT_EQ(Beyond(n1.in_doubt_seconds, 60, 61), "warning transactions");
-  n1.compacts = true;
-  EXPECT_EQ(Beyond(n1.size_bytes, 799, 800), "warning quota");
+  EXPECT_EQ(FindingsPastLimit(n1.revision, 99'999, 100'000), "warning compaction");
+  EXPECT_EQ(FindingsPastLimit(n1.in_doubt_seconds, 60, 61), "warning transactions");
+  n1.auto_compaction = true;
+  EXPECT_EQ(FindingsPastLimit(n1.size_bytes, 799, 800), "warning quota");
 }
 
 TEST_F(DiagnosisTest, AFullQuotaIsMendedByWhatFillsIt) {
-  all[0].alarm_no_space = true;
-  all[0].size_bytes = 1000;
-  EXPECT_EQ(Advised(), "quorate compact 50;quorate alarm disarm;");
-  all[0].in_use_bytes = 900;
-  EXPECT_EQ(Advised(), "quorate del --prefix PREFIX;quorate alarm disarm;");
+  reports[0].alarm_no_space = true;
+  reports[0].size_bytes = 1000;
+  EXPECT_EQ(AdvisedCommands(), "quorate compact 50;quorate alarm disarm;");
+  reports[0].in_use_bytes = 900;
+  EXPECT_EQ(AdvisedCommands(), "quorate del --prefix PREFIX;quorate alarm disarm;");
 }
 
 TEST_F(DiagnosisTest, ALostMajorityIsRecoveredFromWhoHasComeFurthest) {
-  all = HealthyMembers(5);
-  SplitAfter(2, &all);
-  all.resize(2);
-  all[1].commit = 9;
-  EXPECT_EQ(Found(), "critical quorum, warning member-down n3, warning member-down n4, warning member-down n5");
-  EXPECT_EQ(Advised(), "quorate recover --data-dir /data/n2;");
-  all[1].certificates = {{"--peer-cert-file", "c.pem", kTestNow, ""}};
-  EXPECT_EQ(CommandsOf(Diagnose(ClusterHealth(all)).at(1)), "") << "the others may only be refusing it";
+  reports = HealthyMembers(5);
+  PartitionAfter(2, &reports);
+  reports.resize(2);
+  reports[1].commit = 9;
+  EXPECT_EQ(FindingHeadings(), "critical quorum, warning member-down n3, warning member-down n4, warning member-down n5");
+  EXPECT_EQ(AdvisedCommands(), "quorate recover --data-dir /data/n2;");
+  reports[1].certificates = {{"--peer-cert-file", "c.pem", kTestNow, ""}};
+  EXPECT_EQ(CommandsOf(Diagnose(ClusterHealth(reports)).at(1)), "") << "the others may only be refusing it";
 }
 
 TEST_F(DiagnosisTest, ALeaderThatAllHaveLeftIsNone) {
-  SplitAfter(1, &all);
-  all.resize(1);
-  all[0].leader = all[0].id;
-  EXPECT_EQ(ClusterHealth(all).Summary(), "nobody leads, 1 of 3 members is up");
+  PartitionAfter(1, &reports);
+  reports.resize(1);
+  reports[0].leader = reports[0].id;
+  EXPECT_EQ(ClusterHealth(reports).Summary(), "nobody leads, 1 of 3 members is up");
 }
 
 TEST_F(DiagnosisTest, MembersThatRunAreNeverGivenUp) {
-  SplitAfter(2, &all);
-  EXPECT_EQ(Found(), "warning split");
-  all = HealthyMembers(4);
-  SplitAfter(2, &all);
-  EXPECT_EQ(Found(), "critical split, warning even-voters");
-  EXPECT_EQ(Advised(), "");
-  all = HealthyMembers(3);
-  for (HealthReport& one : all) one.leader = {};
-  EXPECT_EQ(Found(), "critical quorum");
-  EXPECT_EQ(Advised(), "");
+  PartitionAfter(2, &reports);
+  EXPECT_EQ(FindingHeadings(), "warning split");
+  reports = HealthyMembers(4);
+  PartitionAfter(2, &reports);
+  EXPECT_EQ(FindingHeadings(), "critical split, warning even-voters");
+  EXPECT_EQ(AdvisedCommands(), "");
+  reports = HealthyMembers(3);
+  for (HealthReport& report : reports) report.leader = {};
+  EXPECT_EQ(FindingHeadings(), "critical quorum");
+  EXPECT_EQ(AdvisedCommands(), "");
 }
 
 TEST_F(DiagnosisTest, WhoIsMissingIsDownSetBackOrNeverStarted) {
-  SplitAfter(2, &all);
-  all.pop_back();
-  MemberStatus& peer = all[0].members[2];
+  PartitionAfter(2, &reports);
+  reports.pop_back();
+  MemberStatus& peer = reports[0].members[2];
   peer.name = "it's; n3";
-  EXPECT_EQ(Advised(), R"(quorate doctor --data-dir DIR;quorate member replace 'it'\''s; n3';)");
+  EXPECT_EQ(AdvisedCommands(), R"(quorate doctor --data-dir DIR;quorate member replace 'it'\''s; n3';)");
   peer.name = "";
-  EXPECT_EQ(Advised(), "quorate member remove 3;");
+  EXPECT_EQ(AdvisedCommands(), "quorate member remove 3;");
   peer.rolled_back = true;
-  EXPECT_EQ(Advised(), "");
+  EXPECT_EQ(AdvisedCommands(), "");
 }
 
 TEST_F(DiagnosisTest, AnUpgradeIsANoteForADay) {
-  for (HealthReport& one : all) one.feature_level_max = 1;
-  EXPECT_EQ(Advised(), "quorate upgrade check;quorate upgrade finish;");
-  all[2].version = "1.1";
-  EXPECT_EQ(Found(), "note versions");
-  all.pop_back();  // too old to tell its vitals
-  all[0].mixed_seconds = kSecondsPerDay + 1;
-  EXPECT_EQ(Found(), "warning versions");
+  for (HealthReport& report : reports) report.feature_level_max = 1;
+  EXPECT_EQ(AdvisedCommands(), "quorate upgrade check;quorate upgrade finish;");
+  reports[2].version = "1.1";
+  EXPECT_EQ(FindingHeadings(), "note versions");
+  reports.pop_back();  // too old to tell its vitals
+  reports[0].mixed_versions_seconds = kSecondsPerDay + 1;
+  EXPECT_EQ(FindingHeadings(), "warning versions");
 }
 
 TEST_F(DiagnosisTest, OneMachineMustNotHoldTheMajorityButInATrial) {
-  all = HealthyMembers(5);
-  all[1].machine = "n1";
-  EXPECT_EQ(Found(), "");
-  all[2].machine = "n1";
-  EXPECT_EQ(Found(), "warning one-place");
-  for (HealthReport& one : all) one.on_localhost = true;
-  EXPECT_EQ(Found(), "");
+  reports = HealthyMembers(5);
+  reports[1].machine = "n1";
+  EXPECT_EQ(FindingHeadings(), "");
+  reports[2].machine = "n1";
+  EXPECT_EQ(FindingHeadings(), "warning one-place");
+  for (HealthReport& report : reports) report.on_localhost = true;
+  EXPECT_EQ(FindingHeadings(), "");
 }
 
 TEST(VitalsTest, WhateverDecodesCanBeJudged) {
   const std::string text = EncodeHealthReports(HealthyMembers(2));
   EXPECT_EQ(EncodeHealthReports(DecodeHealthReports(text).value()), text);
-  for (const char* none : {"", "[]", "{}", "[1]", R"([{"id":1}])", R"([{"id":"1")"})
-    EXPECT_FALSE(DecodeHealthReports(none)) << none;
-  const auto odd = DecodeHealthReports(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
-  EXPECT_EQ(odd.value()[0].size_bytes, std::int64_t{1} << 53);
-  EXPECT_EQ(VerdictOf(Diagnose(ClusterHealth(*odd))), "critical");
+  for (const char* invalid : {"", "[]", "{}", "[1]", R"([{"id":1}])", R"([{"id":"1")"})
+    EXPECT_FALSE(DecodeHealthReports(invalid)) << invalid;
+  const auto unusual = DecodeHealthReports(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
+  EXPECT_EQ(unusual.value()[0].size_bytes, std::int64_t{1} << 53);
+  EXPECT_EQ(VerdictOf(Diagnose(ClusterHealth(*unusual))), "critical");
 }
 
 TEST(LagTest, CountsFromTheOldestThatIsNotReached) {
-  Lag lag;
+  LagTracker lag;
   for (std::int64_t second = 0; second < 60; ++second)
-    lag.See(second * kNsPerSecond, 100 * second, 100 * (second - 20));
+    lag.Update(second * kNsPerSecond, 100 * second, 100 * (second - 20));
   EXPECT_EQ(lag.seconds(), 19);
   EXPECT_EQ(lag.entries(), 2000);
-  lag.See(60 * kNsPerSecond, 6000, 6100);
+  lag.Update(60 * kNsPerSecond, 6000, 6100);
   EXPECT_EQ(lag.seconds() + lag.entries(), 0);
 }
 
@@ -148,18 +148,18 @@ TEST(LagTest, CountsFromTheOldestThatIsNotReached) {
 struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListener, env::Clock {
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes frame) override { sent.push_back(std::move(frame)); }
-  void OnLinkUp(ReplicaId, LinkId, Incarnation) override { passed += "up "; }
-  void OnLinkDown(ReplicaId, LinkId) override { passed += "down"; }
+  void OnLinkUp(ReplicaId, LinkId, Incarnation) override { forwarded += "up "; }
+  void OnLinkDown(ReplicaId, LinkId) override { forwarded += "down"; }
   void OnLinkRefused(ReplicaId) override {}
-  void OnFrame(ReplicaId, LinkId, Bytes) override { passed += "frame "; }
+  void OnFrame(ReplicaId, LinkId, Bytes) override { forwarded += "frame "; }
   std::uint64_t MonotonicNs() const override { return 0; }
   std::int64_t WallNs() const override { return (kTestNow - 3) * 1'000'000'000; }
   std::vector<Bytes> sent;
-  std::string passed;
+  std::string forwarded;
 };
 
 TEST_F(ReportExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
-  Exchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
+  ReportExchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
   const ReplicaId peer(1);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   exchange.OnFrame(peer, LinkId(1), sent.at(0).Slice(0, 20));
@@ -172,14 +172,14 @@ TEST_F(ReportExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
   EXPECT_EQ(exchange.peers().at(peer).clock_ahead_ms, 3000);
   exchange.OnLinkDown(peer, LinkId(1));
   EXPECT_FALSE(exchange.peers().at(peer).report);
-  EXPECT_EQ(passed, "up frame frame down");
+  EXPECT_EQ(forwarded, "up frame frame down");
 }
 
 TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   const std::filesystem::path data = std::filesystem::path(::testing::TempDir()) / "survey_archives";
   for (const char* name : {"set-back-9", "set-back-10", "write-ahead-log"})
     std::filesystem::create_directories(data / name);
-  EXPECT_EQ(SetAsideIn(data), "set-back-10");
+  EXPECT_EQ(FindArchiveFolder(data), "set-back-10");
   std::filesystem::remove_all(data);
 }
 

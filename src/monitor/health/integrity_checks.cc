@@ -6,15 +6,15 @@
 namespace quorate::server::health {
 namespace {
 
-Remedy RebuildRemedy(const std::string& when, const HealthReport& member) {
+Remedy RebuildRemedy(const std::string& condition, const HealthReport& member) {
   const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
-  return {Concat(when, ", stop ", member.name,
+  return {Concat(condition, ", stop ", member.name,
               ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
               "First move away every space whose only replica is there"),
-          Concat("mv -T ", ShellWord(keyspace), " ", ShellWord(keyspace + ".diverged"))};
+          Concat("mv -T ", ShellQuote(keyspace), " ", ShellQuote(keyspace + ".diverged"))};
 }
 
-std::string SpaceText(const Divergence& divergence) {
+std::string DescribeSpace(const Divergence& divergence) {
   return divergence.space.empty() ? "a space" : "space " + divergence.space;
 }
 
@@ -29,8 +29,8 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
       out->push_back({Severity::kCritical,
                       Check::kDiverged,
                       member.name,
-                      Concat("the replica of ", SpaceText(divergence), " on ", member.name,
-                          " has diverged and serves no client: ", divergence.what),
+                      Concat("the replica of ", DescribeSpace(divergence), " on ", member.name,
+                          " has diverged and serves no client: ", divergence.description),
                       {RebuildRemedy("If the majority has the right data", member),
                        {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
     }
@@ -41,8 +41,8 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
       out->push_back({Severity::kCritical,
                       Check::kDiverged,
                       member.name,
-                      Concat("the replicas of ", SpaceText(divergence), " have diverged, and all still serve clients. ",
-                          member.name, " reports that ", divergence.what),
+                      Concat("the replicas of ", DescribeSpace(divergence), " have diverged, and all still serve clients. ",
+                          member.name, " reports that ", divergence.description),
                       {{"Start all members on one build. A majority of the voters then quarantines the replica that "
                         "differs from it"},
                        {"If there is no such majority, see \"Diverged replicas\" in docs/operate.md"}}});

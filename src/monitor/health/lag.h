@@ -13,25 +13,25 @@
 
 namespace quorate::server::health {
 
-class Lag {
+class LagTracker {
  public:
-  void See(std::uint64_t now_ns, std::int64_t decided, std::int64_t applied) {
-    if (marks_.size() < kMarksMax && (marks_.empty() || decided > marks_.back().decided))
-      marks_.push_back({now_ns, decided});
-    while (!marks_.empty() && marks_.front().decided <= applied) marks_.pop_front();
-    entries_ = marks_.empty() ? 0 : std::max(decided, marks_.back().decided) - applied;
-    seconds_ = marks_.empty() ? 0 : static_cast<std::int64_t>((now_ns - marks_.front().at_ns) / kNsPerSecond);
+  void Update(std::uint64_t now_ns, std::int64_t committed, std::int64_t applied) {
+    if (samples_.size() < kSamplesMax && (samples_.empty() || committed > samples_.back().committed))
+      samples_.push_back({now_ns, committed});
+    while (!samples_.empty() && samples_.front().committed <= applied) samples_.pop_front();
+    entries_ = samples_.empty() ? 0 : std::max(committed, samples_.back().committed) - applied;
+    seconds_ = samples_.empty() ? 0 : static_cast<std::int64_t>((now_ns - samples_.front().at_ns) / kNsPerSecond);
   }
   std::int64_t entries() const { return entries_; }
   std::int64_t seconds() const { return seconds_; }
 
  private:
-  static constexpr std::size_t kMarksMax = 3600;
-  struct Mark {
+  static constexpr std::size_t kSamplesMax = 3600;
+  struct Sample {
     std::uint64_t at_ns = 0;
-    std::int64_t decided = 0;
+    std::int64_t committed = 0;
   };
-  std::deque<Mark> marks_;  // that are not reached yet, rising
+  std::deque<Sample> samples_;  // that are not reached yet, rising
   std::int64_t entries_ = 0;
   std::int64_t seconds_ = 0;
 };

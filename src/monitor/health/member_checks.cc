@@ -17,41 +17,41 @@ constexpr std::int64_t kOpenFilesMin = 4096;
 
 void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
-  const bool known = disk.size_bytes > 0;
-  const std::int64_t wanted = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
-  const std::string left = Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
-  const Remedy free{
+  const bool size_known = disk.size_bytes > 0;
+  const std::int64_t needed_bytes = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
+  const std::string free_space = Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
+  const Remedy free_up_space{
       "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
-      Concat("df -h ", ShellWord(member.data_dir))};
-  if (member.disk_full || (known && disk.free_bytes < kDiskFullBytes)) {
-    Finding found{
+      Concat("df -h ", ShellQuote(member.data_dir))};
+  if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
+    Finding finding{
         Severity::kCritical,
         Check::kDiskFull,
         member.name,
-        Concat("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", left),
-        {free}};
-    if (disk.free_bytes > wanted) found.what += ", so its user's quota or the inodes are used up";
-    if (member.leader && member.leader == member.id && member.Voters() > 2) {
-      found.fixes.push_back(
+        Concat("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", free_space),
+        {free_up_space}};
+    if (disk.free_bytes > needed_bytes) finding.message += ", so its user's quota or the inodes are used up";
+    if (member.leader && member.leader == member.id && member.VoterCount() > 2) {
+      finding.fixes.push_back(
           {"It leads, so all writes fail. Meanwhile let one lead that has room", "quorate move-leader NAME"});
     }
-    out->push_back(std::move(found));
-  } else if (known && disk.free_bytes < wanted) {
+    out->push_back(std::move(finding));
+  } else if (size_known && disk.free_bytes < needed_bytes) {
     out->push_back({Severity::kWarning,
                     Check::kDiskSpace,
                     member.name,
-                    Concat(member.name, " has little room: ", left, ", log and snapshots may need ", FormatBytes(wanted)),
-                    {free}});
+                    Concat(member.name, " has little room: ", free_space, ", log and snapshots may need ", FormatBytes(needed_bytes)),
+                    {free_up_space}});
   }
 }
 
-void CheckPace(const HealthReport& member, Findings* out) {
-  if (member.sync_waits_ms >= kHangingSyncMs) {
+void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
+  if (member.sync_in_flight_ms >= kHangingSyncMs) {
     out->push_back({Severity::kCritical,
                     Check::kSlowDisk,
                     member.name,
                     Concat("the disk of ", member.name, " hangs: a sync has not returned for ",
-                        FormatSeconds(member.sync_waits_ms / 1000)),
+                        FormatSeconds(member.sync_in_flight_ms / 1000)),
                     {{"See what its kernel says", "dmesg --level err,warn"},
                      ReplaceRemedy("If the disk is failing", member.name)}});
   } else if (member.syncs >= kSyncSamplesMin && member.sync_mean_us >= kSlowSyncUs) {
@@ -81,47 +81,47 @@ void CheckPace(const HealthReport& member, Findings* out) {
 }
 
 void CheckCertificate(const HealthReport& member, const Certificate& certificate, Findings* out) {
-  const std::string which = Concat("the certificate in ", certificate.flag, " of ", member.name,
+  const std::string subject = Concat("the certificate in ", certificate.flag, " of ", member.name,
                                 certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
   const Remedy renew{
       "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
-      Concat("openssl x509 -noout -text -in ", ShellWord(certificate.file, "FILE"))};
-  const std::int64_t left = certificate.ends - member.wall_ms / 1000;
+      Concat("openssl x509 -noout -text -in ", ShellQuote(certificate.file, "FILE"))};
+  const std::int64_t seconds_left = certificate.not_after - member.wall_ms / 1000;
   if (!certificate.problem.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kCertificate,
                     member.name,
-                    Concat(which, " cannot be used: ", certificate.problem),
+                    Concat(subject, " cannot be used: ", certificate.problem),
                     {{"Mend the files: a member that runs keeps the old ones, but does not start again"}}});
-  } else if (left <= 0) {
+  } else if (seconds_left <= 0) {
     out->push_back({Severity::kCritical,
                     Check::kCertificate,
                     member.name,
-                    Concat(which, " ended ", FormatSeconds(-left), " ago: every new connection fails"),
+                    Concat(subject, " ended ", FormatSeconds(-seconds_left), " ago: every new connection fails"),
                     {renew}});
-  } else if (left < kRenewSeconds) {
+  } else if (seconds_left < kRenewSeconds) {
     out->push_back(
-        {Severity::kWarning, Check::kCertificate, member.name, Concat(which, " ends in ", FormatSeconds(left)), {renew}});
+        {Severity::kWarning, Check::kCertificate, member.name, Concat(subject, " ends in ", FormatSeconds(seconds_left)), {renew}});
   }
 }
 
 void CheckDescriptors(const HealthReport& member, Findings* out) {
   if (member.connections_max <= 0) return;
   if (member.open_files_max >= kOpenFilesMin && 5 * member.connections < 4 * member.connections_max) return;
-  Finding found{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
+  Finding finding{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
                 Check::kDescriptors,
                 member.name,
                 Concat(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
                     " clients; it has ", member.connections),
                 {}};
   if (member.open_files_max < member.connections_max + kOpenFilesMin) {
-    found.fixes.push_back(
+    finding.fixes.push_back(
         {"Start it again with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
   } else {
-    found.fixes.push_back(
+    finding.fixes.push_back(
         {"Spread clients over all members, and see whether one leaves connections open", "ss -tn state established"});
   }
-  out->push_back(std::move(found));
+  out->push_back(std::move(finding));
 }
 
 void CheckPorts(const HealthReport& member, Findings* out) {
@@ -140,17 +140,17 @@ void CheckPorts(const HealthReport& member, Findings* out) {
 
 void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
-  CheckPace(member, out);
+  CheckSyncLatencyAndLag(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);
   CheckPorts(member, out);
-  if (member.set_aside.empty()) return;
+  if (member.archive_folder.empty()) return;
   out->push_back({Severity::kNote,
                   Check::kReplaced,
                   member.name,
                   Concat(member.name, " once came back with data that was out of date, and has joined anew"),
                   {{"What it had then is kept on its machine, and is not needed",
-                    Concat("rm -r ", ShellWord(member.data_dir), "/", ShellWord(member.set_aside))}}});
+                    Concat("rm -r ", ShellQuote(member.data_dir), "/", ShellQuote(member.archive_folder))}}});
 }
 
 }  // namespace quorate::server::health

@@ -35,14 +35,14 @@ class HealthReporter {
     host::GroupBackend& backend;
     const env::TcpTransport& transport;
     env::Transport& links;  // the group's way to it
-    const env::PeerMemory& memory;
+    const env::IncarnationTracker& peer_memory;
     env::Disk& disk;
     const env::Clock& clock;
     ThreadCounters& reactors;
     Meter& meter;
     RecoveryReport& recovery;
     std::size_t connections_max = 0;
-    std::function<bool()> disk_full;
+    std::function<bool()> is_disk_full;
     std::function<std::vector<std::string>()> port_problems;
     std::function<Integrity()> integrity;
     const AccessReport& access;
@@ -53,35 +53,35 @@ class HealthReporter {
   env::TransportListener& listener() { return exchange_; }
   void Poll(std::uint64_t now_ns);
 
-  HealthReport Own() const;
+  HealthReport LocalReport() const;
   // Its own, then those of whom it hears.
-  std::vector<HealthReport> All() const;
+  std::vector<HealthReport> AllReports() const;
   // The same for the client port, where the list of members may be for users only.
-  std::vector<HealthReport> AllForAnybody() const;
+  std::vector<HealthReport> AllReportsForClients() const;
 
  private:
-  struct Surveyor;
-  struct Syncs {
+  struct HostProbe;
+  struct SyncTotals {
     std::int64_t count = 0;
     double seconds = 0;
   };
 
-  void Beat(std::uint64_t now_ns);
-  void SurveyMachine();
+  void SampleMetrics(std::uint64_t now_ns);
+  void StartHostProbe();
   std::vector<MemberStatus> MemberStatuses() const;
-  bool FellSilent(const Exchange::PeerState& state) const;
-  std::int64_t SecondsSince(std::optional<std::uint64_t> then_ns) const;
+  bool IsSilent(const ReportExchange::PeerState& state) const;
+  std::int64_t SecondsSince(std::optional<std::uint64_t> since_ns) const;
 
   const Sources sources_;
-  const std::uint64_t began_ns_;
-  const std::shared_ptr<Surveyor> surveyor_;
-  Exchange exchange_;
-  Lag lag_;
-  std::deque<Syncs> syncs_{Syncs()};  // since the start, as of each second of the last minute
-  std::uint64_t next_beat_ns_ = 0;
+  const std::uint64_t start_ns_;
+  const std::shared_ptr<HostProbe> probe_;
+  ReportExchange exchange_;
+  LagTracker lag_;
+  std::deque<SyncTotals> syncs_{SyncTotals()};  // since the start, as of each second of the last minute
+  std::uint64_t next_sample_ns_ = 0;
   std::pair<ReplicaId, std::uint64_t> last_broadcast_state_;  // leader and number of links
-  std::optional<std::uint64_t> leaderless_ns_;
-  std::optional<std::uint64_t> mixed_ns_;
+  std::optional<std::uint64_t> leaderless_since_ns_;
+  std::optional<std::uint64_t> mixed_versions_since_ns_;
   std::int64_t backup_ms_ = 0;  // the newest that others have told of
 };
 

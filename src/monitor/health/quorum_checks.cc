@@ -7,25 +7,25 @@
 namespace quorate::server::health {
 namespace {
 
-bool IsAboutTls(const std::string& problem) {
+bool IsTlsProblem(const std::string& problem) {
   return problem.find("certificate") != std::string::npos || problem.find("TLS") != std::string::npos;
 }
 
-bool HasEndedForPeers(const HealthReport& member) {
-  return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& one) {
-    return one.flag.starts_with("--peer") && one.problem.empty() && one.ends <= member.wall_ms / 1000;
+bool HasExpiredPeerCertificate(const HealthReport& member) {
+  return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& certificate) {
+    return certificate.flag.starts_with("--peer") && certificate.problem.empty() && certificate.not_after <= member.wall_ms / 1000;
   });
 }
 
-bool FailsInTls(const ClusterHealth& cluster) {
-  const auto refused = [](const MemberStatus& peer) { return IsAboutTls(peer.problem); };
+bool HasTlsFailure(const ClusterHealth& cluster) {
+  const auto refused = [](const MemberStatus& peer) { return IsTlsProblem(peer.problem); };
   return std::any_of(cluster.reports().begin(), cluster.reports().end(), [&](const HealthReport& member) {
-    return HasEndedForPeers(member) || std::any_of(member.members.begin(), member.members.end(), refused);
+    return HasExpiredPeerCertificate(member) || std::any_of(member.members.begin(), member.members.end(), refused);
   });
 }
 
 // " (http://10.0.0.2:2380: connection refused)"
-std::string WhereAndWhy(const MemberStatus& peer) {
+std::string FormatUrlAndProblem(const MemberStatus& peer) {
   if (peer.peer_url.empty()) return "";
   return Concat(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
 }
@@ -34,9 +34,9 @@ Remedy RenewRemedy() {
   return {"Mend the members' certificates (docs/troubleshoot.md); new files are taken up without a restart"};
 }
 
-Finding Missing(const ClusterHealth& cluster, const MemberStatus& peer) {
+Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& peer) {
   const std::string name = cluster.NameOf(peer.id);
-  const bool led = static_cast<bool>(cluster.best().leader);
+  const bool has_leader = static_cast<bool>(cluster.best_report().leader);
   if (peer.rolled_back) {
     return {Severity::kWarning,
             Check::kReplaced,
@@ -48,104 +48,104 @@ Finding Missing(const ClusterHealth& cluster, const MemberStatus& peer) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
-            Concat("member ", name, " was added or took another's place, and has not started", WhereAndWhy(peer)),
+            Concat("member ", name, " was added or took another's place, and has not started", FormatUrlAndProblem(peer)),
             {{"Start it there with an empty directory and --join"},
              {"If it is not wanted", Concat("quorate member remove ", name)}}};
   }
-  Finding found{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
-  if (peer.silent_ms >= 0) found.what += Concat(", last heard ", FormatSeconds(peer.silent_ms / 1000), " ago");
-  found.what += WhereAndWhy(peer);
-  if (led && peer.votes && cluster.best().VotersReached() == cluster.best().Voters() / 2 + 1) {
-    found.what += "; one more loss stops the cluster";
+  Finding finding{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
+  if (peer.silent_ms >= 0) finding.message += Concat(", last heard ", FormatSeconds(peer.silent_ms / 1000), " ago");
+  finding.message += FormatUrlAndProblem(peer);
+  if (has_leader && peer.is_voter && cluster.best_report().ReachableVoterCount() == cluster.best_report().VoterCount() / 2 + 1) {
+    finding.message += "; one more loss stops the cluster";
   }
-  if (IsAboutTls(peer.problem) || HasEndedForPeers(cluster.best())) {
-    found.fixes = {RenewRemedy()};
-    return found;
+  if (IsTlsProblem(peer.problem) || HasExpiredPeerCertificate(cluster.best_report())) {
+    finding.fixes = {RenewRemedy()};
+    return finding;
   }
-  found.fixes = {
+  finding.fixes = {
       {"Start it. If it does not start, read its log and ask on its machine", "quorate doctor --data-dir DIR"}};
-  if (peer.problem == kSaysNothing)
-    found.fixes = {{"Its process or machine stands still, or the network drops everything: look there"}};
-  if (led) found.fixes.push_back(ReplaceRemedy("If its machine or disk is gone", name));
-  return found;
+  if (peer.problem == kSilentPeerProblem)
+    finding.fixes = {{"Its process or machine stands still, or the network drops everything: look there"}};
+  if (has_leader) finding.fixes.push_back(ReplaceRemedy("If its machine or disk is gone", name));
+  return finding;
 }
 
 // Members that run and have no link; each pair once.
 void CheckLinks(const ClusterHealth& cluster, Findings* out) {
-  std::string gaps;
+  std::string broken_links;
   for (const HealthReport& member : cluster.reports()) {
-    std::vector<std::string> missed;
+    std::vector<std::string> unreachable;
     for (const MemberStatus& peer : member.members) {
-      const HealthReport* other = cluster.Of(peer.id);
-      if (peer.reached || other == nullptr) continue;
-      if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(peer));
+      const HealthReport* other = cluster.FindReport(peer.id);
+      if (peer.reachable || other == nullptr) continue;
+      if (other > &member || other->CanReach(member.id)) unreachable.push_back(other->name + FormatUrlAndProblem(peer));
     }
-    if (!missed.empty()) gaps += Concat(gaps.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(missed));
+    if (!unreachable.empty()) broken_links += Concat(broken_links.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(unreachable));
   }
-  if (gaps.empty()) return;
-  const bool led = static_cast<bool>(cluster.best().leader);
-  Finding found{
-      led ? Severity::kWarning : Severity::kCritical,
+  if (broken_links.empty()) return;
+  const bool has_leader = static_cast<bool>(cluster.best_report().leader);
+  Finding finding{
+      has_leader ? Severity::kWarning : Severity::kCritical,
       Check::kSplit,
       "",
-      Concat(led ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
-          gaps),
-      {FailsInTls(cluster) ? RenewRemedy()
+      Concat(has_leader ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
+          broken_links),
+      {HasTlsFailure(cluster) ? RenewRemedy()
                            : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
-  if (!led)
-    found.fixes.push_back(
+  if (!has_leader)
+    finding.fixes.push_back(
         {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/drills.md)"});
-  out->push_back(std::move(found));
+  out->push_back(std::move(finding));
 }
 
-Finding NoMajority(const ClusterHealth& cluster, const std::vector<MemberStatus>& away) {
-  const HealthReport& best = cluster.best();
-  const std::int64_t needed = best.Voters() / 2 + 1;
-  const std::int64_t up = best.Voters() - std::ssize(away);
-  Finding found{Severity::kCritical,
+Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberStatus>& down_voters) {
+  const HealthReport& best = cluster.best_report();
+  const std::int64_t needed = best.VoterCount() / 2 + 1;
+  const std::int64_t up = best.VoterCount() - std::ssize(down_voters);
+  Finding finding{Severity::kCritical,
                 Check::kQuorum,
                 "",
                 Concat("no quorum for ", FormatSeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
-                    best.Voters(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
+                    best.VoterCount(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
                 {}};
-  if (FailsInTls(cluster)) {
-    found.fixes = {RenewRemedy()};  // who fails in a handshake is there
-    return found;
+  if (HasTlsFailure(cluster)) {
+    finding.fixes = {RenewRemedy()};  // who fails in a handshake is there
+    return finding;
   }
   std::vector<std::string> names;
-  for (const MemberStatus& peer : away) {
+  for (const MemberStatus& peer : down_voters) {
     if (!peer.rolled_back) names.push_back(cluster.NameOf(peer.id));
   }
   if (std::ssize(names) >= needed - up) {
-    found.fixes.push_back({Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "",
+    finding.fixes.push_back({Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "",
                               FormatNames(names), ": the cluster then goes on by itself, and nothing is lost")});
-    found.fixes.push_back(
+    finding.fixes.push_back(
         {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
          "sides"});
   }
-  found.fixes.push_back(
+  finding.fixes.push_back(
       RecoverRemedy(Concat("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
                     best.data_dir));
-  return found;
+  return finding;
 }
 
 }  // namespace
 
 void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
-  const HealthReport& best = cluster.best();
-  std::vector<MemberStatus> away;  // of the voters
+  const HealthReport& best = cluster.best_report();
+  std::vector<MemberStatus> down_voters;  // of the voters
   for (const MemberStatus& peer : best.members) {
     const std::string name = cluster.NameOf(peer.id);
-    if (!cluster.Runs(peer.id)) {
-      out->push_back(Missing(cluster, peer));
-      if (peer.votes) away.push_back(peer);
-    } else if (!peer.votes) {
+    if (!cluster.IsUp(peer.id)) {
+      out->push_back(MissingMemberFinding(cluster, peer));
+      if (peer.is_voter) down_voters.push_back(peer);
+    } else if (!peer.is_voter) {
       out->push_back({Severity::kNote,
                       Check::kBehind,
                       name,
                       Concat(name, " learns and has no vote"),
                       {{"A new member gets one when it has caught up; one that was added with --learner by",
-                        Concat("quorate member promote ", ShellWord(name))}}});
+                        Concat("quorate member promote ", ShellQuote(name))}}});
     }
   }
   for (const HealthReport& member : cluster.reports()) {
@@ -156,7 +156,7 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
                     Concat(member.name, " still runs, but was removed or replaced"),
                     {{"Stop it, and take it out of the clients' endpoints"}}});
   }
-  if (!best.leader && 2 * std::ssize(away) >= best.Voters()) return out->push_back(NoMajority(cluster, away));
+  if (!best.leader && 2 * std::ssize(down_voters) >= best.VoterCount()) return out->push_back(NoQuorumFinding(cluster, down_voters));
   const std::size_t before = out->size();
   CheckLinks(cluster, out);
   if (best.leader || out->size() > before) return;

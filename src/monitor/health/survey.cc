@@ -32,11 +32,11 @@ Result<env::CertificatePtr> CertificateOfKey(const env::TlsOptions& files) {
 }
 
 // Bundles keep CAs that have ended: what counts is the newest of the issuer's name, or else the newest of all.
-std::int64_t EndOfTrust(const std::vector<env::CertificatePtr>& authorities, const X509* own) {
+std::int64_t CaExpiry(const std::vector<env::CertificatePtr>& authorities, const X509* leaf) {
   std::pair<bool, std::int64_t> best;
   for (const env::CertificatePtr& ca : authorities) {
     const bool issuer =
-        own != nullptr && X509_NAME_cmp(X509_get_subject_name(ca.get()), X509_get_issuer_name(own)) == 0;
+        leaf != nullptr && X509_NAME_cmp(X509_get_subject_name(ca.get()), X509_get_issuer_name(leaf)) == 0;
     best = std::max(best, {issuer, NotAfter(ca.get())});
   }
   return best.second;
@@ -44,15 +44,15 @@ std::int64_t EndOfTrust(const std::vector<env::CertificatePtr>& authorities, con
 
 }  // namespace
 
-std::string MachineMark() {
-  std::string mark;
-  if (!(std::ifstream("/proc/sys/kernel/random/boot_id") >> mark)) {  // a service may be kept from /proc/sys
+std::string MachineFingerprint() {
+  std::string machine_id;
+  if (!(std::ifstream("/proc/sys/kernel/random/boot_id") >> machine_id)) {  // a service may be kept from /proc/sys
     char host[256] = {};
     ::gethostname(host, sizeof host - 1);
-    std::ifstream("/etc/machine-id") >> mark;
-    mark += host;
+    std::ifstream("/etc/machine-id") >> machine_id;
+    machine_id += host;
   }
-  return std::to_string(Crc32c(mark));
+  return std::to_string(Crc32c(machine_id));
 }
 
 DiskSpace DiskSpaceAt(const std::string& path) {
@@ -62,7 +62,7 @@ DiskSpace DiskSpaceAt(const std::string& path) {
   return {static_cast<std::int64_t>(space.available), static_cast<std::int64_t>(space.capacity)};
 }
 
-std::string SetAsideIn(const std::string& data_dir) {
+std::string FindArchiveFolder(const std::string& data_dir) {
   std::error_code error;
   std::string found;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
@@ -73,46 +73,46 @@ std::string SetAsideIn(const std::string& data_dir) {
   return found;
 }
 
-void CertificateSurvey::Add(const env::TlsOptions& files, const std::string& certificate_flag,
+void CertificateScanner::Add(const env::TlsOptions& files, const std::string& certificate_flag,
                             const std::string& ca_flag) {
-  if (!files.certificate_file.empty() || !files.ca_file.empty()) ends_.push_back({files, certificate_flag, ca_flag});
+  if (!files.certificate_file.empty() || !files.ca_file.empty()) sources_.push_back({files, certificate_flag, ca_flag});
 }
 
-void CertificateSurvey::AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers) {
+void CertificateScanner::AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers) {
   Add(for_clients, "--cert-file", "--trusted-ca-file");
   Add(for_peers, "--peer-cert-file", "--peer-trusted-ca-file");
 }
 
-std::vector<Certificate> CertificateSurvey::Scan() {
+std::vector<Certificate> CertificateScanner::Scan() {
   std::vector<Certificate> all;
-  for (End& end : ends_) {
-    std::vector<std::filesystem::file_time_type> written;
-    for (const std::string& file : {end.files.certificate_file, end.files.key_file, end.files.ca_file}) {
+  for (TlsFiles& source : sources_) {
+    std::vector<std::filesystem::file_time_type> modified_times;
+    for (const std::string& file : {source.files.certificate_file, source.files.key_file, source.files.ca_file}) {
       std::error_code error;
-      written.push_back(std::filesystem::last_write_time(file, error));
+      modified_times.push_back(std::filesystem::last_write_time(file, error));
     }
-    if (std::exchange(end.read, written) != written) end.found = Read(end);
-    for (const Certificate& found : end.found) {
-      if (!found.problem.empty()) end.read.clear();  // chmod mends it without writing
+    if (std::exchange(source.modified_times, modified_times) != modified_times) source.certificates = Read(source);
+    for (const Certificate& found : source.certificates) {
+      if (!found.problem.empty()) source.modified_times.clear();  // chmod mends it without writing
       all.push_back(found);
     }
   }
   return all;
 }
 
-std::vector<Certificate> CertificateSurvey::Read(const End& end) {
+std::vector<Certificate> CertificateScanner::Read(const TlsFiles& source) {
   std::vector<Certificate> found;
-  env::CertificatePtr own;
-  if (!end.files.certificate_file.empty()) {
-    Result<env::CertificatePtr> read = CertificateOfKey(end.files);
-    found.push_back({end.certificate_flag, end.files.certificate_file, read.ok() ? NotAfter(read->get()) : 0,
+  env::CertificatePtr leaf;
+  if (!source.files.certificate_file.empty()) {
+    Result<env::CertificatePtr> read = CertificateOfKey(source.files);
+    found.push_back({source.certificate_flag, source.files.certificate_file, read.ok() ? NotAfter(read->get()) : 0,
                      read.status().message()});
-    if (read.ok()) own = *std::move(read);
+    if (read.ok()) leaf = *std::move(read);
   }
-  if (!end.files.ca_file.empty()) {
-    const Result<std::vector<env::CertificatePtr>> read = env::ReadCertificates("CA", end.files.ca_file);
+  if (!source.files.ca_file.empty()) {
+    const Result<std::vector<env::CertificatePtr>> read = env::ReadCertificates("CA", source.files.ca_file);
     found.push_back(
-        {end.ca_flag, end.files.ca_file, read.ok() ? EndOfTrust(*read, own.get()) : 0, read.status().message()});
+        {source.ca_flag, source.files.ca_file, read.ok() ? CaExpiry(*read, leaf.get()) : 0, read.status().message()});
   }
   ERR_clear_error();
   return found;

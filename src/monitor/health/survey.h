@@ -14,12 +14,12 @@
 namespace quorate::server::health {
 
 // The same in all containers of a machine, and says nothing else of it.
-std::string MachineMark();
+std::string MachineFingerprint();
 DiskSpace DiskSpaceAt(const std::string& path);
 // A folder of node/directory/set_aside.h; empty: none.
-std::string SetAsideIn(const std::string& data_dir);
+std::string FindArchiveFolder(const std::string& data_dir);
 
-class CertificateSurvey {
+class CertificateScanner {
  public:
   // The files of one end, and the flags that name its certificate and its CAs.
   void Add(const env::TlsOptions& files, const std::string& certificate_flag, const std::string& ca_flag);
@@ -28,16 +28,16 @@ class CertificateSurvey {
   std::vector<Certificate> Scan();
 
  private:
-  struct End {
+  struct TlsFiles {
     env::TlsOptions files;
     std::string certificate_flag;
     std::string ca_flag;
-    std::vector<std::filesystem::file_time_type> read = {};
-    std::vector<Certificate> found = {};
+    std::vector<std::filesystem::file_time_type> modified_times = {};
+    std::vector<Certificate> certificates = {};
   };
-  static std::vector<Certificate> Read(const End& end);
+  static std::vector<Certificate> Read(const TlsFiles& source);
 
-  std::vector<End> ends_;
+  std::vector<TlsFiles> sources_;
 };
 
 }  // namespace quorate::server::health

@@ -14,148 +14,148 @@ namespace json = boost::json;
 constexpr std::int64_t kNumberMax = std::int64_t{1} << 53;
 
 template <class T, class Record>
-concept Of = std::same_as<std::remove_const_t<T>, Record>;
+concept Is = std::same_as<std::remove_const_t<T>, Record>;
 
-void EachField(Of<MemberStatus> auto& of, auto visit) {
-  visit("id", of.id);
-  visit("name", of.name);
-  visit("peer_url", of.peer_url);
-  visit("client_url", of.client_url);
-  visit("votes", of.votes);
-  visit("reached", of.reached);
-  visit("set_back", of.rolled_back);
-  visit("trouble", of.problem);
-  visit("silent_ms", of.silent_ms);
-  visit("clock_ahead_ms", of.clock_ahead_ms);
+void ForEachField(Is<MemberStatus> auto& record, auto visit) {
+  visit("id", record.id);
+  visit("name", record.name);
+  visit("peer_url", record.peer_url);
+  visit("client_url", record.client_url);
+  visit("votes", record.is_voter);
+  visit("reached", record.reachable);
+  visit("set_back", record.rolled_back);
+  visit("trouble", record.problem);
+  visit("silent_ms", record.silent_ms);
+  visit("clock_ahead_ms", record.clock_ahead_ms);
 }
 
-void EachField(Of<Certificate> auto& of, auto visit) {
-  visit("flag", of.flag);
-  visit("file", of.file);
-  visit("ends", of.ends);
-  visit("trouble", of.problem);
+void ForEachField(Is<Certificate> auto& record, auto visit) {
+  visit("flag", record.flag);
+  visit("file", record.file);
+  visit("ends", record.not_after);
+  visit("trouble", record.problem);
 }
 
-void EachField(Of<ListenerAccess> auto& of, auto visit) {
-  visit("protocol", of.protocol);
-  visit("protection", of.protection);
-  visit("address", of.address);
+void ForEachField(Is<ListenerAccess> auto& record, auto visit) {
+  visit("protocol", record.protocol);
+  visit("protection", record.protection);
+  visit("address", record.address);
 }
 
-void EachField(Of<SpaceAccess> auto& of, auto visit) {
-  visit("is_default", of.is_default);
-  visit("users", of.users);
-  visit("znode_acls", of.znode_acls);
-  visit("listeners", of.listeners);
-  visit("names", of.names);
-  visit("more", of.more);
+void ForEachField(Is<SpaceAccess> auto& record, auto visit) {
+  visit("is_default", record.is_default);
+  visit("users", record.has_users);
+  visit("znode_acls", record.znode_acls);
+  visit("listeners", record.listeners);
+  visit("names", record.names);
+  visit("more", record.has_more_names);
 }
 
-void EachField(Of<AccessReport> auto& of, auto visit) {
-  visit("listeners", of.listeners);
-  visit("spaces", of.spaces);
+void ForEachField(Is<AccessReport> auto& record, auto visit) {
+  visit("listeners", record.listeners);
+  visit("spaces", record.spaces);
 }
 
-void EachField(Of<DiskSpace> auto& of, auto visit) {
-  visit("free_bytes", of.free_bytes);
-  visit("size_bytes", of.size_bytes);
+void ForEachField(Is<DiskSpace> auto& record, auto visit) {
+  visit("free_bytes", record.free_bytes);
+  visit("size_bytes", record.size_bytes);
 }
 
-void EachField(Of<Divergence> auto& of, auto visit) {
-  visit("space", of.space);
-  visit("quarantined", of.quarantined);
-  visit("what", of.what);
+void ForEachField(Is<Divergence> auto& record, auto visit) {
+  visit("space", record.space);
+  visit("quarantined", record.quarantined);
+  visit("what", record.description);
 }
 
-void EachField(Of<Integrity> auto& of, auto visit) {
-  visit("agreed_index", of.agreed_index);
-  visit("quarantined", of.quarantined);
-  visit("differing", of.differing);
-  visit("examples", of.examples);
+void ForEachField(Is<Integrity> auto& record, auto visit) {
+  visit("agreed_index", record.agreed_index);
+  visit("quarantined", record.quarantined);
+  visit("differing", record.differing);
+  visit("examples", record.examples);
 }
 
-void EachField(Of<HealthReport> auto& of, auto visit) {
-  visit("cluster", of.cluster);
-  visit("id", of.id);
-  visit("name", of.name);
-  visit("version", of.version);
-  visit("machine", of.machine);
-  visit("on_localhost", of.on_localhost);
-  visit("data_dir", of.data_dir);
-  visit("wall_ms", of.wall_ms);
-  visit("uptime_seconds", of.uptime_seconds);
-  visit("seats", of.members);
-  visit("leader", of.leader);
-  visit("leaderless_seconds", of.leaderless_seconds);
-  visit("term", of.term);
-  visit("commit", of.commit);
-  visit("lag_entries", of.lag_entries);
-  visit("lag_seconds", of.lag_seconds);
-  visit("installing", of.installing);
-  visit("feature_level", of.feature_level);
-  visit("feature_level_max", of.feature_level_max);
-  visit("mixed_seconds", of.mixed_seconds);
-  visit("revision", of.revision);
-  visit("compact_revision", of.compact_revision);
-  visit("size_bytes", of.size_bytes);
-  visit("in_use_bytes", of.in_use_bytes);
-  visit("quota_bytes", of.quota_bytes);
-  visit("compacts", of.compacts);
-  visit("alarm_no_space", of.alarm_no_space);
-  visit("alarm_corrupt", of.alarm_corrupt);
-  visit("in_doubt_seconds", of.in_doubt_seconds);
-  visit("recovery_problem", of.recovery_problem);
-  visit("database_problems", of.database_problems);
-  visit("backup_ms", of.backup_ms);
-  visit("disk", of.disk);
-  visit("disk_full", of.disk_full);
-  visit("syncs", of.syncs);
-  visit("sync_mean_us", of.sync_mean_us);
-  visit("sync_waits_ms", of.sync_waits_ms);
-  visit("set_aside", of.set_aside);
-  visit("open_files_max", of.open_files_max);
-  visit("connections", of.connections);
-  visit("connections_max", of.connections_max);
-  visit("spaces", of.spaces);
-  visit("ports_failing", of.ports_failing);
-  visit("port_trouble", of.port_problem);
-  visit("certificates", of.certificates);
-  visit("integrity", of.integrity);
-  visit("access", of.access);
+void ForEachField(Is<HealthReport> auto& record, auto visit) {
+  visit("cluster", record.cluster);
+  visit("id", record.id);
+  visit("name", record.name);
+  visit("version", record.version);
+  visit("machine", record.machine);
+  visit("on_localhost", record.on_localhost);
+  visit("data_dir", record.data_dir);
+  visit("wall_ms", record.wall_ms);
+  visit("uptime_seconds", record.uptime_seconds);
+  visit("seats", record.members);
+  visit("leader", record.leader);
+  visit("leaderless_seconds", record.leaderless_seconds);
+  visit("term", record.term);
+  visit("commit", record.commit);
+  visit("lag_entries", record.lag_entries);
+  visit("lag_seconds", record.lag_seconds);
+  visit("installing", record.installing);
+  visit("feature_level", record.feature_level);
+  visit("feature_level_max", record.feature_level_max);
+  visit("mixed_seconds", record.mixed_versions_seconds);
+  visit("revision", record.revision);
+  visit("compact_revision", record.compact_revision);
+  visit("size_bytes", record.size_bytes);
+  visit("in_use_bytes", record.in_use_bytes);
+  visit("quota_bytes", record.quota_bytes);
+  visit("compacts", record.auto_compaction);
+  visit("alarm_no_space", record.alarm_no_space);
+  visit("alarm_corrupt", record.alarm_corrupt);
+  visit("in_doubt_seconds", record.in_doubt_seconds);
+  visit("recovery_problem", record.recovery_problem);
+  visit("database_problems", record.database_problems);
+  visit("backup_ms", record.backup_ms);
+  visit("disk", record.disk);
+  visit("disk_full", record.disk_full);
+  visit("syncs", record.syncs);
+  visit("sync_mean_us", record.sync_mean_us);
+  visit("sync_waits_ms", record.sync_in_flight_ms);
+  visit("set_aside", record.archive_folder);
+  visit("open_files_max", record.open_files_max);
+  visit("connections", record.connections);
+  visit("connections_max", record.connections_max);
+  visit("spaces", record.spaces);
+  visit("ports_failing", record.ports_failing);
+  visit("port_trouble", record.port_problem);
+  visit("certificates", record.certificates);
+  visit("integrity", record.integrity);
+  visit("access", record.access);
 }
 
 template <class T>
 json::value ToJson(const T& from) {
-  if constexpr (std::integral<T> || Of<T, std::string>) {
+  if constexpr (std::integral<T> || Is<T, std::string>) {
     return json::value(from);
-  } else if constexpr (Of<T, ReplicaId> || Of<T, ClusterId>) {
+  } else if constexpr (Is<T, ReplicaId> || Is<T, ClusterId>) {
     return json::value(std::to_string(from.value));  // more digits than a browser's numbers have
   } else if constexpr (requires { from.begin(); }) {
-    json::array all;
-    for (const auto& one : from) all.push_back(ToJson(one));
-    return all;
+    json::array items;
+    for (const auto& item : from) items.push_back(ToJson(item));
+    return items;
   } else {
     json::object fields;
-    EachField(from, [&](const char* name, const auto& field) { fields[name] = ToJson(field); });
+    ForEachField(from, [&](const char* name, const auto& field) { fields[name] = ToJson(field); });
     return fields;
   }
 }
 
 template <class T>
 void FromJson(const json::value& from, T& to) {
-  if constexpr (Of<T, bool>) {
+  if constexpr (Is<T, bool>) {
     if (from.is_bool()) to = from.get_bool();
-  } else if constexpr (Of<T, std::int64_t>) {
+  } else if constexpr (Is<T, std::int64_t>) {
     if (from.is_int64()) to = std::clamp<std::int64_t>(from.get_int64(), -1, kNumberMax);
-  } else if constexpr (Of<T, std::string>) {
+  } else if constexpr (Is<T, std::string>) {
     if (const json::string* text = from.if_string()) to.assign(text->begin(), text->end());
-  } else if constexpr (Of<T, ReplicaId> || Of<T, ClusterId>) {
+  } else if constexpr (Is<T, ReplicaId> || Is<T, ClusterId>) {
     if (const json::string* text = from.if_string()) std::from_chars(text->begin(), text->end(), to.value);
   } else if constexpr (requires { to.begin(); }) {
     if (!from.is_array()) return;
-    for (const json::value& one : from.get_array()) FromJson(one, to.emplace_back());
+    for (const json::value& item : from.get_array()) FromJson(item, to.emplace_back());
   } else if (from.is_object()) {
-    EachField(to, [&](const char* name, auto& field) {
+    ForEachField(to, [&](const char* name, auto& field) {
       if (const json::value* found = from.get_object().if_contains(name)) FromJson(*found, field);
     });
   }
@@ -168,41 +168,41 @@ const MemberStatus* HealthReport::FindMember(ReplicaId member) const {
   return found == members.end() ? nullptr : &*found;
 }
 
-bool HealthReport::Reaches(ReplicaId member) const {
+bool HealthReport::CanReach(ReplicaId member) const {
   const MemberStatus* peer = FindMember(member);
-  return peer != nullptr && peer->reached;
+  return peer != nullptr && peer->reachable;
 }
 
-std::int64_t HealthReport::Voters() const {
-  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes; });
+std::int64_t HealthReport::VoterCount() const {
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.is_voter; });
 }
 
-std::int64_t HealthReport::VotersReached() const {
-  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes && peer.reached; });
+std::int64_t HealthReport::ReachableVoterCount() const {
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.is_voter && peer.reachable; });
 }
 
-std::string EncodeHealthReports(const std::vector<HealthReport>& all) {
-  return json::serialize(ToJson(all));
+std::string EncodeHealthReports(const std::vector<HealthReport>& reports) {
+  return json::serialize(ToJson(reports));
 }
 
 std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text) {
   json::parse_options options;
   options.allow_invalid_utf8 = true;  // names and paths are bytes
   json::error_code error;
-  std::vector<HealthReport> all;
-  FromJson(json::parse(text, error, {}, options), all);
-  if (all.empty() || std::any_of(all.begin(), all.end(), [](const HealthReport& one) { return !one.id; }))
+  std::vector<HealthReport> reports;
+  FromJson(json::parse(text, error, {}, options), reports);
+  if (reports.empty() || std::any_of(reports.begin(), reports.end(), [](const HealthReport& item) { return !item.id; }))
     return std::nullopt;
-  return all;
+  return reports;
 }
 
-void WithholdPlaces(HealthReport* report) {
+void RedactReport(HealthReport* report) {
   report->data_dir.clear();
   report->port_problem.clear();
   for (Divergence& divergence : report->integrity.examples) {
     if (divergence.space != "default") divergence.space.clear();
   }
-  report->access.Withhold();
+  report->access.Redact();
   for (MemberStatus& peer : report->members) peer.peer_url = peer.client_url = peer.problem = "";
   for (Certificate& certificate : report->certificates) {
     certificate.file.clear();

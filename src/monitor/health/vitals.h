@@ -17,7 +17,7 @@
 
 namespace quorate::server::health {
 
-inline constexpr std::string_view kSaysNothing = "connected, but says nothing";  // one of Seat::trouble
+inline constexpr std::string_view kSilentPeerProblem = "connected, but says nothing";  // one of Seat::trouble
 
 // A row of the member table, and what the one who speaks knows of that member.
 struct MemberStatus {
@@ -25,8 +25,8 @@ struct MemberStatus {
   std::string name;  // empty: it has never started
   std::string peer_url;
   std::string client_url;
-  bool votes = true;
-  bool reached = false;  // it is the speaker, or linked to it and not fallen silent
+  bool is_voter = true;
+  bool reachable = false;  // it is the speaker, or linked to it and not fallen silent
   bool rolled_back = false;
   std::string problem;              // why it is not reached, as far as is known
   std::int64_t silent_ms = -1;      // since the last contact; -1: none since the speaker's start
@@ -36,7 +36,7 @@ struct MemberStatus {
 struct Certificate {
   std::string flag;  // that names its file: "--peer-cert-file"
   std::string file;
-  std::int64_t ends = 0;  // seconds since 1970
+  std::int64_t not_after = 0;  // seconds since 1970
   std::string problem;    // why the file cannot be used; then there is no end
 };
 
@@ -49,7 +49,7 @@ struct DiskSpace {
 struct Divergence {
   std::string space;
   bool quarantined = false;
-  std::string what;  // "its state at entry 7 differs from that of n1 and n2"
+  std::string description;  // "its state at entry 7 differs from that of n1 and n2"
 };
 
 struct Integrity {
@@ -80,14 +80,14 @@ struct HealthReport {
   bool installing = false;
   std::int64_t feature_level = 0;
   std::int64_t feature_level_max = 0;
-  std::int64_t mixed_seconds = 0;  // for so long it has seen another version than its own
+  std::int64_t mixed_versions_seconds = 0;  // for so long it has seen another version than its own
 
   std::int64_t revision = 0;
   std::int64_t compact_revision = 0;
   std::int64_t size_bytes = 0;
   std::int64_t in_use_bytes = 0;
   std::int64_t quota_bytes = 0;  // 0: none
-  bool compacts = false;         // by itself
+  bool auto_compaction = false;         // by itself
   bool alarm_no_space = false;
   bool alarm_corrupt = false;
   std::int64_t in_doubt_seconds = 0;  // of the oldest transaction of which a database holds a branch
@@ -100,8 +100,8 @@ struct HealthReport {
   bool disk_full = false;  // writes are refused
   std::int64_t syncs = 0;  // of the log, in the last minute
   std::int64_t sync_mean_us = 0;
-  std::int64_t sync_waits_ms = 0;  // so long the one that is under way has taken
-  std::string set_aside;           // the folder in which it has kept what it had when it was set back
+  std::int64_t sync_in_flight_ms = 0;  // so long the one that is under way has taken
+  std::string archive_folder;           // the folder in which it has kept what it had when it was set back
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;
@@ -113,16 +113,16 @@ struct HealthReport {
   AccessReport access;
 
   const MemberStatus* FindMember(ReplicaId member) const;  // null: none
-  bool Reaches(ReplicaId member) const;
-  std::int64_t Voters() const;
-  std::int64_t VotersReached() const;
+  bool CanReach(ReplicaId member) const;
+  std::int64_t VoterCount() const;
+  std::int64_t ReachableVoterCount() const;
 };
 
 // Those of the one who speaks stand first.
-std::string EncodeHealthReports(const std::vector<HealthReport>& all);
+std::string EncodeHealthReports(const std::vector<HealthReport>& reports);
 std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text);  // never empty
 
 // For who has not said who he is where users are asked for: without addresses, paths, and texts that may hold them.
-void WithholdPlaces(HealthReport* report);
+void RedactReport(HealthReport* report);
 
 }  // namespace quorate::server::health

@@ -14,43 +14,43 @@ inline constexpr std::int64_t kTestNow = 1'800'000'000;  // seconds since 1970
 // n1 with id 1 and so on, each on its own machine; n1 leads, and nothing is wrong.
 inline std::vector<HealthReport> HealthyMembers(int count) {
   std::vector<MemberStatus> members;
-  std::vector<HealthReport> all;
+  std::vector<HealthReport> reports;
   for (int n = 1; n <= count; ++n) {
     members.push_back(
         {ReplicaId(n), Concat("n", n), Concat("http://n", n, ":2380"), Concat("http://n", n, ":2379"), true, true, false, ""});
-    HealthReport& one = all.emplace_back();
-    one.cluster = ClusterId(7);
-    one.id = ReplicaId(n);
-    one.name = one.machine = Concat("n", n);
-    one.data_dir = Concat("/data/n", n);
-    one.version = "1.0";
-    one.wall_ms = kTestNow * 1000;
-    one.uptime_seconds = 100;
-    one.leader = ReplicaId(1);
-    one.revision = 50;
-    one.quota_bytes = 1000;
-    one.disk = {std::int64_t{8} << 30, std::int64_t{9} << 30};
-    one.open_files_max = 65'536;
-    one.connections_max = 1000;
+    HealthReport& report = reports.emplace_back();
+    report.cluster = ClusterId(7);
+    report.id = ReplicaId(n);
+    report.name = report.machine = Concat("n", n);
+    report.data_dir = Concat("/data/n", n);
+    report.version = "1.0";
+    report.wall_ms = kTestNow * 1000;
+    report.uptime_seconds = 100;
+    report.leader = ReplicaId(1);
+    report.revision = 50;
+    report.quota_bytes = 1000;
+    report.disk = {std::int64_t{8} << 30, std::int64_t{9} << 30};
+    report.open_files_max = 65'536;
+    report.connections_max = 1000;
   }
-  for (HealthReport& one : all) one.members = members;
-  return all;
+  for (HealthReport& report : reports) report.members = members;
+  return reports;
 }
 
 // The first `count` and the rest do not reach each other; only a majority keeps n1 as its leader.
-inline void SplitAfter(std::size_t count, std::vector<HealthReport>* all) {
-  for (HealthReport& one : *all) {
-    for (MemberStatus& peer : one.members) peer.reached = (peer.id.value <= count) == (one.id.value <= count);
-    if (one.id.value > count || 2 * count <= all->size()) one.leader = {};
+inline void PartitionAfter(std::size_t count, std::vector<HealthReport>* reports) {
+  for (HealthReport& report : *reports) {
+    for (MemberStatus& peer : report.members) peer.reachable = (peer.id.value <= count) == (report.id.value <= count);
+    if (report.id.value > count || 2 * count <= reports->size()) report.leader = {};
   }
 }
 
 // "critical quorum, warning member-down n2"
 inline std::string Headings(const Findings& findings) {
   std::string text;
-  for (const Finding& one : findings) {
-    text += Concat(text.empty() ? "" : ", ", SeverityName(one.severity), " ", CheckName(one.check),
-                one.member.empty() ? "" : " ", one.member);
+  for (const Finding& finding : findings) {
+    text += Concat(text.empty() ? "" : ", ", SeverityName(finding.severity), " ", CheckName(finding.check),
+                finding.member.empty() ? "" : " ", finding.member);
   }
   return text;
 }

@@ -18,23 +18,23 @@ namespace quorate::server {
 class MeteredBackend final : public coord::Backend {
  public:
   // `is_all`: whether the cluster has no other space, without which a snapshot is no backup of it.
-  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_all)
-      : backend_(backend), clock_(clock), meter_(meter), is_all_(std::move(is_all)) {}
+  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_only_space)
+      : backend_(backend), clock_(clock), meter_(meter), is_only_space_(std::move(is_only_space)) {}
 
   void Propose(const coord::RequestContext& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
     backend_.Propose(
         context, std::move(command),
-        [this, began = clock_.MonotonicNs(), done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
+        [this, start_ns = clock_.MonotonicNs(), done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
           const std::uint64_t now = clock_.MonotonicNs();
-          if (outcome.ok()) meter_.Wrote(now, now - began);
+          if (outcome.ok()) meter_.Wrote(now, now - start_ns);
           done(std::move(outcome));
         });
   }
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override {
-    backend_.ReadBarrier(context, [this, began = clock_.MonotonicNs(), done = std::move(done)](Status status) {
+    backend_.ReadBarrier(context, [this, start_ns = clock_.MonotonicNs(), done = std::move(done)](Status status) {
       const std::uint64_t now = clock_.MonotonicNs();
-      if (status.ok()) meter_.Read(now, now - began);
+      if (status.ok()) meter_.Read(now, now - start_ns);
       done(std::move(status));
     });
   }
@@ -42,7 +42,7 @@ class MeteredBackend final : public coord::Backend {
             std::function<void(Result<coord::Answer>)> done) override {
     backend_.Read(context, std::move(query), std::move(done));
   }
-  void Admit(const coord::RequestContext& context, coord::Right right, std::function<void(Status)> done) override {
+  void Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) override {
     backend_.Admit(context, right, std::move(done));
   }
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
@@ -61,7 +61,7 @@ class MeteredBackend final : public coord::Backend {
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     Result<std::unique_ptr<coord::SnapshotDownload>> download = backend_.OpenSnapshot(format);
-    if (download.ok() && is_all_()) *download = std::make_unique<Download>(std::move(*download), *this);
+    if (download.ok() && is_only_space_()) *download = std::make_unique<Download>(std::move(*download), *this);
     return download;
   }
 
@@ -69,25 +69,25 @@ class MeteredBackend final : public coord::Backend {
   // Counts as a backup when its last piece is taken.
   class Download final : public coord::SnapshotDownload {
    public:
-    Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& of)
-        : download_(std::move(download)), of_(of) {}
+    Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& owner)
+        : download_(std::move(download)), owner_(owner) {}
     std::uint64_t size_estimate_bytes() const override { return download_->size_estimate_bytes(); }
     void Next(std::function<void(Result<Piece>)> done) override {
-      download_->Next([&of = of_, done = std::move(done)](Result<Piece> piece) {
-        if (piece.ok() && piece->last) of.meter_.Saved(of.clock_.WallNs());
-        done(std::move(piece));
+      download_->Next([&owner = owner_, done = std::move(done)](Result<Piece> chunk) {
+        if (chunk.ok() && chunk->last) owner.meter_.Saved(owner.clock_.WallNs());
+        done(std::move(chunk));
       });
     }
 
    private:
     const std::unique_ptr<coord::SnapshotDownload> download_;
-    MeteredBackend& of_;
+    MeteredBackend& owner_;
   };
 
   coord::Backend& backend_;
   const env::Clock& clock_;
   Meter& meter_;
-  const std::function<bool()> is_all_;
+  const std::function<bool()> is_only_space_;
 };
 
 }  // namespace quorate::server

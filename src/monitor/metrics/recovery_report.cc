@@ -13,15 +13,15 @@ constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes o
 constexpr std::size_t kOpenKeysPerPoll = 10'000;
 constexpr std::int64_t kOldestKeysRead = 100;
 
-using Found = std::vector<txn::StoredValue>;
+using StoredValues = std::vector<txn::StoredValue>;
 
 // `done` is not called if the read fails.
 void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::int64_t limit,
-                    std::function<void(const Found&)> done) {
+                    std::function<void(const StoredValues&)> done) {
   machine.ReadRange(coord::ServerIdentity(), {.key = range.first, .end = range.end, .limit = limit},
                     [done = std::move(done)](const Result<coord::RangeResponse>& read) {
                       if (!read.ok()) return;
-                      Found found;
+                      StoredValues found;
                       found.reserve(read->kvs.size());
                       for (const auto& kv : read->kvs) {
                         found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
@@ -32,18 +32,18 @@ void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::in
 
 // Stands in for the report while no recovery runs. It follows one open transaction at a time, and names its databases
 // once it has seen the transaction open for its whole limit. Nobody is going to end that transaction's branches.
-class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
+class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinder> {
  public:
   using Done = std::function<void(std::string_view report)>;
-  explicit AbandonedFinder(coord::Machine& machine) : machine_(machine) {}
+  explicit AbandonedTxnFinder(coord::Machine& machine) : machine_(machine) {}
 
   // Every finished transaction leaves a deleted key until the next compaction, so one call reads only one page.
   void Poll(const Done& done) {
-    const txn::KeyRange all = txn::OpenEntries({});
-    const std::string first = std::max(all.first, cursor_);
-    const std::string stop = machine_.StopOf({.key = first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
-    ReadLedgerKeys(machine_, {first, stop.empty() ? all.end : stop}, 1,
-                   [self = shared_from_this(), stop, done](const Found& open) {
+    const txn::KeyRange open_range = txn::OpenEntriesRange({});
+    const std::string first = std::max(open_range.first, cursor_);
+    const std::string stop = machine_.StopOf({.key = first, .end = open_range.end}, kOpenKeysPerPoll, UINT64_MAX);
+    ReadLedgerKeys(machine_, {first, stop.empty() ? open_range.end : stop}, 1,
+                   [self = shared_from_this(), stop, done](const StoredValues& open) {
                      if (!open.empty()) return self->Examine(open, done);
                      self->cursor_ = stop;
                      done({});
@@ -51,14 +51,14 @@ class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
   }
 
  private:
-  void Examine(const Found& open, const Done& done) {
+  void Examine(const StoredValues& open, const Done& done) {
     cursor_ = open[0].key;
-    if (std::exchange(followed_, cursor_) != cursor_) first_seen_ms_ = dtx::MonotonicMs();
-    const auto names = txn::ParseOpen(open);
+    if (std::exchange(tracked_key_, cursor_) != cursor_) first_seen_ms_ = dtx::MonotonicMs();
+    const auto names = txn::ParseOpenKeys(open);
     if (names.empty()) return Skip(done);
-    ReadLedgerKeys(machine_, txn::EntriesOf(names[0].first), 0, [self = shared_from_this(), done](const Found& found) {
+    ReadLedgerKeys(machine_, txn::EntryRangeOf(names[0].first), 0, [self = shared_from_this(), done](const StoredValues& found) {
       const std::vector<txn::Entry> attempts = txn::ParseEntries(found);
-      attempts.empty() ? self->Skip(done) : done(self->ReportOn(attempts.back()));
+      attempts.empty() ? self->Skip(done) : done(self->MakeReport(attempts.back()));
     });
   }
 
@@ -67,42 +67,42 @@ class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
     done({});
   }
 
-  std::string ReportOn(const txn::Entry& entry) const {
-    if (entry.begun_ms + (dtx::MonotonicMs() - first_seen_ms_) <= entry.limit_ms) return {};
+  std::string MakeReport(const txn::Entry& entry) const {
+    if (entry.begin_ms + (dtx::MonotonicMs() - first_seen_ms_) <= entry.deadline_ms) return {};
     const std::string problem = "no recovery is running, and transaction " + entry.id +
                                 " is past its limit; start the members with --databases";
-    txn::Report report;
+    txn::RecoveryReport report;
     for (const std::string& name : entry.databases) report.databases.push_back({.name = name, .problem = problem});
     return txn::EncodeReport(report);
   }
 
   coord::Machine& machine_;
   std::string cursor_;    // The key at which the next page begins; empty for the first page.
-  std::string followed_;  // The key of the open transaction that was first seen at first_seen_ms_.
+  std::string tracked_key_;  // The key of the open transaction that was first seen at first_seen_ms_.
   std::uint64_t first_seen_ms_ = 0;
 };
 
 }  // namespace
 
 void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done) {
-  const auto examine = [done](const Found& oldest) {
+  const auto examine = [done](const StoredValues& oldest) {
     for (const txn::Entry& entry : txn::ParseEntries(oldest)) {
       if (!entry.databases.empty()) return done(entry.databases.front());
     }
     done({});
   };
   ReadLedgerKeys(
-      machine, {std::string(txn::kReportKey), {}}, 1, [&machine, examine, done = std::move(done)](const Found& report) {
+      machine, {std::string(txn::kReportKey), {}}, 1, [&machine, examine, done = std::move(done)](const StoredValues& report) {
         if (!report.empty()) return done({});
-        const txn::KeyRange all = txn::AllEntries({});
+        const txn::KeyRange all = txn::AllEntriesRange({});
         const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
         ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
       });
 }
 
-RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
-  return [&machine, finder = std::make_shared<AbandonedFinder>(machine)](const AbandonedFinder::Done& done) {
-    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [finder, done](const Found& report) {
+RecoveryReport::ReadFunction RecoveryReport::MakeLocalReader(coord::Machine& machine) {
+  return [&machine, finder = std::make_shared<AbandonedTxnFinder>(machine)](const AbandonedTxnFinder::Done& done) {
+    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [finder, done](const StoredValues& report) {
       report.empty() ? finder->Poll(done) : done(report[0].value);
     });
   };
@@ -113,64 +113,64 @@ void RecoveryReport::ExpectRecovery(std::function<std::string()> drivers_problem
   reported_ms_ = dtx::MonotonicMs();
 }
 
-const txn::Report& RecoveryReport::Refresh() {
+const txn::RecoveryReport& RecoveryReport::Refresh() {
   read_([this, alive = std::weak_ptr<const bool>(alive_)](std::string_view value) {
-    if (!alive.expired()) last_ = txn::ParseReport(value);
+    if (!alive.expired()) last_report_ = txn::ParseReport(value);
   });
-  if (!last_.by.empty()) reported_ms_ = dtx::MonotonicMs();
-  return last_;
+  if (!last_report_.reporter.empty()) reported_ms_ = dtx::MonotonicMs();
+  return last_report_;
 }
 
 std::string RecoveryReport::RecoveryProblem() const {
   if (!drivers_problem_) return {};
   if (std::string problem = drivers_problem_(); !problem.empty()) return problem;
-  const bool absent = last_.by.empty() && dtx::MonotonicMs() > reported_ms_ + kRecoveryTakeoverMs;
+  const bool absent = last_report_.reporter.empty() && dtx::MonotonicMs() > reported_ms_ + kRecoveryTakeoverMs;
   return absent ? "quorate-drivers runs, but no recovery has reported for 30 s" : "";
 }
 
 std::vector<std::string> RecoveryReport::DatabaseProblems() const {
   std::vector<std::string> problems = space_problems_ ? space_problems_() : std::vector<std::string>();
-  for (const txn::DatabaseLine& line : last_.databases) {
+  for (const txn::DatabaseSummary& line : last_report_.databases) {
     if (!line.problem.empty()) problems.push_back(line.name + ": " + line.problem);
   }
   return problems;
 }
 
-double RecoveryReport::OldestSeconds() {
-  const std::uint64_t oldest = last_.oldest_ms();
+double RecoveryReport::OldestPreparedAgeSeconds() {
+  const std::uint64_t oldest = last_report_.oldest_ms();
   const std::uint64_t now = dtx::WallMs();
   return oldest == 0 || oldest >= now ? 0 : static_cast<double>(now - oldest) / 1e3;
 }
 
 void RecoveryReport::AddMetrics(Exposition* out) {
-  const txn::Report& report = Refresh();
+  const txn::RecoveryReport& report = Refresh();
   out->Gauge("quorate_transactions_recovery", "1 while somebody ends what programs have left in databases",
-             report.by.empty() ? 0 : 1);
+             report.reporter.empty() ? 0 : 1);
   out->Gauge("quorate_transactions_oldest_in_doubt_seconds",
              "since the oldest transaction was made of which a database still holds a branch; 0: there is none",
-             OldestSeconds());
+             OldestPreparedAgeSeconds());
   out->Gauge("quorate_transactions_drivers_failing", "1 while --databases is set and quorate-drivers does not work",
              RecoveryProblem().empty() ? 0 : 1);
   out->Gauge(
       "quorate_transactions_database_problems",
       "databases that recovery cannot reach, cannot end a branch in, or does not know, or that wait for recovery",
       static_cast<double>(DatabaseProblems().size()));
-  if (report.by.empty() || report.databases.empty()) return;
-  const auto each = [&](std::string_view name, std::string_view help, const auto& value) {
+  if (report.reporter.empty() || report.databases.empty()) return;
+  const auto add_per_database = [&](std::string_view name, std::string_view help, const auto& value) {
     out->Head(name, help, "gauge");
-    for (const txn::DatabaseLine& line : report.databases) {
+    for (const txn::DatabaseSummary& line : report.databases) {
       out->Sample(name, "database=\"" + line.name + "\"", static_cast<double>(value(line)));
     }
   };
-  each("quorate_transactions_prepared", "branches that a database holds",
-       [](const txn::DatabaseLine& line) { return line.prepared; });
-  each("quorate_transactions_for_people", "of those: what only a person can end, since something was restored",
-       [](const txn::DatabaseLine& line) { return line.for_people; });
-  each("quorate_transactions_missing",
+  add_per_database("quorate_transactions_prepared", "branches that a database holds",
+       [](const txn::DatabaseSummary& line) { return line.prepared; });
+  add_per_database("quorate_transactions_for_people", "of those: what only a person can end, since something was restored",
+       [](const txn::DatabaseSummary& line) { return line.needs_operator; });
+  add_per_database("quorate_transactions_missing",
        "transactions that a person has decided, and of which the database held no branch: it may not agree",
-       [](const txn::DatabaseLine& line) { return line.missing; });
-  each("quorate_transactions_trouble", "1 while a database does not answer, or does not let go of a branch",
-       [](const txn::DatabaseLine& line) { return line.problem.empty() ? 0 : 1; });
+       [](const txn::DatabaseSummary& line) { return line.missing; });
+  add_per_database("quorate_transactions_trouble", "1 while a database does not answer, or does not let go of a branch",
+       [](const txn::DatabaseSummary& line) { return line.problem.empty() ? 0 : 1; });
 }
 
 }  // namespace quorate::server

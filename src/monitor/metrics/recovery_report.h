@@ -24,10 +24,10 @@ void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std
 class RecoveryReport {
  public:
   // Reads the report's key: `done` gets its value, empty if there is none, now or later or, where it fails, never.
-  using Read = std::function<void(std::function<void(std::string_view value)> done)>;
-  explicit RecoveryReport(Read read) : read_(std::move(read)) {}
+  using ReadFunction = std::function<void(std::function<void(std::string_view value)> done)>;
+  explicit RecoveryReport(ReadFunction read) : read_(std::move(read)) {}
   // Reads this member's state. If no recovery runs, the report names the databases of an abandoned transaction.
-  static Read From(coord::Machine& machine);
+  static ReadFunction MakeLocalReader(coord::Machine& machine);
 
   // Declares that this process runs quorate-drivers. `drivers_problem` returns why that program is not running.
   void ExpectRecovery(std::function<std::string()> drivers_problem);
@@ -38,9 +38,9 @@ class RecoveryReport {
   }
 
   // Reads it; what cannot be read at once is there next time.
-  const txn::Report& Refresh();
+  const txn::RecoveryReport& Refresh();
   // Of the oldest branch that is prepared and has not ended; 0: there is none.
-  double OldestSeconds();
+  double OldestPreparedAgeSeconds();
   // Returns why this process cannot provide recovery, or an empty string. Empty unless ExpectRecovery was called.
   std::string RecoveryProblem() const;
   // Returns one line, "NAME: problem", for each database that recovery cannot serve.
@@ -48,8 +48,8 @@ class RecoveryReport {
   void AddMetrics(Exposition* out);
 
  private:
-  const Read read_;
-  txn::Report last_;
+  const ReadFunction read_;
+  txn::RecoveryReport last_report_;
   std::function<std::string()> drivers_problem_;
   std::function<std::vector<std::string>()> space_problems_;
   std::uint64_t reported_ms_ = 0;  // when a report was last present, by the monotonic clock

@@ -19,17 +19,17 @@ class ThreadCounters {
     std::string name;  // "home", "edge-1", ...
     clockid_t clock{};
     std::uint64_t busy_ns = 0;        // on a core, since its start
-    double busy = 0;                  // the share of the last second
-    net::ServerMetrics counted = {};  // as of the last Count
+    double utilization = 0;                  // the share of the last second
+    net::ServerMetrics metrics = {};  // as of the last Count
   };
 
   virtual ~ThreadCounters() = default;
 
   // Asks every reactor for its numbers; without edges `done` is called from inside.
-  virtual void Count(std::function<void()> done) = 0;
+  virtual void CollectMetrics(std::function<void()> done) = 0;
   virtual bool has_port() const = 0;
   virtual const std::vector<Thread>& threads() const = 0;
-  virtual net::ServerMetrics Total() const = 0;  // as of the last Count
+  virtual net::ServerMetrics TotalMetrics() const = 0;  // as of the last Count
   virtual std::uint64_t stalled_ns() const = 0;  // The total length of the stalled intervals.
 };
 

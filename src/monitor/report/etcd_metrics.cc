@@ -139,7 +139,7 @@ void AddDiskAndNetwork(const MetricsSources& sources, Exposition* out) {
   numbers.Counter("etcd_network_peer_sent_bytes_total", "Bytes to other members.", peers.bytes_sent);
   numbers.Counter("etcd_network_peer_received_bytes_total", "Bytes from other members.", peers.bytes_received);
   if (!sources.reactors.has_port()) return;
-  const net::TransportBytes clients = sources.reactors.Total().bytes;
+  const net::TransportBytes clients = sources.reactors.TotalMetrics().bytes;
   numbers.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.", clients.sent);
   numbers.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes from clients.", clients.received);
 }
@@ -163,7 +163,7 @@ std::string LabelsOf(const std::string& path) {
 }
 
 void AddCalls(const ThreadCounters& reactors, Exposition* out) {
-  std::map<std::string, net::MethodMetrics, std::less<>> methods = reactors.Total().methods;
+  std::map<std::string, net::MethodMetrics, std::less<>> methods = reactors.TotalMetrics().methods;
   for (std::string& path : frontend::etcd::EtcdFrontend::Methods()) methods.try_emplace(std::move(path));
   out->Head("grpc_server_started_total", "Calls begun.", "counter");
   for (const auto& [path, method] : methods) {
@@ -182,7 +182,7 @@ void AddCalls(const ThreadCounters& reactors, Exposition* out) {
   out->Head("grpc_server_handling_seconds", "How long the calls took that have ended.", "histogram");
   std::map<std::string, std::vector<TimeHistogram>> times;
   for (const ThreadCounters::Thread& thread : reactors.threads()) {
-    for (const auto& [path, method] : thread.counted.methods) times[path].push_back(method.times);
+    for (const auto& [path, method] : thread.metrics.methods) times[path].push_back(method.times);
   }
   for (const auto& [path, parts] : times) out->SamplesOfAll("grpc_server_handling_seconds", LabelsOf(path), parts);
   const net::MethodMetrics& watch = methods["/etcdserverpb.Watch/Watch"];

@@ -70,10 +70,10 @@ void AddPeers(const env::TcpTransportCounters& counters, std::uint64_t dropped, 
 void AddUpgrade(const MetricsSources& sources, Exposition* out) {
   out->Gauge("quorate_upgrade_level", "the cluster's feature level", sources.machine.feature_level());
   out->Gauge("quorate_upgrade_level_known", "the highest feature level that this member goes to",
-             sources.feature_level.known());
+             sources.feature_level.max_level());
   out->Gauge("quorate_upgrade_incarnation", "rises with each start of this member",
              static_cast<double>(sources.log.incarnation().value));
-  if (const auto ns = sources.feature_level.RisesInNs()) {
+  if (const auto ns = sources.feature_level.TimeUntilRaiseNs()) {
     out->Gauge("quorate_upgrade_rises_in_seconds", "until this member would raise the feature level",
                static_cast<double>(*ns) / 1e9);
   }
@@ -149,13 +149,13 @@ void AddReactors(const ThreadCounters& reactors, Exposition* out) {
   };
   out->Gauge("quorate_reactors", "threads for clients beside home", static_cast<double>(threads.size() - 1));
   each("quorate_reactor_busy_ratio", "the share of the last second that the thread ran", "gauge",
-       [](const auto& thread) { return thread.busy; });
+       [](const auto& thread) { return thread.utilization; });
   each("quorate_reactor_busy_seconds_total", "CPU time of the thread", "counter",
        [](const auto& thread) { return static_cast<double>(thread.busy_ns) / 1e9; });
   out->Counter("quorate_reactor_stalled_seconds_total", "time in which long steps held up a thread's other work",
                static_cast<double>(reactors.stalled_ns()) / 1e9);
   each("quorate_reactor_connections", "client connections that the thread serves", "gauge",
-       [](const auto& thread) { return static_cast<double>(thread.counted.connections_open); });
+       [](const auto& thread) { return static_cast<double>(thread.metrics.connections_open); });
 }
 
 void AddProcess(Exposition* out) {
@@ -186,7 +186,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddLog(sources.log.stats(), &exposition);
   AddMachine(sources.machine, &exposition);
   AddKeyspace(sources.machine.stats(), &exposition);
-  if (sources.reactors.has_port()) AddListener(sources.reactors.Total(), &exposition);
+  if (sources.reactors.has_port()) AddListener(sources.reactors.TotalMetrics(), &exposition);
   AddReactors(sources.reactors, &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);

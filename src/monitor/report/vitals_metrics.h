@@ -8,6 +8,6 @@
 
 namespace quorate::server {
 
-void AddHealthMetrics(const health::HealthReport& own, Exposition* out);
+void AddHealthMetrics(const health::HealthReport& report, Exposition* out);
 
 }  // namespace quorate::server

@@ -8,13 +8,13 @@ namespace {
 
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
 constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecondNs;
-constexpr std::uint64_t kSilenceMaxNs = 600 * kSecondNs;  // between two lines of the same trouble
+constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecondNs;  // between two lines of the same trouble
 
 // "a, b and c", if these are the words between two and between the last two.
-std::string Enumerate(const std::vector<std::string>& parts, std::string_view between, std::string_view last) {
+std::string JoinList(const std::vector<std::string>& parts, std::string_view separator, std::string_view last_separator) {
   std::string out;
   for (std::size_t i = 0; i < parts.size(); ++i) {
-    if (i > 0) out += i + 1 == parts.size() ? last : between;
+    if (i > 0) out += i + 1 == parts.size() ? last_separator : separator;
     out += parts[i];
   }
   return out;
@@ -22,80 +22,80 @@ std::string Enumerate(const std::vector<std::string>& parts, std::string_view be
 
 }  // namespace
 
-LeaderLog::ProblemTimer::Word LeaderLog::ProblemTimer::See(std::uint64_t now_ns, bool active) {
+LeaderLog::ProblemTimer::Event LeaderLog::ProblemTimer::Update(std::uint64_t now_ns, bool active) {
   if (active && !since_ns_.has_value()) {
     since_ns_ = now_ns;
-    next_ns_ = now_ns + kFirstReportDelayNs;
+    next_report_ns_ = now_ns + kFirstReportDelayNs;
     reported_ = false;
   }
-  if (!since_ns_.has_value()) return Word::kNone;
-  lasted_ns_ = now_ns - *since_ns_;
+  if (!since_ns_.has_value()) return Event::kNone;
+  duration_ns_ = now_ns - *since_ns_;
   if (!active) {
     since_ns_.reset();
-    return reported_ ? Word::kOver : Word::kNone;
+    return reported_ ? Event::kResolved : Event::kNone;
   }
-  if (now_ns < next_ns_) return Word::kNone;
-  next_ns_ = now_ns + std::min(lasted_ns_, kSilenceMaxNs);
+  if (now_ns < next_report_ns_) return Event::kNone;
+  next_report_ns_ = now_ns + std::min(duration_ns_, kReportIntervalMaxNs);
   reported_ = true;
-  return Word::kGoesOn;
+  return Event::kOngoing;
 }
 
-std::string LeaderLog::ProblemTimer::length() const {
-  return std::to_string(lasted_ns_ / kSecondNs) + " s";
+std::string LeaderLog::ProblemTimer::duration() const {
+  return std::to_string(duration_ns_ / kSecondNs) + " s";
 }
 
-std::vector<LeaderLog::Line> LeaderLog::See(std::uint64_t now_ns, const View& view) {
+std::vector<LeaderLog::Line> LeaderLog::Update(std::uint64_t now_ns, const View& view) {
   std::vector<Line> lines;
   if (std::exchange(learner_, view.learner) != view.learner) {
     lines.push_back({false, view.learner ? "this member is a learner: it gets what is written, and has no vote yet"
                                          : "this member votes now"});
   }
-  SeeLeader(now_ns, view, &lines);
-  const auto report = [&](ProblemTimer& problem, bool active, const std::string& what, const std::string& why,
-                        const std::string& over) {
-    const ProblemTimer::Word word = problem.See(now_ns, active);
-    if (word == ProblemTimer::Word::kGoesOn) lines.push_back({true, what + " since " + problem.length() + ": " + why});
-    if (word == ProblemTimer::Word::kOver) lines.push_back({false, over + ", after " + problem.length()});
+  UpdateLeader(now_ns, view, &lines);
+  const auto report = [&](ProblemTimer& problem, bool active, const std::string& description, const std::string& reason,
+                        const std::string& resolved) {
+    const ProblemTimer::Event event = problem.Update(now_ns, active);
+    if (event == ProblemTimer::Event::kOngoing) lines.push_back({true, description + " since " + problem.duration() + ": " + reason});
+    if (event == ProblemTimer::Event::kResolved) lines.push_back({false, resolved + ", after " + problem.duration()});
   };
-  report(without_state_, view.without_state, "reads wait here", "a snapshot of the state has yet to come from the leader",
+  report(awaiting_snapshot_, view.awaiting_snapshot, "reads wait here", "a snapshot of the state has yet to come from the leader",
        "reads are answered here again");
-  report(behind_, view.waiting > 0 && !view.without_state, "this member is behind",
-       std::to_string(view.waiting) + " decided entries wait to be executed", "this member has caught up");
+  report(behind_, view.apply_backlog > 0 && !view.awaiting_snapshot, "this member is behind",
+       std::to_string(view.apply_backlog) + " decided entries wait to be executed", "this member has caught up");
   return lines;
 }
 
-void LeaderLog::SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines) {
-  const ProblemTimer::Word word = leaderless_.See(now_ns, !view.leader);
-  if (word == ProblemTimer::Word::kGoesOn) {
-    lines->push_back({true, "no leader since " + leaderless_.length() + ": " + Silence()});
+void LeaderLog::UpdateLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines) {
+  const ProblemTimer::Event event = leaderless_.Update(now_ns, !view.leader);
+  if (event == ProblemTimer::Event::kOngoing) {
+    lines->push_back({true, "no leader since " + leaderless_.duration() + ": " + DescribeSilentVoters()});
   }
-  const bool over = word == ProblemTimer::Word::kOver;
-  if (!view.leader || (!over && view.leader == leader_ && view.ballot == ballot_)) return;
+  const bool resolved = event == ProblemTimer::Event::kResolved;
+  if (!view.leader || (!resolved && view.leader == leader_ && view.ballot == ballot_)) return;
   leader_ = view.leader;
   ballot_ = view.ballot;
-  lines->push_back({false, (leader_ == self_ ? "this member" : hooks_.name(leader_)) + " leads (term " +
+  lines->push_back({false, (leader_ == self_ ? "this member" : hooks_.name_of(leader_)) + " leads (term " +
                                std::to_string(ballot_.number) + ")" +
-                               (over ? ", after " + leaderless_.length() + " without a leader" : "")});
+                               (resolved ? ", after " + leaderless_.duration() + " without a leader" : "")});
 }
 
 // Why there may be no leader: "n2 and n3 do not answer (n2: connection refused)".
-std::string LeaderLog::Silence() const {
+std::string LeaderLog::DescribeSilentVoters() const {
   std::vector<std::string> names;
   std::vector<std::string> reasons;
-  for (const auto& [name, why] : hooks_.silent()) {
+  for (const auto& [name, reason] : hooks_.silent_voters()) {
     names.push_back(name);
-    if (!why.empty()) reasons.push_back(std::string(name).append(": ").append(why));
+    if (!reason.empty()) reasons.push_back(std::string(name).append(": ").append(reason));
   }
   if (names.empty()) return "all voters answer, and have elected none yet";
-  return Enumerate(names, ", ", " and ") + (names.size() == 1 ? " does" : " do") + " not answer" +
-         (reasons.empty() ? "" : " (" + Enumerate(reasons, "; ", "; ") + ")");
+  return JoinList(names, ", ", " and ") + (names.size() == 1 ? " does" : " do") + " not answer" +
+         (reasons.empty() ? "" : " (" + JoinList(reasons, "; ", "; ") + ")");
 }
 
 std::string LeaderLog::Summary(const View& view) const {
-  if (!view.leader) return "waits for a leader: " + Silence();
-  if (view.without_state) return "waits for a snapshot of the state from the leader";
+  if (!view.leader) return "waits for a leader: " + DescribeSilentVoters();
+  if (view.awaiting_snapshot) return "waits for a snapshot of the state from the leader";
   const std::string role = view.learner ? "serves as a learner; " : "serves; ";
-  return role + (view.leader == self_ ? "this member" : hooks_.name(view.leader)) + " leads";
+  return role + (view.leader == self_ ? "this member" : hooks_.name_of(view.leader)) + " leads";
 }
 
 }  // namespace quorate::server

@@ -20,19 +20,19 @@ namespace quorate::server {
 class LeaderLog {
  public:
   struct Hooks {
-    std::function<std::string(ReplicaId)> name;
-    struct Silent {
+    std::function<std::string(ReplicaId)> name_of;
+    struct SilentVoter {
       std::string name;
-      std::string why;  // empty: not known
+      std::string reason;  // empty: not known
     };
-    std::function<std::vector<Silent>()> silent;  // the voters that there is no link to
+    std::function<std::vector<SilentVoter>()> silent_voters;  // the voters that there is no link to
   };
   struct View {
     ReplicaId leader;            // 0: none is known, or none that serves yet
     consensus::Ballot ballot;    // that it leads with
     bool learner = false;        // this member has no vote
-    bool without_state = false;  // it waits for a snapshot: no reads
-    std::uint64_t waiting = 0;   // decided entries that it has yet to execute
+    bool awaiting_snapshot = false;  // it waits for a snapshot: no reads
+    std::uint64_t apply_backlog = 0;   // decided entries that it has yet to execute
   };
   struct Line {
     bool is_warning = false;
@@ -42,7 +42,7 @@ class LeaderLog {
   LeaderLog(ReplicaId self, Hooks hooks) : self_(self), hooks_(std::move(hooks)) {}
 
   // The lines that are due, seldom any.
-  std::vector<Line> See(std::uint64_t now_ns, const View& view);
+  std::vector<Line> Update(std::uint64_t now_ns, const View& view);
   // In a few words, what it does at the moment, or waits for.
   std::string Summary(const View& view) const;
 
@@ -50,24 +50,24 @@ class LeaderLog {
   // Something that should not last.
   class ProblemTimer {
    public:
-    enum class Word { kNone, kGoesOn, kOver };
-    Word See(std::uint64_t now_ns, bool active);
-    std::string length() const;  // "12 s", of the last See
+    enum class Event { kNone, kOngoing, kResolved };
+    Event Update(std::uint64_t now_ns, bool active);
+    std::string duration() const;  // "12 s", of the last See
 
    private:
     std::optional<std::uint64_t> since_ns_;
-    std::uint64_t lasted_ns_ = 0;
-    std::uint64_t next_ns_ = 0;
+    std::uint64_t duration_ns_ = 0;
+    std::uint64_t next_report_ns_ = 0;
     bool reported_ = false;
   };
 
-  void SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines);
-  std::string Silence() const;
+  void UpdateLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines);
+  std::string DescribeSilentVoters() const;
 
   const ReplicaId self_;
   const Hooks hooks_;
   ProblemTimer leaderless_;
-  ProblemTimer without_state_;
+  ProblemTimer awaiting_snapshot_;
   ProblemTimer behind_;
   ReplicaId leader_;  // the last that was told of
   consensus::Ballot ballot_;

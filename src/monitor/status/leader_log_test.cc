@@ -16,59 +16,59 @@ class LeaderLogTest : public testing::Test {
   using Lines = std::vector<std::string>;
 
   // What is said from now on for so many seconds, each line with the second it comes in.
-  Lines Pass(std::uint64_t seconds, const LeaderLog::View& view) {
+  Lines RunFor(std::uint64_t seconds, const LeaderLog::View& view) {
     Lines lines;
     for (const std::uint64_t end = now_ns_ + seconds * kSecond; now_ns_ < end; now_ns_ += kSecond / 10) {
-      for (const LeaderLog::Line& line : log_.See(now_ns_, view)) {
+      for (const LeaderLog::Line& line : log_.Update(now_ns_, view)) {
         lines.push_back(std::to_string(now_ns_ / kSecond) + (line.is_warning ? "! " : " ") + line.text);
       }
     }
     return lines;
   }
-  static LeaderLog::View Led(std::uint64_t by, std::uint64_t term) {
-    return {.leader = ReplicaId(by), .ballot = {term, ReplicaId(by)}};
+  static LeaderLog::View ViewWithLeader(std::uint64_t leader, std::uint64_t term) {
+    return {.leader = ReplicaId(leader), .ballot = {term, ReplicaId(leader)}};
   }
 
-  std::vector<LeaderLog::Hooks::Silent> silent_;
+  std::vector<LeaderLog::Hooks::SilentVoter> silent_;
   LeaderLog log_{kSelf, {[](ReplicaId id) { return "n" + std::to_string(id.value); }, [this] { return silent_; }}};
   std::uint64_t now_ns_ = 0;
 };
 
 TEST_F(LeaderLogTest, EachNewLeaderHasALine) {
-  EXPECT_EQ(Pass(1, {}), Lines()) << "an election takes a moment";
-  EXPECT_EQ(Pass(9, Led(2, 5)), Lines({"1 n2 leads (term 5)"}));
-  EXPECT_EQ(Pass(1, {}), Lines());
-  EXPECT_EQ(Pass(1, Led(2, 5)), Lines()) << "the same one";
-  EXPECT_EQ(Pass(1, Led(2, 6)), Lines({"12 n2 leads (term 6)"}));
-  EXPECT_EQ(Pass(1, Led(1, 7)), Lines({"13 this member leads (term 7)"}));
+  EXPECT_EQ(RunFor(1, {}), Lines()) << "an election takes a moment";
+  EXPECT_EQ(RunFor(9, ViewWithLeader(2, 5)), Lines({"1 n2 leads (term 5)"}));
+  EXPECT_EQ(RunFor(1, {}), Lines());
+  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)), Lines()) << "the same one";
+  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 6)), Lines({"12 n2 leads (term 6)"}));
+  EXPECT_EQ(RunFor(1, ViewWithLeader(1, 7)), Lines({"13 this member leads (term 7)"}));
 }
 
 TEST_F(LeaderLogTest, NoLeaderIsToldNowAndThenWithWhoIsSilentAndWhy) {
-  Pass(1, Led(2, 5));
+  RunFor(1, ViewWithLeader(2, 5));
   silent_ = {{"n2", "connection refused"}, {"n3", ""}};
-  EXPECT_EQ(Pass(25, {}), Lines({"6! no leader since 5 s: n2 and n3 do not answer (n2: connection refused)",
+  EXPECT_EQ(RunFor(25, {}), Lines({"6! no leader since 5 s: n2 and n3 do not answer (n2: connection refused)",
                                  "11! no leader since 10 s: n2 and n3 do not answer (n2: connection refused)",
                                  "21! no leader since 20 s: n2 and n3 do not answer (n2: connection refused)"}));
   silent_.resize(1);
-  EXPECT_EQ(Pass(20, {}), Lines({"41! no leader since 40 s: n2 does not answer (n2: connection refused)"}));
+  EXPECT_EQ(RunFor(20, {}), Lines({"41! no leader since 40 s: n2 does not answer (n2: connection refused)"}));
   silent_.clear();
   EXPECT_EQ(log_.Summary({}), "waits for a leader: all voters answer, and have elected none yet");
-  EXPECT_EQ(Pass(1, Led(2, 5)), Lines({"46 n2 leads (term 5), after 45 s without a leader"}));
-  EXPECT_LE(Pass(86'400, {}).size(), 160u) << "every ten minutes in the long run";
+  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)), Lines({"46 n2 leads (term 5), after 45 s without a leader"}));
+  EXPECT_LE(RunFor(86'400, {}).size(), 160u) << "every ten minutes in the long run";
 }
 
 TEST_F(LeaderLogTest, WhatKeepsAMemberFromServingIsTold) {
-  LeaderLog::View view = Led(2, 5);
-  view.learner = view.without_state = true;
-  EXPECT_EQ(Pass(8, view),
+  LeaderLog::View view = ViewWithLeader(2, 5);
+  view.learner = view.awaiting_snapshot = true;
+  EXPECT_EQ(RunFor(8, view),
             Lines({"0 this member is a learner: it gets what is written, and has no vote yet", "0 n2 leads (term 5)",
                    "5! reads wait here since 5 s: a snapshot of the state has yet to come from the leader"}));
-  view.without_state = false;
-  view.waiting = 70;
-  EXPECT_EQ(Pass(6, view), Lines({"8 reads are answered here again, after 8 s",
+  view.awaiting_snapshot = false;
+  view.apply_backlog = 70;
+  EXPECT_EQ(RunFor(6, view), Lines({"8 reads are answered here again, after 8 s",
                                   "13! this member is behind since 5 s: 70 decided entries wait to be executed"}));
   EXPECT_EQ(log_.Summary(view), "serves as a learner; n2 leads");
-  EXPECT_EQ(Pass(1, Led(2, 5)), Lines({"14 this member votes now", "14 this member has caught up, after 6 s"}));
+  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)), Lines({"14 this member votes now", "14 this member has caught up, after 6 s"}));
 }
 
 }  // namespace

@@ -8,64 +8,64 @@ namespace quorate::server {
 namespace {
 
 // So much waits for a moment on every busy member.
-constexpr std::uint64_t kWaitingEntries = 20'000;
-constexpr std::uint64_t kWaitingBytes = 32 << 20;
-constexpr std::uint64_t kSilentNs = 3'000'000'000;  // several elections
+constexpr std::uint64_t kBacklogEntriesMax = 20'000;
+constexpr std::uint64_t kBacklogBytesMax = 32 << 20;
+constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // several elections
 
 }  // namespace
 
-LeaderReport::LeaderReport(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
+LeaderReporter::LeaderReporter(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
                            const env::TcpTransport& transport, ServiceManager& manager)
     : self_(config.self),
       group_(group),
       backend_(backend),
       transport_(transport),
       manager_(manager),
-      ready_log_pending_(config.etcds_flags),
-      log_(config.self, {[this](ReplicaId member) { return NameOf(member); }, [this] { return Silent(); }}) {}
+      ready_log_pending_(config.uses_etcd_flags),
+      log_(config.self, {[this](ReplicaId member) { return NameOf(member); }, [this] { return SilentVoters(); }}) {}
 
-void LeaderReport::Poll(std::uint64_t now_ns) {
-  const LeaderLog::View view = Now();
+void LeaderReporter::Poll(std::uint64_t now_ns) {
+  const LeaderLog::View view = CurrentView();
   last_poll_ns_ = now_ns;
   view.leader ? peer_activity_.clear() : UpdatePeerActivity(now_ns);
-  for (const LeaderLog::Line& line : log_.See(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
-  if (ready_log_pending_ && view.leader && !view.without_state) {
+  for (const LeaderLog::Line& line : log_.Update(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
+  if (ready_log_pending_ && view.leader && !view.awaiting_snapshot) {
     LogInfo("ready to serve client requests");
     ready_log_pending_ = false;
   }
-  if (manager_.listens()) manager_.NotifyStatus(log_.Summary(view));
+  if (manager_.connected()) manager_.NotifyStatus(log_.Summary(view));
 }
 
-LeaderLog::View LeaderReport::Now() const {
+LeaderLog::View LeaderReporter::CurrentView() const {
   const replica::GroupStatus status = group_.status();
   const std::vector<ReplicaId>& learners = group_.membership().learners;
   LeaderLog::View view;
   if (status.leadership.established) view.leader = status.leadership.leader.value_or(ReplicaId());
   view.ballot = status.leadership.ballot;
   view.learner = std::find(learners.begin(), learners.end(), self_) != learners.end();
-  view.without_state = status.installing;
-  const bool many = status.apply_queue_entries > kWaitingEntries || status.apply_queue_bytes > kWaitingBytes;
-  view.waiting = many ? status.apply_queue_entries : 0;
+  view.awaiting_snapshot = status.installing;
+  const bool backlogged = status.apply_queue_entries > kBacklogEntriesMax || status.apply_queue_bytes > kBacklogBytesMax;
+  view.apply_backlog = backlogged ? status.apply_queue_entries : 0;
   return view;
 }
 
-std::string LeaderReport::NameOf(ReplicaId member) const {
-  for (const coord::MemberInfo& known : backend_.members()) {
-    if (known.id == member && !known.name.empty()) return known.name;
-    if (known.id == member && !known.peer_urls.empty()) return known.peer_urls[0];  // it has not told its name yet
+std::string LeaderReporter::NameOf(ReplicaId member) const {
+  for (const coord::MemberInfo& info : backend_.members()) {
+    if (info.id == member && !info.name.empty()) return info.name;
+    if (info.id == member && !info.peer_urls.empty()) return info.peer_urls[0];  // it has not told its name yet
   }
   return "member " + std::to_string(member.value);
 }
 
-void LeaderReport::UpdatePeerActivity(std::uint64_t now_ns) {
+void LeaderReporter::UpdatePeerActivity(std::uint64_t now_ns) {
   for (const auto& [id, peer] : transport_.peers()) {
     PeerActivity& activity = peer_activity_.try_emplace(id, PeerActivity{peer.frames, now_ns}).first->second;
     if (activity.frames != peer.frames) activity = {peer.frames, now_ns};
   }
 }
 
-std::vector<LeaderLog::Hooks::Silent> LeaderReport::Silent() const {
-  std::vector<LeaderLog::Hooks::Silent> silent;
+std::vector<LeaderLog::Hooks::SilentVoter> LeaderReporter::SilentVoters() const {
+  std::vector<LeaderLog::Hooks::SilentVoter> silent;
   const std::map<ReplicaId, env::TcpPeerState> peers = transport_.peers();
   for (const ReplicaId voter : group_.membership().voters) {
     const auto peer = peers.find(voter);
@@ -73,7 +73,7 @@ std::vector<LeaderLog::Hooks::Silent> LeaderReport::Silent() const {
     if (peer == peers.end() || !peer->second.linked) {
       silent.push_back({NameOf(voter), peer == peers.end() ? std::string() : peer->second.trouble});
     } else if (const auto activity = peer_activity_.find(voter);
-               activity != peer_activity_.end() && activity->second.at_ns + kSilentNs < last_poll_ns_) {
+               activity != peer_activity_.end() && activity->second.at_ns + kSilenceTimeoutNs < last_poll_ns_) {
       silent.push_back({NameOf(voter), "connected, but says nothing"});
     }
   }

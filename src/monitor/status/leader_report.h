@@ -18,17 +18,17 @@
 
 namespace quorate::server {
 
-class LeaderReport {
+class LeaderReporter {
  public:
-  LeaderReport(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
+  LeaderReporter(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
                const env::TcpTransport& transport, ServiceManager& manager);
   void Poll(std::uint64_t now_ns);
 
  private:
-  LeaderLog::View Now() const;
+  LeaderLog::View CurrentView() const;
   std::string NameOf(ReplicaId member) const;
   void UpdatePeerActivity(std::uint64_t now_ns);
-  std::vector<LeaderLog::Hooks::Silent> Silent() const;
+  std::vector<LeaderLog::Hooks::SilentVoter> SilentVoters() const;
 
   const ReplicaId self_;
   const replica::Group& group_;

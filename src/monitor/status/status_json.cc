@@ -28,7 +28,7 @@ json::array Members(const StatusSources& sources, const health::HealthReport& ow
     out.push_back(json::object{{"id", IdText(member.id)},
                                {"name", member.name},
                                {"learner", member.learner},
-                               {"linked", member.id != own.id && own.Reaches(member.id)},
+                               {"linked", member.id != own.id && own.CanReach(member.id)},
                                {"client_urls", Texts(member.client_urls)},
                                {"peer_urls", Texts(member.peer_urls)}});
   }
@@ -47,7 +47,7 @@ json::object Verdict(const health::ClusterHealth& picture, const health::Finding
     all.push_back(json::object{{"severity", SeverityName(finding.severity)},
                                {"check", CheckName(finding.check)},
                                {"member", finding.member},
-                               {"what", finding.what},
+                               {"what", finding.message},
                                {"details", Texts(finding.details)},
                                {"mend", std::move(mend)}});
   }
@@ -65,18 +65,18 @@ json::array Alarms(const coord::Machine& machine) {
 
 // Null while nobody recovers.
 json::value Transactions(RecoveryReport& recovery) {
-  const txn::Report& report = recovery.Refresh();
-  if (report.by.empty()) return nullptr;
+  const txn::RecoveryReport& report = recovery.Refresh();
+  if (report.reporter.empty()) return nullptr;
   json::array databases;
-  for (const txn::DatabaseLine& line : report.databases) {
+  for (const txn::DatabaseSummary& line : report.databases) {
     databases.push_back(json::object{{"name", line.name},
                                      {"prepared", line.prepared},
-                                     {"for_people", line.for_people},
+                                     {"for_people", line.needs_operator},
                                      {"missing", line.missing},
                                      {"trouble", line.problem}});
   }
   return json::object{
-      {"by", report.by}, {"oldest_seconds", recovery.OldestSeconds()}, {"databases", std::move(databases)}};
+      {"by", report.reporter}, {"oldest_seconds", recovery.OldestPreparedAgeSeconds()}, {"databases", std::move(databases)}};
 }
 
 json::object Seconds(Meter& meter, std::uint64_t now_ns) {
@@ -99,7 +99,7 @@ json::object Seconds(Meter& meter, std::uint64_t now_ns) {
 std::string StatusJson(const StatusSources& sources, const ThreadCounters& reactors, std::uint64_t now_ns) {
   const coord::ClusterView view = sources.backend.cluster();
   coord::Machine& machine = sources.backend.machine();
-  const std::vector<health::HealthReport> vitals = sources.pulse.All();
+  const std::vector<health::HealthReport> vitals = sources.pulse.AllReports();
   const json::object status{
       {"name", sources.config.name},
       {"gateway", AdminServesGateway(sources.config)},
@@ -118,7 +118,7 @@ std::string StatusJson(const StatusSources& sources, const ThreadCounters& react
       {"size_in_use_bytes", machine.size_in_use_bytes()},
       {"watches", machine.watches().size()},
       {"leases", machine.Leases().size()},
-      {"connections", reactors.Total().connections_open},
+      {"connections", reactors.TotalMetrics().connections_open},
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},
       {"members", Members(sources, vitals.front())},

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kFramingPerBodyByte = 5;  // "1\r\n" and "\r\n" around the smallest chunk
 
-bool ReadWholeNumber(std::string_view text, int base, std::uint64_t* number) {
+bool ParseUnsigned(std::string_view text, int base, std::uint64_t* number) {
   const auto [end, error] = std::from_chars(text.begin(), text.end(), *number, base);
   return error == std::errc() && end == text.end();
 }
@@ -18,8 +18,8 @@ bool ReadWholeNumber(std::string_view text, int base, std::uint64_t* number) {
 }  // namespace
 
 Status H1ResponseParser::Parse(std::string_view input) {
-  while (!input.empty() && !over()) {
-    if (step_ == Step::kBody || step_ == Step::kUntilEnd || step_ == Step::kChunk) {
+  while (!input.empty() && !done()) {
+    if (state_ == State::kBody || state_ == State::kBodyUntilEof || state_ == State::kChunk) {
       input.remove_prefix(ParseBody(input));
       continue;
     }
@@ -41,21 +41,21 @@ Status H1ResponseParser::Parse(std::string_view input) {
 
 void H1ResponseParser::OnEof() {
   keep_alive_ = false;
-  if (step_ == Step::kUntilEnd) Complete();
+  if (state_ == State::kBodyUntilEof) Complete();
 }
 
 bool H1ResponseParser::ParseLine(std::string_view line) {
-  switch (step_) {
-    case Step::kStatus:
+  switch (state_) {
+    case State::kStatus:
       return ParseStatusLine(line);
-    case Step::kFields:
+    case State::kFields:
       return line.empty() ? EndHead() : ParseField(line);
-    case Step::kChunkHead:
-      if (!ReadWholeNumber(TrimBlanks(line.substr(0, line.find(';'))), 16, &left_)) return false;
-      step_ = left_ == 0 ? Step::kTrailers : Step::kChunk;
+    case State::kChunkHead:
+      if (!ParseUnsigned(TrimWhitespace(line.substr(0, line.find(';'))), 16, &body_bytes_left_)) return false;
+      state_ = body_bytes_left_ == 0 ? State::kTrailers : State::kChunk;
       return true;
-    case Step::kChunkEnd:
-      step_ = Step::kChunkHead;
+    case State::kChunkEnd:
+      state_ = State::kChunkHead;
       return line.empty();
     default:
       if (line.empty()) Complete();
@@ -64,14 +64,14 @@ bool H1ResponseParser::ParseLine(std::string_view line) {
 }
 
 bool H1ResponseParser::ParseStatusLine(std::string_view line) {
-  const std::size_t blank = line.find(' ');
-  if (!line.starts_with("HTTP/1.") || blank == std::string_view::npos) return false;
-  const std::string_view words = TrimBlanks(line.substr(blank));
+  const std::size_t space = line.find(' ');
+  if (!line.starts_with("HTTP/1.") || space == std::string_view::npos) return false;
+  const std::string_view status_text = TrimWhitespace(line.substr(space));
   std::uint64_t status = 0;
-  if (!ReadWholeNumber(words.substr(0, words.find(' ')), 10, &status) || status < 100 || status > 999) return false;
-  reply_ = {.status = static_cast<int>(status), .status_text = std::string(words)};
+  if (!ParseUnsigned(status_text.substr(0, status_text.find(' ')), 10, &status) || status < 100 || status > 999) return false;
+  reply_ = {.status = static_cast<int>(status), .status_text = std::string(status_text)};
   keep_alive_ = line.starts_with("HTTP/1.1");
-  step_ = Step::kFields;
+  state_ = State::kFields;
   return true;
 }
 
@@ -79,48 +79,48 @@ bool H1ResponseParser::ParseField(std::string_view line) {
   if (line.front() == ' ' || line.front() == '\t') return true;  // the rest of a folded one
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos || line.find('\r') != std::string_view::npos) return false;
-  reply_.headers.emplace_back(LowerCase(line.substr(0, colon)), TrimBlanks(line.substr(colon + 1)));
-  reply_.spellings.emplace_back(line.substr(0, colon));
+  reply_.headers.emplace_back(LowerCase(line.substr(0, colon)), TrimWhitespace(line.substr(colon + 1)));
+  reply_.raw_header_names.emplace_back(line.substr(0, colon));
   return true;
 }
 
 bool H1ResponseParser::EndHead() {
   if (HasElement(reply_.headers, "connection", "close")) keep_alive_ = false;
   if (reply_.status < 200) {
-    step_ = Step::kStatus;
+    state_ = State::kStatus;
   } else if (is_head_request_ || reply_.status == 204 || reply_.status == 304) {
     Complete();
   } else if (HasElement(reply_.headers, "transfer-encoding", "chunked")) {
-    step_ = Step::kChunkHead;
+    state_ = State::kChunkHead;
   } else if (const std::string* length = FindHeader(reply_.headers, "content-length")) {
-    if (!ReadWholeNumber(*length, 10, &left_)) return false;
-    step_ = Step::kBody;
-    if (left_ == 0) Complete();
+    if (!ParseUnsigned(*length, 10, &body_bytes_left_)) return false;
+    state_ = State::kBody;
+    if (body_bytes_left_ == 0) Complete();
   } else {
-    step_ = Step::kUntilEnd;
-    left_ = UINT64_MAX;
+    state_ = State::kBodyUntilEof;
+    body_bytes_left_ = UINT64_MAX;
   }
   return true;
 }
 
 std::size_t H1ResponseParser::ParseBody(std::string_view input) {
-  const std::size_t size = std::min<std::uint64_t>(left_, input.size());
+  const std::size_t size = std::min<std::uint64_t>(body_bytes_left_, input.size());
   const std::size_t capacity = body_bytes_max_ - reply_.body.size();
   reply_.body.append(input.substr(0, std::min(size, capacity)));
-  left_ -= size;
+  body_bytes_left_ -= size;
   if (size > capacity) {
-    step_ = Step::kOver;
-  } else if (left_ == 0 && step_ == Step::kChunk) {
-    step_ = Step::kChunkEnd;
-  } else if (left_ == 0) {
+    state_ = State::kDone;
+  } else if (body_bytes_left_ == 0 && state_ == State::kChunk) {
+    state_ = State::kChunkEnd;
+  } else if (body_bytes_left_ == 0) {
     Complete();
   }
   return size;
 }
 
 void H1ResponseParser::Complete() {
-  step_ = Step::kOver;
-  reply_.whole = true;
+  state_ = State::kDone;
+  reply_.complete = true;
 }
 
 }  // namespace quorate::net

@@ -24,22 +24,22 @@ class H1ResponseParser {
   Status Parse(std::string_view input);  // not ok: it is no HTTP
   void OnEof();                       // of the connection
 
-  bool has_head() const { return step_ > Step::kFields; }
-  bool over() const { return step_ == Step::kOver; }
-  bool reusable() const { return reply_.whole && keep_alive_; }  // the connection
+  bool has_head() const { return state_ > State::kFields; }
+  bool done() const { return state_ == State::kDone; }
+  bool reusable() const { return reply_.complete && keep_alive_; }  // the connection
   HttpReply& reply() { return reply_; }
 
  private:
-  enum class Step : std::uint8_t {
+  enum class State : std::uint8_t {
     kStatus,
     kFields,
     kBody,
-    kUntilEnd,
+    kBodyUntilEof,
     kChunkHead,
     kChunk,
     kChunkEnd,
     kTrailers,
-    kOver
+    kDone
   };
 
   bool ParseLine(std::string_view line);
@@ -51,11 +51,11 @@ class H1ResponseParser {
 
   const bool is_head_request_;
   const std::size_t body_bytes_max_;
-  Step step_ = Step::kStatus;
+  State state_ = State::kStatus;
   bool keep_alive_ = false;
   std::string line_;            // unfinished
   std::size_t line_bytes_ = 0;  // of all lines, those around chunks too
-  std::uint64_t left_ = 0;      // of the body or the chunk
+  std::uint64_t body_bytes_left_ = 0;      // of the body or the chunk
   HttpReply reply_;
 };
 

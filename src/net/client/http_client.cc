@@ -13,13 +13,13 @@ namespace quorate::net {
 namespace {
 
 constexpr std::size_t kIdleConnectionsMax = 64;
-constexpr std::uint64_t kReusedWithinNs = 30'000'000'000;  // well before a server closes one under a request
+constexpr std::uint64_t kIdleTimeoutNs = 30'000'000'000;  // well before a server closes one under a request
 
 bool IsOneWord(std::string_view text) {
   return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
 }
 
-Result<std::string> RequestBytes(const HttpRequest& request, const env::HostPort& server) {
+Result<std::string> SerializeRequest(const HttpRequest& request, const env::HostPort& server) {
   if (!IsOneWord(request.method) || !IsOneWord(request.target)) return Status::InvalidArgument("invalid method or URL");
   std::string bytes = request.method + " " + request.target + " HTTP/1.1\r\n";
   if (FindHeader(request.headers, "host") == nullptr) bytes += "host: " + server.ToString() + "\r\n";
@@ -50,9 +50,9 @@ struct HttpClient::Pool {
     while (!idle.empty()) {
       Idle last = std::move(idle.back());
       idle.pop_back();
-      char unasked[1];
-      const bool fresh = Reactor::NowNs() - last.since_ns < kReusedWithinNs;
-      if (fresh && last.stream->Read(unasked).state == IoResult::State::kWouldBlock) return std::move(last.stream);
+      char probe[1];
+      const bool fresh = Reactor::NowNs() - last.since_ns < kIdleTimeoutNs;
+      if (fresh && last.stream->Read(probe).state == IoResult::State::kWouldBlock) return std::move(last.stream);
     }
     return nullptr;
   }
@@ -70,12 +70,12 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
       : pool_(std::move(pool)), parser_(std::move(parser)), done_(std::move(done)), deadline_(pool_->executor) {}
 
   void Start(const HttpRequest& request, const Limits& limits) {
-    Result<std::string> bytes = RequestBytes(request, pool_->server);
-    if (!bytes.ok()) return deadline_.Set(0, [this, why = bytes.status()] { Finish(why); });
+    Result<std::string> bytes = SerializeRequest(request, pool_->server);
+    if (!bytes.ok()) return deadline_.Set(0, [this, status = bytes.status()] { Finish(status); });
     output_ = *std::move(bytes);
     deadline_.Set(limits.timeout_ns, [this] { Fail("no answer in time"); });
     stream_ = pool_->TakeIdle();
-    if (stream_ != nullptr) return Converse();
+    if (stream_ != nullptr) return StartIo();
     dial_ = env::TcpDial::Start(
         pool_->reactor.context(), pool_->executor, pool_->server, limits.connect_timeout_ns,
         [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string& error) {
@@ -83,7 +83,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
           stream_ = std::make_unique<TcpStream>(pool_->reactor, std::move(socket));
           if (pool_->tls)
             stream_ = TlsStream::Dial(pool_->reactor, std::move(stream_), *pool_->tls, pool_->server.host);
-          Converse();
+          StartIo();
         });
   }
 
@@ -96,38 +96,38 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
  private:
   // Both at once: a server may refuse a body that it has not read.
-  void Converse() {
+  void StartIo() {
     stream_->WaitWritable(shared_from_this());
     stream_->WaitReadable(shared_from_this());
   }
 
   void OnWritable() override {
     if (!done_) return;
-    const IoResult put = stream_->Write(std::string_view(output_).substr(sent_));
-    sent_ += put.bytes;
+    const IoResult result = stream_->Write(std::string_view(output_).substr(sent_));
+    sent_ += result.bytes;
     // The reader finds out why it is closed.
-    if (put.state != IoResult::State::kClosed && sent_ < output_.size()) stream_->WaitWritable(shared_from_this());
+    if (result.state != IoResult::State::kClosed && sent_ < output_.size()) stream_->WaitWritable(shared_from_this());
   }
 
   void OnReadable() override {
     if (!done_) return;
     const std::span<char> buffer = pool_->reactor.read_buffer();
-    const IoResult got = stream_->Read(buffer);
-    if (got.state == IoResult::State::kClosed) {
+    const IoResult result = stream_->Read(buffer);
+    if (result.state == IoResult::State::kClosed) {
       parser_.OnEof();
       return Fail(stream_->failure().empty() ? "the connection was closed" : stream_->failure());
     }
-    if (const Status parsed = parser_.Parse({buffer.data(), got.bytes}); !parsed.ok()) return Fail(parsed.message());
-    if (!parser_.over()) return stream_->WaitReadable(shared_from_this());
+    if (const Status parsed = parser_.Parse({buffer.data(), result.bytes}); !parsed.ok()) return Fail(parsed.message());
+    if (!parser_.done()) return stream_->WaitReadable(shared_from_this());
     if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
       pool_->idle.push_back({std::move(stream_), Reactor::NowNs()});
     }
     Finish(std::move(parser_.reply()));
   }
 
-  void Fail(const std::string& why) {
+  void Fail(const std::string& reason) {
     if (parser_.has_head()) return Finish(std::move(parser_.reply()));
-    Finish(sent_ == 0 ? Status::FailedPrecondition(why) : Status::Unavailable(why));
+    Finish(sent_ == 0 ? Status::FailedPrecondition(reason) : Status::Unavailable(reason));
   }
 
   void Finish(Result<HttpReply> reply) {

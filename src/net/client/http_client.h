@@ -27,9 +27,9 @@ struct HttpReply {
   int status = 0;
   std::string status_text = {};             // "200 OK"
   HttpHeaders headers = {};                 // names in lower case
-  std::vector<std::string> spellings = {};  // those names as they came
+  std::vector<std::string> raw_header_names = {};  // those names as they came
   std::string body = {};
-  bool whole = false;  // else the body was longer than was asked for, or broke off
+  bool complete = false;  // else the body was longer than was asked for, or broke off
 };
 
 class HttpClient {

@@ -4,11 +4,11 @@
 
 namespace quorate::net {
 
-std::string_view TrimBlanks(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t";
-  const std::size_t first = text.find_first_not_of(kBlanks);
+std::string_view TrimWhitespace(std::string_view text) {
+  constexpr std::string_view kWhitespace = " \t";
+  const std::size_t first = text.find_first_not_of(kWhitespace);
   if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) + 1 - first);
+  return text.substr(first, text.find_last_not_of(kWhitespace) + 1 - first);
 }
 
 std::string LowerCase(std::string_view text) {
@@ -24,7 +24,7 @@ std::vector<std::string> ListElements(const HttpHeaders& headers, std::string_vi
     if (name != lower_case_name) continue;
     for (std::string_view rest = value; !rest.empty();) {
       const std::size_t comma = std::min(rest.find(','), rest.size());
-      const std::string_view element = TrimBlanks(rest.substr(0, comma));
+      const std::string_view element = TrimWhitespace(rest.substr(0, comma));
       if (!element.empty()) elements.push_back(LowerCase(element));
       rest.remove_prefix(std::min(comma + 1, rest.size()));
     }

@@ -10,7 +10,7 @@
 
 namespace quorate::net {
 
-std::string_view TrimBlanks(std::string_view text);  // spaces and tabs at both ends
+std::string_view TrimWhitespace(std::string_view text);  // spaces and tabs at both ends
 std::string LowerCase(std::string_view text);        // of ASCII
 
 // The elements of all lines of that name, in lower case; empty ones are passed over.

@@ -34,19 +34,19 @@ bool All(std::string_view text, Predicate predicate) {
 }
 
 bool IsToken(std::string_view text) {
-  constexpr std::string_view kOthers = "!#$%&'*+-.^_`|~";
+  constexpr std::string_view kPunctuation = "!#$%&'*+-.^_`|~";
   return !text.empty() &&
-         All(text, [&](char c) { return IsLetterOrDigit(c) || kOthers.find(c) != std::string_view::npos; });
+         All(text, [&](char c) { return IsLetterOrDigit(c) || kPunctuation.find(c) != std::string_view::npos; });
 }
 
-bool IsValue(std::string_view text) {
+bool IsFieldValue(std::string_view text) {
   return All(text, [](char c) { return !IsControlCharacter(c) || c == '\t'; });
 }
 
 // Host and port of a URI (RFC 3986, section 3.2).
 bool IsHost(std::string_view text) {
-  constexpr std::string_view kOthers = "!$%&'()*+,-.:;=[]_~";
-  return All(text, [&](char c) { return IsLetterOrDigit(c) || kOthers.find(c) != std::string_view::npos; });
+  constexpr std::string_view kPunctuation = "!$%&'()*+,-.:;=[]_~";
+  return All(text, [&](char c) { return IsLetterOrDigit(c) || kPunctuation.find(c) != std::string_view::npos; });
 }
 
 // A '%' begins the number of a byte.
@@ -59,11 +59,11 @@ bool IsPath(std::string_view text) {
 }
 
 // Digits only; nothing: it is no number, or above what fits.
-std::optional<std::uint64_t> ReadNumber(std::string_view digits, int base) {
+std::optional<std::uint64_t> ParseUnsigned(std::string_view digits, int base) {
   std::uint64_t number = 0;
   const char* const end = digits.data() + digits.size();
-  const auto [read, error] = std::from_chars(digits.data(), end, number, base);
-  if (digits.empty() || error != std::errc() || read != end) return std::nullopt;
+  const auto [parsed_end, error] = std::from_chars(digits.data(), end, number, base);
+  if (digits.empty() || error != std::errc() || parsed_end != end) return std::nullopt;
   return number;
 }
 
@@ -71,23 +71,23 @@ std::optional<std::uint64_t> ReadNumber(std::string_view digits, int base) {
 
 std::size_t H1Parser::Parse(std::string_view input) {
   std::size_t consumed = 0;
-  while (consumed < input.size() && !whole() && !refusal_.has_value()) {
+  while (consumed < input.size() && !complete() && !refusal_.has_value()) {
     const std::string_view rest = input.substr(consumed);
-    const bool in_body = step_ == Step::kBody || step_ == Step::kChunk;
-    const std::size_t used = in_body ? ParseBody(rest) : step_ == Step::kChunkEnd ? ParseChunkEnd(rest) : ParseLine(rest);
+    const bool in_body = state_ == State::kBody || state_ == State::kChunk;
+    const std::size_t used = in_body ? ParseBody(rest) : state_ == State::kChunkEnd ? ParseChunkEnd(rest) : ParseLine(rest);
     if (used == 0) break;
     consumed += used;
   }
   return consumed;
 }
 
-void H1Parser::Refuse(int status, std::string_view why) {
-  if (!refusal_.has_value()) refusal_ = Refusal{status, why};
+void H1Parser::Refuse(int status, std::string_view reason) {
+  if (!refusal_.has_value()) refusal_ = Refusal{status, reason};
 }
 
 void H1Parser::RefuseLongLine() {
-  if (step_ == Step::kRequestLine) return Refuse(414, "the target is too long");
-  if (step_ == Step::kFields || step_ == Step::kTrailers) return Refuse(431, "the headers are too long");
+  if (state_ == State::kRequestLine) return Refuse(414, "the target is too long");
+  if (state_ == State::kFields || state_ == State::kTrailers) return Refuse(431, "the headers are too long");
   Refuse(400, "the chunks say too much besides their data");
 }
 
@@ -95,24 +95,24 @@ void H1Parser::RefuseLongLine() {
 // not see an end there.
 std::size_t H1Parser::ParseLine(std::string_view input) {
   const std::size_t end = input.find('\n');
-  if (std::min(end, input.size()) > header_bytes_left_ + (step_ == Step::kChunkHead ? kChunkDigitsMax : 0)) {
+  if (std::min(end, input.size()) > header_bytes_left_ + (state_ == State::kChunkHead ? kChunkDigitsMax : 0)) {
     RefuseLongLine();
     return 0;
   }
   if (end == std::string_view::npos) {
     // TLS, say, may not get to a line's end, and waits for an answer.
     const std::string_view method = input.substr(0, input.find(' '));
-    if (step_ == Step::kRequestLine && input != "\r" && !IsToken(method)) Refuse(400, kNoRequestLine);
+    if (state_ == State::kRequestLine && input != "\r" && !IsToken(method)) Refuse(400, kNoRequestLine);
     return 0;
   }
   std::string_view line = input.substr(0, end);
-  const bool whole_end = line.ends_with('\r');
-  if (whole_end) line.remove_suffix(1);
-  switch (step_) {
-    case Step::kChunkHead:
-      whole_end ? ParseChunkHead(line) : Refuse(400, "a chunk's size ends with CR LF");
+  const bool ends_with_crlf = line.ends_with('\r');
+  if (ends_with_crlf) line.remove_suffix(1);
+  switch (state_) {
+    case State::kChunkHead:
+      ends_with_crlf ? ParseChunkHead(line) : Refuse(400, "a chunk's size ends with CR LF");
       return end + 1;
-    case Step::kRequestLine:
+    case State::kRequestLine:
       if (!line.empty()) ParseRequestLine(line);
       break;
     default:
@@ -126,7 +126,7 @@ std::size_t H1Parser::ParseBody(std::string_view input) {
   const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(input.size(), body_bytes_left_));
   request_.body.append(input.substr(0, part));
   body_bytes_left_ -= part;
-  if (body_bytes_left_ == 0) step_ = step_ == Step::kChunk ? Step::kChunkEnd : Step::kWhole;
+  if (body_bytes_left_ == 0) state_ = state_ == State::kChunk ? State::kChunkEnd : State::kComplete;
   return part;
 }
 
@@ -134,7 +134,7 @@ std::size_t H1Parser::ParseChunkEnd(std::string_view input) {
   constexpr std::string_view kEnd = "\r\n";
   if (!kEnd.starts_with(input.substr(0, kEnd.size()))) Refuse(400, "a chunk is longer than its size");
   if (refusal_.has_value() || input.size() < kEnd.size()) return 0;
-  step_ = Step::kChunkHead;
+  state_ = State::kChunkHead;
   return kEnd.size();
 }
 
@@ -146,7 +146,7 @@ void H1Parser::ParseRequestLine(std::string_view line) {
   request_.method = line.substr(0, first);
   ParseVersion(line.substr(second + 1));
   ParseTarget(line.substr(first + 1, second - first - 1));
-  step_ = Step::kFields;
+  state_ = State::kFields;
 }
 
 void H1Parser::ParseVersion(std::string_view version) {
@@ -163,49 +163,49 @@ void H1Parser::ParseVersion(std::string_view version) {
 // Section 3.2: a path, or a whole URI as to a proxy, whose host is then the one that counts. CONNECT has host and port,
 // OPTIONS may have "*".
 void H1Parser::ParseTarget(std::string_view target) {
-  constexpr std::string_view kWrong = "this is no target";
-  if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kWrong);
+  constexpr std::string_view kInvalidTarget = "this is no target";
+  if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kInvalidTarget);
   request_.target = target;
   if (request_.method == "CONNECT" && target[0] != '/') {
-    return IsHost(target) ? void() : Refuse(400, kWrong);
+    return IsHost(target) ? void() : Refuse(400, kInvalidTarget);
   }
   if (target == "*" && request_.method == "OPTIONS") return;
   if (target[0] != '/') {
-    constexpr std::string_view kHostFollows = "://";
-    const std::size_t scheme = target.find(kHostFollows);
-    if (scheme == std::string_view::npos || !IsToken(target.substr(0, scheme))) return Refuse(400, kWrong);
-    target.remove_prefix(scheme + kHostFollows.size());
+    constexpr std::string_view kSchemeSeparator = "://";
+    const std::size_t scheme = target.find(kSchemeSeparator);
+    if (scheme == std::string_view::npos || !IsToken(target.substr(0, scheme))) return Refuse(400, kInvalidTarget);
+    target.remove_prefix(scheme + kSchemeSeparator.size());
     const std::size_t path = std::min(target.find_first_of("/?"), target.size());
     authority_ = target.substr(0, path);
     authority_.erase(0, authority_.rfind('@') + 1);
-    if (authority_.empty() || !IsHost(authority_)) return Refuse(400, kWrong);
+    if (authority_.empty() || !IsHost(authority_)) return Refuse(400, kInvalidTarget);
     request_.target = target.substr(path);
     if (!request_.target.starts_with('/')) request_.target.insert(0, 1, '/');
   }
-  if (!IsPath(std::string_view(request_.target).substr(0, request_.target.find('?')))) Refuse(400, kWrong);
+  if (!IsPath(std::string_view(request_.target).substr(0, request_.target.find('?')))) Refuse(400, kInvalidTarget);
 }
 
 // Section 5, of the head or the trailers. A line that begins with a blank goes on with the one before.
 void H1Parser::ParseField(std::string_view line) {
-  const bool in_head = step_ == Step::kFields;
+  const bool in_head = state_ == State::kFields;
   if (line.empty()) {
     if (in_head) return EndHead();
-    step_ = Step::kWhole;
+    state_ = State::kComplete;
     return;
   }
   HttpHeaders& fields = in_head ? request_.headers : trailers_;
-  if (!IsValue(line)) return Refuse(400, "a header has a control character");
+  if (!IsFieldValue(line)) return Refuse(400, "a header has a control character");
   if (IsBlank(line[0])) {
     if (fields.empty()) return Refuse(400, "the first header begins with a blank");
     std::string& value = fields.back().second;
-    const std::string_view more = TrimBlanks(line);
-    if (!value.empty() && !more.empty()) value += ' ';
-    value += more;
+    const std::string_view continuation = TrimWhitespace(line);
+    if (!value.empty() && !continuation.empty()) value += ' ';
+    value += continuation;
     return;
   }
   const std::size_t colon = std::min(line.find(':'), line.size());
   if (colon == line.size() || !IsToken(line.substr(0, colon))) return Refuse(400, "this is no header");
-  fields.emplace_back(LowerCase(line.substr(0, colon)), TrimBlanks(line.substr(colon + 1)));
+  fields.emplace_back(LowerCase(line.substr(0, colon)), TrimWhitespace(line.substr(colon + 1)));
 }
 
 void H1Parser::EndHead() {
@@ -214,12 +214,12 @@ void H1Parser::EndHead() {
   const bool close = HasElement(headers, "connection", "close");
   keep_alive_ = !close && (!http10_ || HasElement(headers, "connection", "keep-alive"));
   FrameBody();
-  if (step_ == Step::kFields) step_ = Step::kWhole;
+  if (state_ == State::kFields) state_ = State::kComplete;
   // RFC 9110, section 10.1.1; HTTP/1.0 does not know it, and who has no body does not wait.
   const std::vector<std::string> expected = ListElements(headers, "expect");
-  const bool known = std::find(expected.begin(), expected.end(), "100-continue") != expected.end();
-  if (!expected.empty() && !known) Refuse(417, "only 100-continue can be expected");
-  expects_continue_ = known && !http10_ && !whole();
+  const bool has_continue = std::find(expected.begin(), expected.end(), "100-continue") != expected.end();
+  if (!expected.empty() && !has_continue) Refuse(417, "only 100-continue can be expected");
+  expects_continue_ = has_continue && !http10_ && !complete();
 }
 
 // Section 3.2.
@@ -235,10 +235,10 @@ void H1Parser::CheckHost() {
   if (hosts == 0 && !http10_) Refuse(400, "missing required Host header");
 }
 
-void H1Parser::Await(std::uint64_t body_bytes, Step step) {
+void H1Parser::ExpectBody(std::uint64_t body_bytes, State next_state) {
   if (body_bytes > body_bytes_max_ - request_.body.size()) return Refuse(413, "the body is too long");
   body_bytes_left_ = body_bytes;
-  if (body_bytes > 0) step_ = step;
+  if (body_bytes > 0) state_ = next_state;
 }
 
 // Section 6.3: how long the body is. What cannot be told for sure is refused, since the rest would be run as requests.
@@ -254,7 +254,7 @@ void H1Parser::FrameBody() {
   // The length does not count. Who sends both may have been understood otherwise on the way here: nothing more is taken
   // from this connection (section 6.1).
   if (FindHeader(headers, "content-length") != nullptr) keep_alive_ = false;
-  step_ = Step::kChunkHead;
+  state_ = State::kChunkHead;
 }
 
 void H1Parser::FrameByLength() {
@@ -265,25 +265,25 @@ void H1Parser::FrameByLength() {
     first = &value;
   }
   if (first == nullptr) return;
-  const std::optional<std::uint64_t> length = ReadNumber(*first, 10);
+  const std::optional<std::uint64_t> length = ParseUnsigned(*first, 10);
   if (!length.has_value()) return Refuse(400, "Content-Length is no number");
-  Await(*length, Step::kBody);
+  ExpectBody(*length, State::kBody);
   if (!refusal_.has_value()) request_.body.reserve(std::min<std::uint64_t>(*length, kReserveMax));
 }
 
 // Section 7.1: the size, and perhaps extensions, which nobody here knows.
 void H1Parser::ParseChunkHead(std::string_view line) {
   const std::string_view size = line.substr(0, line.find_first_of("; \t"));
-  const std::string_view rest = TrimBlanks(line.substr(size.size()));
-  const std::optional<std::uint64_t> bytes = ReadNumber(size, 16);
-  if (!bytes.has_value() || size.size() > kChunkDigitsMax || !(rest.empty() || rest[0] == ';') || !IsValue(rest)) {
+  const std::string_view rest = TrimWhitespace(line.substr(size.size()));
+  const std::optional<std::uint64_t> bytes = ParseUnsigned(size, 16);
+  if (!bytes.has_value() || size.size() > kChunkDigitsMax || !(rest.empty() || rest[0] == ';') || !IsFieldValue(rest)) {
     return Refuse(400, "this is no chunk's size");
   }
   header_bytes_left_ -= std::min(line.size() - size.size(), header_bytes_left_);
   if (*bytes == 0) {
-    step_ = Step::kTrailers;
+    state_ = State::kTrailers;
   } else {
-    Await(*bytes, Step::kChunk);
+    ExpectBody(*bytes, State::kChunk);
   }
 }
 

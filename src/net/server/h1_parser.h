@@ -22,7 +22,7 @@ class H1Parser {
  public:
   struct Refusal {
     int status = 400;
-    std::string_view why;
+    std::string_view reason;
   };
 
   H1Parser(std::size_t header_bytes, std::size_t body_bytes)
@@ -32,9 +32,9 @@ class H1Parser {
   std::size_t Parse(std::string_view input);
 
   const std::optional<Refusal>& refusal() const { return refusal_; }
-  bool begun() const { return step_ != Step::kRequestLine; }  // more than empty lines has come
-  bool has_head() const { return step_ > Step::kFields; }
-  bool whole() const { return step_ == Step::kWhole; }
+  bool started() const { return state_ != State::kRequestLine; }  // more than empty lines has come
+  bool has_head() const { return state_ > State::kFields; }
+  bool complete() const { return state_ == State::kComplete; }
 
   // Once it has its head.
   bool expects_continue() const { return expects_continue_; }  // the client may wait with the body until it is told
@@ -44,7 +44,7 @@ class H1Parser {
   HttpRequest& request() { return request_; }
 
  private:
-  enum class Step : std::uint8_t { kRequestLine, kFields, kBody, kChunkHead, kChunk, kChunkEnd, kTrailers, kWhole };
+  enum class State : std::uint8_t { kRequestLine, kFields, kBody, kChunkHead, kChunk, kChunkEnd, kTrailers, kComplete };
 
   std::size_t ParseLine(std::string_view input);
   std::size_t ParseBody(std::string_view input);
@@ -58,13 +58,13 @@ class H1Parser {
   void CheckHost();
   void FrameBody();
   void FrameByLength();
-  void Refuse(int status, std::string_view why);
+  void Refuse(int status, std::string_view reason);
   void RefuseLongLine();
-  void Await(std::uint64_t body_bytes, Step step);
+  void ExpectBody(std::uint64_t body_bytes, State next_state);
 
   std::size_t header_bytes_left_;
   const std::size_t body_bytes_max_;
-  Step step_ = Step::kRequestLine;
+  State state_ = State::kRequestLine;
   bool http10_ = false;
   bool keep_alive_ = true;
   bool expects_continue_ = false;

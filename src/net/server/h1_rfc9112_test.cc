@@ -25,19 +25,19 @@ using boost::asio::ip::tcp;
 
 const std::string kGet = "GET /version HTTP/1.1\r\nHost: a\r\n";
 const std::string kPost = "POST /v3/kv/range HTTP/1.1\r\nHost: a\r\n";
-const std::string kOldPost = "POST /v3/kv/range HTTP/1.0\r\n";
+const std::string kHttp10Post = "POST /v3/kv/range HTTP/1.0\r\n";
 const std::string kChunked = "Transfer-Encoding: chunked\r\n";
 const std::string kBody = R"({"key":"YQ=="})";
 const std::string kLength = "Content-Length: 14\r\n";
 const std::string kChunk = "e\r\n" + kBody + "\r\n";
 const std::string kChunks = kChunk + "0\r\n\r\n";
-const std::string kLast = kGet + "Connection: close\r\n\r\n";
+const std::string kFinalRequest = kGet + "Connection: close\r\n\r\n";
 
 struct Row {
   std::string_view section;
   std::string bytes;
   std::string_view statuses;  // with that of the request behind it
-  std::string_view go = {};  // where Go's server differs; "-": it is not asked
+  std::string_view go_statuses = {};  // where Go's server differs; "-": it is not asked
 };
 
 std::vector<Row> MessageRows() {
@@ -98,8 +98,8 @@ std::vector<Row> BodyRows() {
       {"6.1 in any case", kPost + "Transfer-Encoding: Chunked\r\n\r\n" + kChunks, "200 200"},
       {"6.1 unknown codings", kPost + "Transfer-Encoding: gzip, chunked\r\n\r\n" + kChunks, "501"},
       {"6.1", kPost + "Transfer-Encoding: gzip\r\n" + kChunked + "\r\n" + kChunks, "501"},
-      {"6.1 of HTTP/1.0", kOldPost + kChunked + "Connection: keep-alive\r\n\r\n" + kChunks, "400"},
-      {"6.1", kOldPost + kChunked + kLength + "Connection: keep-alive\r\n\r\n" + kBody, "400", "200 200"},
+      {"6.1 of HTTP/1.0", kHttp10Post + kChunked + "Connection: keep-alive\r\n\r\n" + kChunks, "400"},
+      {"6.1", kHttp10Post + kChunked + kLength + "Connection: keep-alive\r\n\r\n" + kBody, "400", "200 200"},
       {"6.1 and a length: the last request", kPost + kChunked + "Content-Length: 3\r\n\r\n" + kChunks, "200",
        "200 200"},
       {"6.1", kPost + "Content-Length: 3\r\n" + kChunked + "\r\n" + kChunks, "200", "200 200"},
@@ -118,7 +118,7 @@ std::vector<Row> BodyRows() {
       {"7 chunked twice", kPost + kChunked + kChunked + "\r\n" + kChunks, "400", "501"},
       {"7 no parameters", kPost + "Transfer-Encoding: chunked;a=b\r\n\r\n" + kChunks, "400", "501"},
       {"6.2", kPost + kLength + "\r\n" + kBody, "200 200"},
-      {"6.2 of any method", kGet + "Content-Length: " + std::to_string(kLast.size()) + "\r\n\r\n" + kLast, "200 200"},
+      {"6.2 of any method", kGet + "Content-Length: " + std::to_string(kFinalRequest.size()) + "\r\n\r\n" + kFinalRequest, "200 200"},
       {"6.3 the same twice", kPost + kLength + kLength + "\r\n" + kBody, "200 200"},
       {"6.3 two lengths", kPost + kLength + "Content-Length: 0\r\n\r\n" + kBody, "400"},
       {"6.3", kPost + "Content-Length: 14, 14\r\n\r\n" + kBody, "400"},
@@ -184,7 +184,7 @@ std::string SendAndCollectStatuses(const env::HostPort& server, const std::strin
   return statuses;
 }
 
-struct Anything : HttpService {
+struct AcceptAllService : HttpService {
   void Handle(const HttpRequest& request, std::function<void(HttpResponse)> done) override {
     static_cast<void>(request);
     done({.body = "{}"});
@@ -192,12 +192,12 @@ struct Anything : HttpService {
 };
 
 TEST(Rfc9112Test, EachRuleHasItsAnswer) {
-  Anything service;
+  AcceptAllService service;
   ServerLimits limits;
   limits.http1_body_bytes = 10'000;
   TestServer server(nullptr, &service, limits);
   for (const Row& row : Rows()) {
-    EXPECT_EQ(SendAndCollectStatuses({"127.0.0.1", server.port()}, "", row.bytes + kLast), row.statuses) << row.section << "\n"
+    EXPECT_EQ(SendAndCollectStatuses({"127.0.0.1", server.port()}, "", row.bytes + kFinalRequest), row.statuses) << row.section << "\n"
                                                                                      << row.bytes.substr(0, 300);
   }
 }
@@ -208,52 +208,52 @@ TEST(Rfc9112Test, AServerInGoAnswersAsTheTableSays) {
   const Result<env::HostPort> server = env::ParseHostPort(address);
   ASSERT_TRUE(server.ok()) << server.status().message();
   for (const Row& row : Rows()) {
-    if (row.go == "-") continue;
-    const std::string_view expected = row.go.empty() ? row.statuses : row.go;
+    if (row.go_statuses == "-") continue;
+    const std::string_view expected = row.go_statuses.empty() ? row.statuses : row.go_statuses;
     // etcd tells HTTP/1.1 from gRPC by the first request line, and says nothing to one that is neither.
-    EXPECT_EQ(SendAndCollectStatuses(*server, kGet + "\r\n", row.bytes + kLast), "200 " + std::string(expected))
+    EXPECT_EQ(SendAndCollectStatuses(*server, kGet + "\r\n", row.bytes + kFinalRequest), "200 " + std::string(expected))
         << row.section << "\n"
         << row.bytes.substr(0, 300);
   }
 }
 
 // What a parser makes of `bytes` that come in such pieces.
-std::string Read(const std::string& bytes, std::size_t piece) {
-  std::string found;
+std::string ParseInChunks(const std::string& bytes, std::size_t chunk_size) {
+  std::string parsed;
   std::string input;
   auto parser = std::make_unique<H1Parser>(16'384, 10'000);
-  for (std::size_t at = 0; at < bytes.size(); at += piece) {
-    input += bytes.substr(at, piece);
+  for (std::size_t at = 0; at < bytes.size(); at += chunk_size) {
+    input += bytes.substr(at, chunk_size);
     for (std::size_t consumed = 1; consumed > 0;) {
       consumed = parser->Parse(input);
       input.erase(0, consumed);
-      if (parser->refusal()) return found + std::to_string(parser->refusal()->status);
-      if (!parser->whole()) continue;
+      if (parser->refusal()) return parsed + std::to_string(parser->refusal()->status);
+      if (!parser->complete()) continue;
       const HttpRequest& request = parser->request();
-      found += request.method + " " + request.target + " [" + request.body + "]";
-      for (const auto& [name, value] : request.headers) found.append(" ").append(name).append("=").append(value);
-      found += "\n";
+      parsed += request.method + " " + request.target + " [" + request.body + "]";
+      for (const auto& [name, value] : request.headers) parsed.append(" ").append(name).append("=").append(value);
+      parsed += "\n";
       parser = std::make_unique<H1Parser>(16'384, 10'000);
     }
   }
-  return found;
+  return parsed;
 }
 
 TEST(H1ParserTest, FindsTheSameInPiecesOfAnySize) {
   for (const Row& row : Rows()) {
     if (row.bytes.size() > 100'000) continue;
-    const std::string whole = Read(row.bytes + kLast, std::string::npos / 2);
-    for (const std::size_t piece : {1, 2, 3, 7}) EXPECT_EQ(Read(row.bytes + kLast, piece), whole) << row.section;
+    const std::string expected = ParseInChunks(row.bytes + kFinalRequest, std::string::npos / 2);
+    for (const std::size_t chunk_size : {1, 2, 3, 7}) EXPECT_EQ(ParseInChunks(row.bytes + kFinalRequest, chunk_size), expected) << row.section;
   }
 }
 
 TEST(H1ParserTest, SaysWhatTheRequestSays) {
   constexpr std::size_t kAll = 100'000;
-  EXPECT_EQ(Read(kPost + kChunked + "\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX: trailer\r\n\r\n", kAll),
+  EXPECT_EQ(ParseInChunks(kPost + kChunked + "\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX: trailer\r\n\r\n", kAll),
             "POST /v3/kv/range [abcde] host=a transfer-encoding=chunked\n")
       << "trailers are no headers";
-  EXPECT_EQ(Read(kGet + "X:  a b\t\r\n\t c \r\nY:\r\n\r\n", kAll), "GET /version [] host=a x=a b c y=\n");
-  EXPECT_EQ(Read("GET http://me@b:80?x HTTP/1.1\r\nHost: a\r\n\r\n", kAll), "GET /?x [] host=b:80\n")
+  EXPECT_EQ(ParseInChunks(kGet + "X:  a b\t\r\n\t c \r\nY:\r\n\r\n", kAll), "GET /version [] host=a x=a b c y=\n");
+  EXPECT_EQ(ParseInChunks("GET http://me@b:80?x HTTP/1.1\r\nHost: a\r\n\r\n", kAll), "GET /?x [] host=b:80\n")
       << "the target's host counts";
 }
 

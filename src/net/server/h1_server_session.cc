@@ -62,16 +62,16 @@ void H1ServerSession::Parse() {
     flags_.continued = false;
   }
   input_.erase(0, parser_->Parse(input_));
-  const bool goes_on = !parser_->whole() && !parser_->refusal().has_value();
+  const bool goes_on = !parser_->complete() && !parser_->refusal().has_value();
   if (!HoldBody(goes_on ? parser_->request().body.size() : 0))
     return Refuse({503, "too many large bodies are arriving"}, parser_->request().method == "HEAD");
   if (parser_->refusal().has_value()) return Refuse(*parser_->refusal(), parser_->request().method == "HEAD");
-  if (parser_->whole()) return Dispatch();
+  if (parser_->complete()) return Dispatch();
   if (parser_->has_head()) {
     Continue();
     // A slow body gets the idle timeout: it is bounded, and each piece is progress.
     Expect(context_.limits.http1_idle_timeout_ns);
-  } else if (!parser_->begun() && input_.empty()) {
+  } else if (!parser_->started() && input_.empty()) {
     parser_ = nullptr;  // old clients send an empty line after a body
     Expect(context_.limits.http1_idle_timeout_ns);
   } else if (begins) {
@@ -154,7 +154,7 @@ void H1ServerSession::Refuse(const H1Parser::Refusal& refusal, bool head_only) {
   const std::string status =
       std::to_string(refusal.status) + " " +
       std::string(boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(refusal.status)));
-  exchange_->Respond({.status = refusal.status, .body = status + ": " + std::string(refusal.why) + "\n"});
+  exchange_->Respond({.status = refusal.status, .body = status + ": " + std::string(refusal.reason) + "\n"});
   parser_ = nullptr;
 }
 

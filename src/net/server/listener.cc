@@ -241,7 +241,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   }
 
   void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls,
-              const std::shared_ptr<Address>& address = nullptr, const Listener::Take& take = nullptr) {
+              const std::shared_ptr<ListenAddress>& address = nullptr, const Listener::Take& take = nullptr) {
     if (Refuses(static_cast<std::size_t>(address.use_count()))) return;  // the socket closes itself
     if (take) return take(Wrap(std::move(socket), tls.get(), {address, {}, place}));
     if (port->size() == 1 || (tls == nullptr && HasRoom())) {
@@ -302,7 +302,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   std::atomic<bool> accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
-  std::map<const Address*, std::shared_ptr<Acceptor>> added;
+  std::map<const ListenAddress*, std::shared_ptr<Acceptor>> added;
   const std::shared_ptr<const bool> place = std::make_shared<const bool>(true);  // held by each that was given away
   boost::asio::steady_timer stuck_check;
   bool checking = false;
@@ -343,8 +343,8 @@ void Listener::ShareWith(Listener& other) {
   other.impl_->number = impl_->port->size();
   impl_->port->push_back(other.impl_.get());
   other.impl_->port = impl_->port;
-  other.impl_->context.held.Join(impl_->context.held);
-  other.impl_->context.unfinished.Join(impl_->context.unfinished);
+  other.impl_->context.held.ShareWith(impl_->context.held);
+  other.impl_->context.unfinished.ShareWith(impl_->context.unfinished);
   // Connections are spread evenly, so this limit can be.
   const std::size_t takers = impl_->port->size() - 1;
   for (std::size_t i = 1; i <= takers; ++i) {
@@ -364,13 +364,13 @@ Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t po
   return bound;
 }
 
-Result<std::shared_ptr<Address>> Listener::Add(const std::string& host, std::uint16_t port,
+Result<std::shared_ptr<ListenAddress>> Listener::Add(const std::string& host, std::uint16_t port,
                                                std::shared_ptr<env::TlsContext> tls, std::string label, Take take) {
   if (impl_->added.size() > impl_->limits.max_connections / 4) {
     return Status::Unavailable("cannot listen on port " + std::to_string(port) +
                                ": ports have a quarter of the clients' file descriptors already");
   }
-  auto address = std::make_shared<Address>();
+  auto address = std::make_shared<ListenAddress>();
   address->label = std::move(label);
   const auto acceptor = std::make_shared<Acceptor>(
       impl_->context.reactor.context(),
@@ -383,7 +383,7 @@ Result<std::shared_ptr<Address>> Listener::Add(const std::string& host, std::uin
   return address;
 }
 
-void Listener::Remove(const std::shared_ptr<Address>& address) {
+void Listener::Remove(const std::shared_ptr<ListenAddress>& address) {
   address->removed = true;
   impl_->added.extract(address.get()).mapped()->Close();
   for (Impl* one : *impl_->port) {

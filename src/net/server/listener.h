@@ -148,9 +148,9 @@ struct ServerContext {
   SharedSum unfinished = {};
 
   // Of the whole port. The other reactors learn of this one's part by these: ask after each change.
-  bool OverTotalOutput() { return held.With(metrics.held_bytes()) > limits.total_output_bytes; }
+  bool OverTotalOutput() { return held.Update(metrics.held_bytes()) > limits.total_output_bytes; }
   bool OverTotalUnfinished() {
-    return unfinished.With(metrics.unfinished_bytes) > limits.total_unfinished_message_bytes;
+    return unfinished.Update(metrics.unfinished_bytes) > limits.total_unfinished_message_bytes;
   }
 };
 
@@ -179,9 +179,9 @@ class Listener {
   // Entrance, and leave a fifth of the places that they find to others. With `take` they are only counted here, and
   // speak what that likes.
   using Take = std::function<void(std::unique_ptr<Stream>)>;
-  Result<std::shared_ptr<Address>> Add(const std::string& host, std::uint16_t port,
+  Result<std::shared_ptr<ListenAddress>> Add(const std::string& host, std::uint16_t port,
                                        std::shared_ptr<env::TlsContext> tls, std::string label, Take take = nullptr);
-  void Remove(const std::shared_ptr<Address>& address);  // its connections are drained
+  void Remove(const std::shared_ptr<ListenAddress>& address);  // its connections are drained
   void Serve(std::unique_ptr<Stream> stream);            // that was accepted elsewhere
   // Graceful: accepts nothing more, tells clients to go elsewhere, calls `done` when the last connection is closed.
   void Drain(std::function<void()> done);

@@ -9,11 +9,11 @@ namespace {
 
 bool ClientsNeedCertificates(const ServeConfig& config) {
   // With etcd's flags, the certificates may be meant for --listen-metrics-urls alone.
-  const bool for_clients = !config.etcds_flags || std::ranges::any_of(config.listen_etcd, &ClientAddress::tls);
+  const bool for_clients = !config.uses_etcd_flags || std::ranges::any_of(config.listen_etcd, &ClientAddress::tls);
   if (for_clients && RequiresCertificate(config.etcd_tls)) return true;
-  const zookeeper::Settings* znodes = config.zookeeper.get();
-  return config.listen_etcd.empty() && znodes != nullptr && znodes->listen.empty() && znodes->access.listen_secure &&
-         RequiresCertificate(znodes->access.tls->options());
+  const zookeeper::Settings* settings = config.zookeeper.get();
+  return config.listen_etcd.empty() && settings != nullptr && settings->listen.empty() && settings->auth.listen_secure &&
+         RequiresCertificate(settings->auth.tls->options());
 }
 
 }  // namespace

@@ -18,9 +18,9 @@ TEST(CompactionPolicyTest, IsWrittenAsEtcdsFlags) {
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "1"), (CompactionPolicy{Mode::kPeriodic, 60 * kMinute}));
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "30m"), (CompactionPolicy{Mode::kPeriodic, 30 * kMinute}));
   EXPECT_EQ(*ParseCompactionPolicy("revision", "1000"), (CompactionPolicy{Mode::kRevision, 1'000}));
-  const std::pair<const char*, const char*> wrong[] = {
+  const std::pair<const char*, const char*> invalid[] = {
       {"weekly", "1"}, {"revision", "5m"}, {"periodic", "soon"}, {"periodic", ""}, {"periodic", "-1"}};
-  for (const auto& [mode, retention] : wrong) {
+  for (const auto& [mode, retention] : invalid) {
     const Status status = ParseCompactionPolicy(mode, retention).status();
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << mode << " " << retention;
     EXPECT_NE(status.message().find("--auto-compaction-"), std::string::npos) << status.message();

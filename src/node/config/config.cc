@@ -68,7 +68,7 @@ Result<HostPort> ParseUrl(std::string_view flag, std::string_view text, const en
 }
 
 bool IsSocketFile(const ClientAddress& address) {
-  return address.at.host.starts_with(env::kSocketFileScheme);
+  return address.host_port.host.starts_with(env::kSocketFileScheme);
 }
 
 // As etcd's flags: separated by commas, socket files among them, which speak no TLS whatever the others do. Nor does
@@ -93,7 +93,7 @@ Result<HostPort> ParsePeerUrl(std::string_view flag, std::string_view text, cons
 
 Result<bool> SwitchOf(const std::string& flag, const std::string& text) {
   if (text.empty()) return false;
-  Result<bool> on = ParseSwitch(text);
+  Result<bool> on = ParseBoolValue(text);
   return on.ok() ? on : FlagError(flag, on.status().message());
 }
 
@@ -164,7 +164,7 @@ Status SetTls(const ServeFlags& flags, ServeConfig* config) {
   config->peer_tls = *std::move(peer);
   RETURN_IF_ERROR(SetAutoTls("auto-tls", flags.auto_tls, &config->etcd_tls));
   RETURN_IF_ERROR(SetAutoTls("peer-auto-tls", flags.peer_auto_tls, &config->peer_tls));
-  const Result<std::string> ciphers = env::ParseCipherSuites(TidyList(flags.cipher_suites));
+  const Result<std::string> ciphers = env::ParseCipherSuites(NormalizeList(flags.cipher_suites));
   if (!ciphers.ok()) return FlagError("cipher-suites", ciphers.status().message());
   config->etcd_tls.ciphers = config->peer_tls.ciphers = *ciphers;
   const bool only_tls13 = flags.tls_min_version == "TLS1.3";
@@ -255,7 +255,7 @@ Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
   const bool none_named = flags.listen_etcd.empty() && admin_flag.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
   Result<std::vector<ClientAddress>> etcd =
-      ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : UnlessClosed(WithoutSpaces(flags.listen_etcd)),
+      ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : UnlessClosed(DropSpaceAddresses(flags.listen_etcd)),
                       config->etcd_tls, mixed);
   if (!etcd.ok()) return etcd.status();
   config->listen_etcd = *std::move(etcd);
@@ -275,7 +275,7 @@ Status SetSpaceAddresses(const ServeFlags& flags, ServeConfig* config) {
         std::tuple("listen-consul", flags.listen_consul, kConsul), std::tuple("listen-dns", flags.listen_dns, kDns)}) {
     const env::TlsOptions tls = wire == kEtcd || wire == kConsul ? config->etcd_tls : env::TlsOptions();
     for (const std::string_view item : SplitList(list)) {
-      const auto [text, space] = AddressAndSpace(item);
+      const auto [text, space] = SplitAddressAndSpace(item);
       if (space.empty()) continue;
       if (space.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string_view::npos) {
         return FlagError(flag, std::string(item) + ": a space's name has small letters, digits and dashes");
@@ -303,10 +303,10 @@ Status SetAdvertised(const ServeFlags& flags, ServeConfig* config) {
     std::erase_if(advertised, IsSocketFile);
   }
   for (const ClientAddress& address : advertised) {
-    if (IsWildcard(address.at.host)) {
+    if (IsWildcard(address.host_port.host)) {
       return FlagError("advertise-etcd", !flags.advertise_etcd.empty()
-                                             ? "nobody can reach the wildcard " + address.at.host
-                                             : "needed, because --listen-etcd is the wildcard " + address.at.host +
+                                             ? "nobody can reach the wildcard " + address.host_port.host
+                                             : "needed, because --listen-etcd is the wildcard " + address.host_port.host +
                                                    ": say the HOST:PORT that clients reach this member at");
     }
     config->advertise_etcd.push_back(address.ToUrl());
@@ -362,7 +362,7 @@ Status SetJoin(const ServeFlags& flags, ServeConfig* config) {
     if (!peer.ok()) return peer.status();
     config->join->push_back(*peer);
     if (equals != std::string_view::npos)
-      config->listed.push_back({{}, std::string(Trim(item.substr(0, equals))), *peer});
+      config->flag_members.push_back({{}, std::string(Trim(item.substr(0, equals))), *peer});
   }
   if (advertised.empty()) advertised = flags.listen_peer;
   if (advertised.empty()) return Status::Ok();
@@ -370,12 +370,12 @@ Status SetJoin(const ServeFlags& flags, ServeConfig* config) {
   if (!peer.ok()) return peer.status();
   if (IsWildcard(peer->host)) return FlagError("advertise-peer", "nobody can reach the wildcard " + peer->host);
   config->advertise_peer = config->listen_peer = *peer;
-  config->advertise_peer_named = !flags.advertise_peer.empty() && peer->port != 0;
+  config->advertise_peer_explicit = !flags.advertise_peer.empty() && peer->port != 0;
   if (flags.listen_peer.empty()) return Status::Ok();
   const Result<HostPort> listen = ParsePeerUrl("listen-peer", flags.listen_peer, *config);
   if (!listen.ok()) return listen.status();
   config->listen_peer = *listen;
-  config->listen_peer_named = true;
+  config->listen_peer_explicit = true;
   return Status::Ok();
 }
 
@@ -388,7 +388,7 @@ Status SetMembers(const ServeFlags& flags, ServeConfig* config) {
   } else {
     Result<std::vector<Member>> members = ParseInitialCluster(flags, *config);
     if (!members.ok()) return members.status();
-    config->listed = config->members = *std::move(members);
+    config->flag_members = config->members = *std::move(members);
   }
   SetIdentities(config);
   // Without itself among them: CheckSelf() says so to a member without data.
@@ -398,8 +398,8 @@ Status SetMembers(const ServeFlags& flags, ServeConfig* config) {
   if (!flags.advertise_peer.empty()) {
     const Result<HostPort> peer = ParsePeerUrl("advertise-peer", flags.advertise_peer, *config);
     if (!peer.ok()) return peer.status();
-    config->advertise_peer_named = !IsWildcard(peer->host) && peer->port != 0;
-    if (config->advertise_peer_named) config->advertise_peer = *peer;
+    config->advertise_peer_explicit = !IsWildcard(peer->host) && peer->port != 0;
+    if (config->advertise_peer_explicit) config->advertise_peer = *peer;
   }
   if (flags.listen_peer.empty()) {
     if (config->members.size() > 1) config->listen_peer = config->advertise_peer;
@@ -408,7 +408,7 @@ Status SetMembers(const ServeFlags& flags, ServeConfig* config) {
   const Result<HostPort> listen = ParsePeerUrl("listen-peer", flags.listen_peer, *config);
   if (!listen.ok()) return listen.status();
   config->listen_peer = *listen;
-  config->listen_peer_named = true;
+  config->listen_peer_explicit = true;
   return Status::Ok();
 }
 
@@ -460,7 +460,7 @@ Status SetReactors(const ServeFlags& flags, ServeConfig* config) {
   if (flags.reactors.empty()) return Status::Ok();
   const Result<int> reactors = ParseNumber("reactors", flags.reactors, 0, kReactorsMax);
   if (!reactors.ok()) return reactors.status();
-  config->reactors = static_cast<std::size_t>(*reactors);
+  config->worker_threads = static_cast<std::size_t>(*reactors);
   return Status::Ok();
 }
 
@@ -494,7 +494,7 @@ Status SetAuth(const ServeFlags& flags, ServeConfig* config) {
   const Result<int> cost = ParseNumber("bcrypt-cost", flags.bcrypt_cost, kBcryptCostMin, kBcryptCostMax);
   if (!cost.ok()) return cost.status();
   config->bcrypt_cost = *cost;
-  config->auth_token = TidyList(flags.auth_token);
+  config->auth_token = NormalizeList(flags.auth_token);
   return Status::Ok();
 }
 
@@ -579,7 +579,7 @@ Result<HostPort> ParseAddress(std::string_view text) {
 }
 
 std::string ClientAddress::ToUrl() const {
-  return (IsSocketFile(*this) ? "" : tls ? "https://" : "http://") + at.ToString();
+  return (IsSocketFile(*this) ? "" : tls ? "https://" : "http://") + host_port.ToString();
 }
 
 bool IsWildcard(const std::string& host) {
@@ -601,14 +601,14 @@ std::string DescribePorts(const ServeConfig& config) {
   };
   std::string open;
   std::string shut;
-  for (const ClientAddress& address : config.listen_etcd) open += ", etcd on " + address.at.ToString();
-  for (const ClientAddress& address : config.listen_metrics) open += ", metrics on " + address.at.ToString();
+  for (const ClientAddress& address : config.listen_etcd) open += ", etcd on " + address.host_port.ToString();
+  for (const ClientAddress& address : config.listen_metrics) open += ", metrics on " + address.host_port.ToString();
   if (config.zookeeper) {
     for (const HostPort& address : config.zookeeper->listen) open += ", ZooKeeper on " + address.ToString();
-    if (const auto& at = config.zookeeper->access.listen_secure) open += ", ZooKeeper with TLS on " + at->ToString();
+    if (const auto& at = config.zookeeper->auth.listen_secure) open += ", ZooKeeper with TLS on " + at->ToString();
   }
   if (config.consul) {
-    for (const ClientAddress& address : config.consul->listen) open += ", Consul on " + address.at.ToString();
+    for (const ClientAddress& address : config.consul->listen) open += ", Consul on " + address.host_port.ToString();
     for (const HostPort& address : config.consul->listen_dns) open += ", DNS on " + address.ToString();
   }
   if (config.listen_etcd.empty() && config.listen_spaces.empty())
@@ -617,7 +617,7 @@ std::string DescribePorts(const ServeConfig& config) {
                                 : shut += closed("admin port", "listen-admin", kDefaultAdmin);
   config.listen_peer.port != 0 ? open += ", peers on " + config.listen_peer.ToString()
                                : shut += "; no port for other members while there are none";
-  return config.etcds_flags ? open : open + shut;
+  return config.uses_etcd_flags ? open : open + shut;
 }
 
 ReplicaId MakeReplicaId(std::string_view name, const HostPort& peer, std::string_view token) {
@@ -667,7 +667,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   config.protocol = *protocol;
   RETURN_IF_ERROR(SetTls(flags, &config));
   RETURN_IF_ERROR(SetZooKeeper(flags, std::move(properties), &config));
-  if (config.zookeeper) RETURN_IF_ERROR(SetQuorumTls(config.zookeeper->access, &config.peer_tls));
+  if (config.zookeeper) RETURN_IF_ERROR(SetQuorumTls(config.zookeeper->auth, &config.peer_tls));
   const Result<std::int64_t> quota = ParseQuota(flags.quota_backend_bytes);
   if (!quota.ok()) return quota.status();
   config.quota_bytes = *quota;
@@ -695,9 +695,9 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
 Result<ServeConfig> Validate(const ServeFlags& flags) {
   ServeFlags whole = flags;
   for (std::string* list : {&whole.listen_zookeeper, &whole.listen_consul, &whole.listen_dns}) {
-    *list = WithoutSpaces(*list);
+    *list = DropSpaceAddresses(*list);
   }
-  Result<zookeeper::Properties> properties = zookeeper::GatherProperties(&whole);
+  Result<zookeeper::Properties> properties = zookeeper::LoadProperties(&whole);
   if (!properties.ok()) return properties.status();
   // This comes after zoo.cfg has filled in its clientPort, so that "none" overrides the file.
   for (std::string* list : {&whole.listen_zookeeper, &whole.listen_consul, &whole.listen_dns}) {

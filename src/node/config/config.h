@@ -36,7 +36,7 @@ Result<HostPort> ParseAddress(std::string_view text);
 
 // Where clients are served, or told to go: a port, or a socket file.
 struct ClientAddress {
-  HostPort at;
+  HostPort host_port;
   bool tls = false;
   std::string ToUrl() const;
   friend bool operator==(const ClientAddress&, const ClientAddress&) = default;
@@ -44,7 +44,7 @@ struct ClientAddress {
 
 struct SpaceAddress {  // it leads to that space and no other
   std::string space;
-  coord::SpacePort::Wire wire = coord::SpacePort::Wire::kEtcd;
+  coord::SpacePort::Wire protocol = coord::SpacePort::Wire::kEtcd;
   ClientAddress address;
 };
 
@@ -143,7 +143,7 @@ enum class FlagKind {
 
 // The parts in which people look for a flag, in the order of help, the example file and docs/configure.md.
 enum class FlagGroup { kMember, kCluster, kClients, kTls, kStorage, kLimits, kLog, kHidden };
-std::string_view TitleOf(FlagGroup group);  // empty: nobody is shown its flags
+std::string_view FlagGroupTitle(FlagGroup group);  // empty: nobody is shown its flags
 
 // The one list of the flags: command line, environment, file, help and docs/configure.md are made from it.
 struct FlagSpec {
@@ -151,8 +151,8 @@ struct FlagSpec {
   std::string ServeFlags::*field;
   FlagKind kind;
   FlagGroup group;
-  std::string_view value;     // what stands for its value: "HOST:PORT"; empty for a switch
-  std::string_view standard;  // what holds when it is not given, as it is typed; empty: nothing, or what `help` says
+  std::string_view value_name;     // what stands for its value: "HOST:PORT"; empty for a switch
+  std::string_view default_value;  // what holds when it is not given, as it is typed; empty: nothing, or what `help` says
   std::string_view unit;      // of a number that stands alone
   std::string_view help;
   bool common = false;  // `serve --help` explains it; the others are for --help-all and the manual page
@@ -162,7 +162,7 @@ const std::vector<FlagSpec>& ServeFlagSpecs();
 // Who writes etcd's name of a flag, or mistypes ours, is told which is meant: "--listen-client-urls is etcd's: here it
 // is
 // --listen-etcd...". `name` may have dashes in front, and what it names in the answer has `dashes`. Empty: no idea.
-std::string FlagMeant(std::string_view name, std::string_view dashes);
+std::string SuggestFlag(std::string_view name, std::string_view dashes);
 
 inline constexpr std::uint64_t kDefaultLogKeepBytes = std::uint64_t{256} << 20;
 inline constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // etcd's
@@ -179,15 +179,15 @@ struct ServeConfig {
   ClusterId cluster;                      // 0 while joining and not yet told
   std::vector<ReplicaId> initial_voters;  // what consensus begins with when the log says nothing; never changes
   std::optional<std::vector<HostPort>> join;  // whom a member without data asks for admission; nothing = it begins one
-  bool returns = false;               // it was set back, and asks until it is admitted (node/directory/set_aside.h)
+  bool rejoining = false;               // it was set back, and asks until it is admitted (node/directory/set_aside.h)
   HostPort advertise_peer;            // where the others reach this member; port 0 = nobody said
   HostPort listen_peer;               // port 0 = none: a lone server
-  bool listen_peer_named = false;     // by --listen-peer: stays when the cluster file names another address
-  bool advertise_peer_named = false;  // by --advertise-peer: the member moves there
-  std::vector<Member> listed;         // names and addresses in --initial-cluster, whatever the directory says
+  bool listen_peer_explicit = false;     // by --listen-peer: stays when the cluster file names another address
+  bool advertise_peer_explicit = false;  // by --advertise-peer: the member moves there
+  std::vector<Member> flag_members;         // names and addresses in --initial-cluster, whatever the directory says
   std::vector<ClientAddress> listen_etcd;         // empty = none
   HostPort listen_admin;                          // port 0 = none
-  bool etcds_flags = false;                       // it was started with those: the log advises none of `quorate serve`
+  bool uses_etcd_flags = false;                       // it was started with those: the log advises none of `quorate serve`
   std::vector<ClientAddress> listen_metrics;      // /metrics and health without the rest of the client port
   std::vector<std::string> advertise_etcd;        // URLs
   env::TlsOptions etcd_tls;                       // of the client port
@@ -198,7 +198,7 @@ struct ServeConfig {
   std::size_t max_request_bytes = 0;
   std::size_t max_txn_operations = 0;
   std::uint32_t max_streams = 0;        // that a client may have open on one connection
-  std::optional<std::size_t> reactors;  // beside home; nothing: as suits the machine
+  std::optional<std::size_t> worker_threads;  // beside home; nothing: as suits the machine
   std::size_t main_thread_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;
   std::uint64_t snapshot_rate_bytes = 0;  // a second, of snapshots sent to other members; 0 = no limit

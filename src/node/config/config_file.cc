@@ -15,8 +15,8 @@
 namespace quorate::server {
 namespace {
 
-Status ErrorAt(const std::string& path, const toml::source_region& where, const std::string& what) {
-  return Status::InvalidArgument(path + ":" + std::to_string(where.begin.line) + ": " + what);
+Status ErrorAt(const std::string& path, const toml::source_region& where, const std::string& message) {
+  return Status::InvalidArgument(path + ":" + std::to_string(where.begin.line) + ": " + message);
 }
 
 const FlagSpec* FindFlag(const std::string& key) {
@@ -25,7 +25,7 @@ const FlagSpec* FindFlag(const std::string& key) {
   return found == specs.end() ? nullptr : &*found;
 }
 
-std::string Number(double number) {
+std::string FormatNumber(double number) {
   std::ostringstream text;
   text.precision(17);
   text << std::fixed << number;
@@ -37,14 +37,14 @@ std::string Number(double number) {
 
 // As the flag would be typed; the parts of an array are those of a list, and so are the keys of a table with their
 // values: initial-cluster = { n1 = "10.0.0.1:2380", n2 = "10.0.0.2:2380" }.
-std::optional<std::string> AsTyped(const toml::node& value) {
+std::optional<std::string> ToFlagValue(const toml::node& value) {
   if (const auto* text = value.as_string()) return text->get();
-  if (const auto* on = value.as_boolean()) return on->get() ? "true" : "false";
+  if (const auto* boolean = value.as_boolean()) return boolean->get() ? "true" : "false";
   if (const auto* number = value.as_integer()) return std::to_string(number->get());
-  if (const auto* number = value.as_floating_point()) return Number(number->get());
+  if (const auto* number = value.as_floating_point()) return FormatNumber(number->get());
   std::string list;
   const auto add = [&list](const std::string& name, const toml::node& part) {
-    const std::optional<std::string> text = part.is_value() ? AsTyped(part) : std::nullopt;
+    const std::optional<std::string> text = part.is_value() ? ToFlagValue(part) : std::nullopt;
     if (text) list.append(list.empty() ? "" : ",").append(name).append(*text);
     return text.has_value();
   };
@@ -54,31 +54,31 @@ std::optional<std::string> AsTyped(const toml::node& value) {
     }
     return list;
   }
-  const toml::table* const named = value.as_table();
-  if (named == nullptr) return std::nullopt;
-  for (const auto& [name, part] : *named) {
+  const toml::table* const entries = value.as_table();
+  if (entries == nullptr) return std::nullopt;
+  for (const auto& [name, part] : *entries) {
     if (!add(std::string(name.str()) + "=", part)) return std::nullopt;
   }
   return list;
 }
 
 // What TOML's own message does not say to people who write name = n1, or memory = 8GiB. Empty: it is something else.
-std::string WantsQuotes(const std::string& text, toml::source_index line) {
+std::string MissingQuotesHint(const std::string& text, toml::source_index line) {
   std::istringstream lines(text);
-  std::string wrong;
-  for (toml::source_index i = 0; i < line; ++i) std::getline(lines, wrong);
-  const std::size_t equals = wrong.find('=');
+  std::string bad_line;
+  for (toml::source_index i = 0; i < line; ++i) std::getline(lines, bad_line);
+  const std::size_t equals = bad_line.find('=');
   if (equals == std::string::npos) return {};
-  const std::string_view value = Trim(std::string_view(wrong).substr(equals + 1, wrong.find(" #") - equals - 1));
+  const std::string_view value = Trim(std::string_view(bad_line).substr(equals + 1, bad_line.find(" #") - equals - 1));
   if (value.empty() || value.find_first_of("\"'[]{}") != std::string_view::npos) return {};
-  return "write the value in quotes: " + std::string(Trim(wrong.substr(0, equals))) + " = \"" + std::string(value) +
+  return "write the value in quotes: " + std::string(Trim(bad_line.substr(0, equals))) + " = \"" + std::string(value) +
          "\"";
 }
 
 Result<std::string> ReadText(const std::string& path) {
   Result<std::string> bytes = env::ReadFileBytes(path);
   if (!bytes.ok()) return Status::InvalidArgument("cannot read " + path + ": " + bytes.status().message());
-  return PlainText(*std::move(bytes), path);
+  return NormalizeText(*std::move(bytes), path);
 }
 
 }  // namespace
@@ -94,20 +94,20 @@ Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& pat
       std::replace(key.begin(), key.end(), '_', '-');
       const FlagSpec* const flag = FindFlag(key);
       if (flag == nullptr) {
-        const std::string meant = FlagMeant(key, "");
+        const std::string suggestion = SuggestFlag(key, "");
         return ErrorAt(path, value.source(),
                        "unknown key \"" + key +
-                           "\": " + (meant.empty() ? "`quorate serve --example-config` shows them all" : meant));
+                           "\": " + (suggestion.empty() ? "`quorate serve --example-config` shows them all" : suggestion));
       }
-      std::optional<std::string> typed;
-      if (!value.is_table() || flag->kind == FlagKind::kList) typed = AsTyped(value);
-      if (!typed) return ErrorAt(path, value.source(), key + " must be a text, a number, true, false or a list");
-      values[key] = *std::move(typed);
+      std::optional<std::string> flag_value;
+      if (!value.is_table() || flag->kind == FlagKind::kList) flag_value = ToFlagValue(value);
+      if (!flag_value) return ErrorAt(path, value.source(), key + " must be a text, a number, true, false or a list");
+      values[key] = *std::move(flag_value);
     }
   } catch (const toml::parse_error& error) {
-    const std::string quotes = WantsQuotes(*text, error.source().begin.line);
-    const std::string what = quotes.empty() ? std::string(error.description()) : quotes;
-    return ErrorAt(path, error.source(), what + (what.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));
+    const std::string hint = MissingQuotesHint(*text, error.source().begin.line);
+    const std::string message = hint.empty() ? std::string(error.description()) : hint;
+    return ErrorAt(path, error.source(), message + (message.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));
   }
   return values;
 }

@@ -186,7 +186,7 @@ const std::vector<FlagSpec>& LogFlags() {
 
 struct EtcdFlag {
   std::string_view name;
-  std::string_view ours;  // empty: there is none
+  std::string_view equivalent;  // empty: there is none
 };
 constexpr EtcdFlag kEtcdFlags[] = {
     {"listen-client-urls", "listen-etcd"},
@@ -234,7 +234,7 @@ const EtcdFlag* FindEtcdFlag(std::string_view name) {
 
 }  // namespace
 
-std::string_view TitleOf(FlagGroup group) {
+std::string_view FlagGroupTitle(FlagGroup group) {
   constexpr std::array<std::string_view, 8> kTitles{"This member", "Cluster", "Clients", "TLS",
                                                     "Storage",     "Limits",  "Log",     ""};
   return kTitles[static_cast<std::size_t>(group)];
@@ -252,19 +252,19 @@ const std::vector<FlagSpec>& ServeFlagSpecs() {
   return specs;
 }
 
-std::string FlagMeant(std::string_view name, std::string_view dashes) {
-  const auto written = [dashes](std::string_view flag) { return std::string(dashes).append(flag); };
+std::string SuggestFlag(std::string_view name, std::string_view dashes) {
+  const auto with_dashes = [dashes](std::string_view flag) { return std::string(dashes).append(flag); };
   while (name.starts_with('-')) name.remove_prefix(1);
   name = name.substr(0, name.find('='));
   if (const EtcdFlag* const flag = FindEtcdFlag(name); flag != nullptr) {
-    return written(name) + " is etcd's" +
-           (flag->ours.empty() ? ", and nothing is like it here" : ": here it is " + written(flag->ours)) +
+    return with_dashes(name) + " is etcd's" +
+           (flag->equivalent.empty() ? ", and nothing is like it here" : ": here it is " + with_dashes(flag->equivalent)) +
            ". `quorate etcd` takes all of etcd's as they are";
   }
   std::vector<std::string_view> known{"config"};
   for (const FlagSpec& spec : ServeFlagSpecs()) known.push_back(spec.name);
-  const std::string_view nearest = Nearest(name, known);
-  return nearest.empty() ? "" : "did you mean " + written(nearest) + "?";
+  const std::string_view nearest = ClosestMatch(name, known);
+  return nearest.empty() ? "" : "did you mean " + with_dashes(nearest) + "?";
 }
 
 }  // namespace quorate::server

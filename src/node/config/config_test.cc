@@ -339,9 +339,9 @@ TEST(FlagSpecTest, WhatHoldsWithoutAFlagMayBeSaidToo) {
   const ServeFlags defaults;
   ServeFlags said;
   for (const FlagSpec& spec : ServeFlagSpecs()) {
-    EXPECT_EQ(spec.kind == FlagKind::kSwitch, spec.value.empty()) << spec.name;
-    EXPECT_TRUE((defaults.*spec.field).empty() || defaults.*spec.field == spec.standard) << spec.name;
-    said.*spec.field = spec.standard;
+    EXPECT_EQ(spec.kind == FlagKind::kSwitch, spec.value_name.empty()) << spec.name;
+    EXPECT_TRUE((defaults.*spec.field).empty() || defaults.*spec.field == spec.default_value) << spec.name;
+    said.*spec.field = spec.default_value;
   }
   const Result<ServeConfig> one = Validate(defaults);
   const Result<ServeConfig> other = Validate(said);
@@ -369,12 +369,12 @@ TEST(FlagSpecTest, TheFeatureLevelIsHeldBackOnRequest) {
 }
 
 TEST(FlagSpecTest, WhoWritesAnotherNameIsToldOurs) {
-  EXPECT_EQ(FlagMeant("-listen-client-urls=http://0.0.0.0:2379", "--"),
+  EXPECT_EQ(SuggestFlag("-listen-client-urls=http://0.0.0.0:2379", "--"),
             "--listen-client-urls is etcd's: here it is --listen-etcd. `quorate etcd` takes all of etcd's as they are");
-  EXPECT_EQ(FlagMeant("--wal-dir", "--"),
+  EXPECT_EQ(SuggestFlag("--wal-dir", "--"),
             "--wal-dir is etcd's, and nothing is like it here. `quorate etcd` takes all of etcd's as they are");
-  EXPECT_EQ(FlagMeant("--data-dri", "--"), "did you mean --data-dir?");
-  EXPECT_EQ(FlagMeant("--colour", "--"), "");
+  EXPECT_EQ(SuggestFlag("--data-dri", "--"), "did you mean --data-dir?");
+  EXPECT_EQ(SuggestFlag("--colour", "--"), "");
 }
 
 TEST_F(ConfigFileTest, AWindowsFileIsReadOrRefusedInWords) {

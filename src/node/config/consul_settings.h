@@ -21,7 +21,7 @@ struct Settings {
   frontend::dns::Settings dns;
   std::vector<net::IpNetwork> check_networks;
 
-  bool opens() const { return !listen.empty() || !listen_dns.empty(); }
+  bool enabled() const { return !listen.empty() || !listen_dns.empty(); }
 };
 
 // INVALID_ARGUMENT names the flag, the key and what is wrong.

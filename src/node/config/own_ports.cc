@@ -11,32 +11,32 @@ namespace quorate::server::spaces {
 namespace {
 
 // With their flags. A lone server has its peer port too, although it opens that only when it gets company.
-std::vector<std::pair<const char*, HostPort>> OwnPortsOf(const ServeConfig& config) {
-  std::vector<std::pair<const char*, HostPort>> own{
+std::vector<std::pair<const char*, HostPort>> ReservedPorts(const ServeConfig& config) {
+  std::vector<std::pair<const char*, HostPort>> reserved{
       {"listen-peer", config.listen_peer.port != 0 ? config.listen_peer : config.advertise_peer},
       {"listen-admin", config.listen_admin}};
-  for (const ClientAddress& address : config.listen_etcd) own.emplace_back("listen-etcd", address.at);
-  for (const ClientAddress& address : config.listen_metrics) own.emplace_back("listen-metrics-urls", address.at);
+  for (const ClientAddress& address : config.listen_etcd) reserved.emplace_back("listen-etcd", address.host_port);
+  for (const ClientAddress& address : config.listen_metrics) reserved.emplace_back("listen-metrics-urls", address.host_port);
   if (config.zookeeper) {
-    for (const HostPort& address : config.zookeeper->listen) own.emplace_back("listen-zookeeper", address);
-    if (const auto& secure = config.zookeeper->access.listen_secure) own.emplace_back("zookeeper", *secure);
+    for (const HostPort& address : config.zookeeper->listen) reserved.emplace_back("listen-zookeeper", address);
+    if (const auto& secure = config.zookeeper->auth.listen_secure) reserved.emplace_back("zookeeper", *secure);
   }
   if (config.consul) {
-    for (const ClientAddress& address : config.consul->listen) own.emplace_back("listen-consul", address.at);
-    for (const HostPort& address : config.consul->listen_dns) own.emplace_back("listen-dns", address);
+    for (const ClientAddress& address : config.consul->listen) reserved.emplace_back("listen-consul", address.host_port);
+    for (const HostPort& address : config.consul->listen_dns) reserved.emplace_back("listen-dns", address);
   }
-  return own;
+  return reserved;
 }
 
 }  // namespace
 
-std::vector<std::string> HostsOf(const ServeConfig& config, const coord::SpacePort& port) {
+std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::SpacePort& port) {
   if (!port.host.empty()) return {port.host};
   std::vector<std::string> hosts;
-  for (const ClientAddress& own : config.listen_etcd) {
-    if (own.at.port == 0) continue;
-    if (IsWildcard(own.at.host)) return {own.at.host};
-    hosts.push_back(own.at.host);
+  for (const ClientAddress& address : config.listen_etcd) {
+    if (address.host_port.port == 0) continue;
+    if (IsWildcard(address.host_port.host)) return {address.host_port.host};
+    hosts.push_back(address.host_port.host);
   }
   if (hosts.empty()) hosts.emplace_back("127.0.0.1");
   return hosts;
@@ -44,18 +44,18 @@ std::vector<std::string> HostsOf(const ServeConfig& config, const coord::SpacePo
 
 bool UsesTls(const ServeConfig& config, const coord::SpacePort& port) {
   using enum coord::SpacePort::Wire;
-  if (port.wire == kZooKeeper) return config.zookeeper != nullptr && config.zookeeper->access.listen_secure;
+  if (port.wire == kZooKeeper) return config.zookeeper != nullptr && config.zookeeper->auth.listen_secure;
   return port.wire != kDns && config.etcd_tls.enabled();
 }
 
-Status CheckNotOwnPorts(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
-  for (const auto& [flag, own] : OwnPortsOf(config)) {
-    const auto overlaps = [&reserved_host = own.host](const std::string& host) {
+Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
+  for (const auto& [flag, reserved] : ReservedPorts(config)) {
+    const auto overlaps = [&reserved_host = reserved.host](const std::string& host) {
       return host == reserved_host || IsWildcard(host) || IsWildcard(reserved_host);
     };
     for (const coord::SpacePort& port : ports) {
-      if (own.port != port.port || std::ranges::none_of(HostsOf(config, port), overlaps)) continue;
-      return Status::InvalidArgument("quorate: node " + config.name + " has port " + std::to_string(own.port) +
+      if (reserved.port != port.port || std::ranges::none_of(ListenHosts(config, port), overlaps)) continue;
+      return Status::InvalidArgument("quorate: node " + config.name + " has port " + std::to_string(reserved.port) +
                                      " for itself (--" + flag + "): choose another");
     }
   }

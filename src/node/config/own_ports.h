@@ -12,12 +12,12 @@
 namespace quorate::server::spaces {
 
 // One without a host opens on those of --listen-etcd.
-std::vector<std::string> HostsOf(const ServeConfig& config, const coord::SpacePort& port);
+std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::SpacePort& port);
 
 // A space's port uses TLS if the node's own port for the same protocol can.
 bool UsesTls(const ServeConfig& config, const coord::SpacePort& port);
 
 // INVALID_ARGUMENT names the flag. What other nodes have, they tell when they fail to open it.
-Status CheckNotOwnPorts(const ServeConfig& config, const std::vector<coord::SpacePort>& ports);
+Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports);
 
 }  // namespace quorate::server::spaces

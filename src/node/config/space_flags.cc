@@ -7,46 +7,46 @@
 namespace quorate::server {
 namespace {
 
-std::string PlainHost(std::string_view host) {
-  std::string plain(host.substr(0, host.find_last_not_of('.') + 1));
-  for (char& c : plain) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return plain;
+std::string NormalizeHost(std::string_view host) {
+  std::string normalized(host.substr(0, host.find_last_not_of('.') + 1));
+  for (char& c : normalized) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return normalized;
 }
 
 }  // namespace
 
-std::pair<std::string_view, std::string_view> AddressAndSpace(std::string_view item) {
+std::pair<std::string_view, std::string_view> SplitAddressAndSpace(std::string_view item) {
   const std::size_t equals = item.rfind('=');
   if (equals == std::string_view::npos || equals + 1 == item.size()) return {item, {}};
   const std::string_view space = Trim(item.substr(equals + 1));
-  const bool of_path = item.starts_with(env::kSocketFileScheme) && space.find_first_of("./") != std::string_view::npos;
-  if (of_path) return {item, {}};
+  const bool part_of_path = item.starts_with(env::kSocketFileScheme) && space.find_first_of("./") != std::string_view::npos;
+  if (part_of_path) return {item, {}};
   return {Trim(item.substr(0, equals)), space};
 }
 
-std::string WithoutSpaces(std::string_view list) {
+std::string DropSpaceAddresses(std::string_view list) {
   std::string rest;
   for (const std::string_view item : SplitList(list)) {
-    if (AddressAndSpace(item).second.empty()) rest.append(rest.empty() ? "" : ",").append(item);
+    if (SplitAddressAndSpace(item).second.empty()) rest.append(rest.empty() ? "" : ",").append(item);
   }
   return rest;
 }
 
 Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config) {
-  const auto wrong = [](const std::string& why) { return Status::InvalidArgument("--space-domain: " + why); };
+  const auto invalid = [](const std::string& reason) { return Status::InvalidArgument("--space-domain: " + reason); };
   for (std::string_view item : SplitList(flags.space_domain)) {
     if (item.starts_with("*.") || item.starts_with('.')) item.remove_prefix(item.find('.') + 1);
-    std::string domain = PlainHost(item);
+    std::string domain = NormalizeHost(item);
     if (domain.empty() || domain.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
-      return wrong(std::string("\"").append(item).append("\" is no domain, like n1.example.com"));
+      return invalid(std::string("\"").append(item).append("\" is no domain, like n1.example.com"));
     }
-    if (!config->etcd_tls.enabled()) return wrong("clients name a server in TLS only: give --cert-file and --key-file");
+    if (!config->etcd_tls.enabled()) return invalid("clients name a server in TLS only: give --cert-file and --key-file");
     config->space_domains.push_back(std::move(domain));
   }
   for (const std::string& url : config->advertise_etcd) {
-    const Result<HostPort> own = ParseAddress(url);
-    if (own.ok() && SpaceOfHost(own->host, config->space_domains)) {
-      return wrong("this member's own name " + own->host + " would choose a space: take that name as the domain");
+    const Result<HostPort> advertised = ParseAddress(url);
+    if (advertised.ok() && SpaceOfHost(advertised->host, config->space_domains)) {
+      return invalid("this member's own name " + advertised->host + " would choose a space: take that name as the domain");
     }
   }
   return Status::Ok();
@@ -54,13 +54,13 @@ Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config) {
 
 std::optional<std::string> SpaceOfHost(std::string_view host, const std::vector<std::string>& domains) {
   if (domains.empty()) return std::nullopt;
-  const std::string name = PlainHost(host);
-  bool below = false;
+  const std::string name = NormalizeHost(host);
+  bool is_subdomain = false;
   for (const std::string& domain : domains) {
     if (name == domain) return std::nullopt;
-    below = below || (name.ends_with(domain) && name[name.size() - domain.size() - 1] == '.');
+    is_subdomain = is_subdomain || (name.ends_with(domain) && name[name.size() - domain.size() - 1] == '.');
   }
-  return below ? std::optional(name.substr(0, name.find('.'))) : std::nullopt;
+  return is_subdomain ? std::optional(name.substr(0, name.find('.'))) : std::nullopt;
 }
 
 }  // namespace quorate::server

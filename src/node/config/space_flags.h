@@ -12,8 +12,8 @@
 namespace quorate::server {
 
 // Of "ADDRESS=SPACE"; the space is empty where none is named.
-std::pair<std::string_view, std::string_view> AddressAndSpace(std::string_view item);
-std::string WithoutSpaces(std::string_view list);  // the items that name none
+std::pair<std::string_view, std::string_view> SplitAddressAndSpace(std::string_view item);
+std::string DropSpaceAddresses(std::string_view list);  // the items that name none
 // REQUIRES the addresses and the TLS of `config`.
 Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config);
 // What a server name of TLS chooses: its first label, if it lies below one of `domains` and is none of them.

@@ -30,37 +30,37 @@ Result<std::string> ReadSmallFile(const std::string& path) {
   if (!file.eof())
     return Status::InvalidArgument("cannot read " + path + ": " + std::generic_category().message(errno));
   bytes.resize(static_cast<std::size_t>(file.gcount()));
-  return PlainText(std::move(bytes), path);
+  return NormalizeText(std::move(bytes), path);
 }
 
-Status Load(const std::string& path, const ServeFlags& flags, Properties* given) {
+Status LoadConfigFile(const std::string& path, const ServeFlags& flags, Properties* properties) {
   const Result<std::string> text = ReadSmallFile(path);
   if (!text.ok()) return Status::InvalidArgument("--zoo-cfg: " + text.status().message());
-  ParseJavaProperties(*text, path, given);
-  given->SetAll(flags.zookeeper, kTypedOrigin);
-  return given->status();
+  ParseJavaProperties(*text, path, properties);
+  properties->SetAll(flags.zookeeper, kCommandLineOrigin);
+  return properties->status();
 }
 
-void FillIn(std::string* flag, std::string value) {
+void SetIfEmpty(std::string* flag, std::string value) {
   if (flag->empty()) *flag = std::move(value);
 }
 
 // A lone server needs none.
-Status FindMyId(const std::string& data_dir, Properties& given) {
-  const ServerLines servers = TakeServerLines(given);
-  if (servers.empty() || given.Take("myid") || !given.status().ok()) return given.status();
+Status FindMyId(const std::string& data_dir, Properties& properties) {
+  const ServerLines servers = TakeServerLines(properties);
+  if (servers.empty() || properties.Take("myid") || !properties.status().ok()) return properties.status();
   const std::string path = data_dir + "/myid";
   const Result<std::string> text = servers.size() == 1 ? std::to_string(servers.begin()->first) : ReadSmallFile(path);
   if (!text.ok()) {
     return Status::InvalidArgument("--zoo-cfg: " + text.status().message() + ". It says which server.N this is");
   }
   const std::string_view lines = Trim(*text);
-  given.Set("myid", lines.substr(0, lines.find('\n')), path);
+  properties.Set("myid", lines.substr(0, lines.find('\n')), path);
   return Status::Ok();
 }
 
 // In containers a server's own line has the wildcard, and the others' files have its host's name.
-std::string OwnPeer(env::HostPort peer, const ServeFlags& flags) {
+std::string OwnPeerAddress(env::HostPort peer, const ServeFlags& flags) {
   if (!flags.advertise_peer.empty()) return flags.advertise_peer;
   std::array<char, HOST_NAME_MAX + 1> name{};
   if (IsAnyHost(peer.host) && ::gethostname(name.data(), HOST_NAME_MAX) == 0) peer.host = name.data();
@@ -68,58 +68,58 @@ std::string OwnPeer(env::HostPort peer, const ServeFlags& flags) {
 }
 
 // The voters begin the cluster. An observer joins it, once their leader has entered it.
-void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& given, ServeFlags* flags) {
-  bool everywhere = false;
-  given.TakeBool("quorumListenOnAllIPs", &everywhere);
+void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& properties, ServeFlags* flags) {
+  bool listen_on_all = false;
+  properties.TakeBool("quorumListenOnAllIPs", &listen_on_all);
   if (!flags->initial_cluster.empty()) return;
   for (const auto& [id, line] : ensemble.servers) {
     if (line.observer && id != myid) continue;
-    const env::HostPort peer = ensemble.PeerOf(line);
-    if (id != myid && IsAnyHost(peer.host)) given.Refuse("server." + std::to_string(id), "nobody can reach a wildcard");
-    flags->initial_cluster += MemberNameOf(id) + "=" + (id == myid ? OwnPeer(peer, *flags) : peer.ToString()) + ",";
+    const env::HostPort peer = ensemble.PeerAddress(line);
+    if (id != myid && IsAnyHost(peer.host)) properties.Refuse("server." + std::to_string(id), "nobody can reach a wildcard");
+    flags->initial_cluster += MemberNameOf(id) + "=" + (id == myid ? OwnPeerAddress(peer, *flags) : peer.ToString()) + ",";
   }
-  const ServerLine& own = ensemble.servers.at(myid);
-  if (own.observer) FillIn(&flags->join, "true");
+  const ServerLine& own_line = ensemble.servers.at(myid);
+  if (own_line.observer) SetIfEmpty(&flags->join, "true");
   if (ensemble.servers.size() == 1 && ensemble.standalone_enabled) return;
-  env::HostPort listen = ensemble.PeerOf(own);
-  if (everywhere) listen.host = listen.host.find(':') == std::string::npos ? kAnyHost : "::";
+  env::HostPort listen = ensemble.PeerAddress(own_line);
+  if (listen_on_all) listen.host = listen.host.find(':') == std::string::npos ? kAnyHost : "::";
   // Otherwise it listens where the member table says, also when the offset is not given any more.
-  if (IsAnyHost(listen.host) || ensemble.servers.size() == 1) FillIn(&flags->listen_peer, listen.ToString());
+  if (IsAnyHost(listen.host) || ensemble.servers.size() == 1) SetIfEmpty(&flags->listen_peer, listen.ToString());
 }
 
-void FillInClientPort(env::HostPort address, Properties& given, ServeFlags* flags) {
+void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags* flags) {
   std::uint64_t port = address.port;
-  given.TakeNumber("clientPort", 0, UINT16_MAX, &port);
-  std::string host = given.Take("clientPortAddress").value_or(address.port == 0 ? kAnyHost : address.host);
+  properties.TakeNumber("clientPort", 0, UINT16_MAX, &port);
+  std::string host = properties.Take("clientPortAddress").value_or(address.port == 0 ? kAnyHost : address.host);
   std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
   if (!flags->listen_zookeeper.empty()) return;
-  if (address.port != 0 && port != address.port && given.all().at("clientPort").origin != kTypedOrigin) {
-    given.Refuse("clientPort", "this server's line says " + address.ToString());
+  if (address.port != 0 && port != address.port && properties.all().at("clientPort").origin != kCommandLineOrigin) {
+    properties.Refuse("clientPort", "this server's line says " + address.ToString());
   }
   if (address.port == 0 || !IsAnyHost(host)) address.host = host;
   address.port = static_cast<std::uint16_t>(port);
   if (port != 0) {
     flags->listen_zookeeper = address.ToString();
-  } else if (!given.all().contains("secureClientPort")) {
-    given.Refuse("clientPort", flags->zoo_cfg + " names no port for clients");
+  } else if (!properties.all().contains("secureClientPort")) {
+    properties.Refuse("clientPort", flags->zoo_cfg + " names no port for clients");
   }
 }
 
 // A server that never had a client leaves snapshot.0. What cannot be listed may hold anything.
-bool HasZooKeeperData(const std::string& folder) {
+bool HasZooKeeperData(const std::string& directory) {
   std::error_code error;
-  for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
-    const std::string name = at->path().filename().string();
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end; it.increment(error)) {
+    const std::string name = it->path().filename().string();
     if (name.starts_with("log.") || (name.starts_with("snapshot.") && !name.starts_with("snapshot.0"))) return true;
   }
   return error == std::errc::permission_denied;
 }
 
-Status CheckNothingIsLeftBehind(Properties& given, const ServeFlags& flags) {
-  if (given.Take("awaitImport") || HasMemberData(flags.data_dir)) return Status::Ok();
+Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
+  if (properties.Take("awaitImport") || HasMemberData(flags.data_dir)) return Status::Ok();
   for (const char* const key : {"dataDir", "dataLogDir"}) {
-    const auto directory = given.all().find(key);
-    if (directory == given.all().end() || !HasZooKeeperData(directory->second.text + "/version-2")) continue;
+    const auto directory = properties.all().find(key);
+    if (directory == properties.all().end() || !HasZooKeeperData(directory->second.text + "/version-2")) continue;
     return Status::FailedPrecondition(
         directory->second.text +
         "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To take it over, start with "
@@ -129,39 +129,39 @@ Status CheckNothingIsLeftBehind(Properties& given, const ServeFlags& flags) {
   return Status::Ok();
 }
 
-Status FillInFlags(Properties& given, ServeFlags* flags) {
-  const std::string data_dir = given.Take("dataDir").value_or(flags->data_dir);
+Status FillInFlags(Properties& properties, ServeFlags* flags) {
+  const std::string data_dir = properties.Take("dataDir").value_or(flags->data_dir);
   if (data_dir.empty()) return Status::InvalidArgument("--zoo-cfg: " + flags->zoo_cfg + " has no dataDir");
-  FillIn(&flags->data_dir, (std::filesystem::path(data_dir) / "quorate").string());
-  RETURN_IF_ERROR(FindMyId(data_dir, given));
-  const EnsembleSettings ensemble = ReadEnsemble(given);
+  SetIfEmpty(&flags->data_dir, (std::filesystem::path(data_dir) / "quorate").string());
+  RETURN_IF_ERROR(FindMyId(data_dir, properties));
+  const EnsembleSettings ensemble = ReadEnsemble(properties);
   const ServerId myid = ensemble.myid.value_or(1);
   const bool listed = ensemble.servers.contains(myid);
-  if (!listed && !ensemble.servers.empty()) given.Refuse("myid", "there is no server." + std::to_string(myid));
-  FillIn(&flags->name, MemberNameOf(myid));
-  if (listed) FillInMembers(ensemble, myid, given, flags);
-  FillInClientPort(listed ? ensemble.servers.at(myid).client : env::HostPort(), given, flags);
-  RETURN_IF_ERROR(given.status());
-  return CheckNothingIsLeftBehind(given, *flags);
+  if (!listed && !ensemble.servers.empty()) properties.Refuse("myid", "there is no server." + std::to_string(myid));
+  SetIfEmpty(&flags->name, MemberNameOf(myid));
+  if (listed) FillInMembers(ensemble, myid, properties, flags);
+  FillInClientPort(listed ? ensemble.servers.at(myid).client : env::HostPort(), properties, flags);
+  RETURN_IF_ERROR(properties.status());
+  return CheckNoUnimportedData(properties, *flags);
 }
 
 }  // namespace
 
-Result<Properties> GatherProperties(ServeFlags* flags) {
-  Properties given;
+Result<Properties> LoadProperties(ServeFlags* flags) {
+  Properties properties;
   if (flags->zoo_cfg.empty()) {
-    given.SetAll(flags->zookeeper, kTypedOrigin);
-    if (!flags->initial_cluster.empty() || TakeServerLines(given).empty()) return given;
+    properties.SetAll(flags->zookeeper, kCommandLineOrigin);
+    if (!flags->initial_cluster.empty() || TakeServerLines(properties).empty()) return properties;
     return Status::InvalidArgument("--zookeeper: server.N alone makes no cluster: give --zoo-cfg or --initial-cluster");
   }
-  given.SetAll(kFileDefaults, flags->zoo_cfg);
-  RETURN_IF_ERROR(Load(flags->zoo_cfg, *flags, &given));
-  if (const auto dynamic = given.all().find("dynamicConfigFile"); dynamic != given.all().end()) {
-    RETURN_IF_ERROR(Load(std::string(dynamic->second.text), *flags, &given));
-    given.Take(dynamic->first);
+  properties.SetAll(kFileDefaults, flags->zoo_cfg);
+  RETURN_IF_ERROR(LoadConfigFile(flags->zoo_cfg, *flags, &properties));
+  if (const auto dynamic = properties.all().find("dynamicConfigFile"); dynamic != properties.all().end()) {
+    RETURN_IF_ERROR(LoadConfigFile(std::string(dynamic->second.text), *flags, &properties));
+    properties.Take(dynamic->first);
   }
-  RETURN_IF_ERROR(FillInFlags(given, flags));
-  return given;
+  RETURN_IF_ERROR(FillInFlags(properties, flags));
+  return properties;
 }
 
 bool HasMemberData(const std::string& data_dir) {

@@ -10,7 +10,7 @@
 namespace quorate::server::zookeeper {
 
 // The keys of the files, if there are any, with those of --zookeeper over them. Fills in flags that are empty.
-Result<Properties> GatherProperties(ServeFlags* flags);
+Result<Properties> LoadProperties(ServeFlags* flags);
 // Whether a member has started in it before.
 bool HasMemberData(const std::string& data_dir);
 

@@ -9,6 +9,6 @@
 namespace quorate::server::etcd_file {
 
 // Several lines; the first is a sentence of its own.
-std::string AdviceOnDirectory(const ServeConfig& config);
+std::string MigrationAdvice(const ServeConfig& config);
 
 }  // namespace quorate::server::etcd_file

@@ -190,7 +190,7 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   DataDirectory directory(disk);
   directory.path_ = config->data_dir;
   if (HoldsFiles(disk, kEtcdName) && !disk.Exists(kClusterName)) {  // not even a lock is written there
-    return Status::FailedPrecondition(etcd_file::AdviceOnDirectory(*config));
+    return Status::FailedPrecondition(etcd_file::MigrationAdvice(*config));
   }
   RETURN_IF_ERROR(disk.Lock("lock"));
   RETURN_IF_ERROR(FinishRecovery(disk).status());
@@ -198,7 +198,7 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
     RETURN_IF_ERROR(directory.Load(config));
     return directory;
   }
-  const Result<std::optional<std::string>> set_back = FinishSetAside(disk, kClusterName);
+  const Result<std::optional<std::string>> set_back = FinishArchive(disk, kClusterName);
   if (!set_back.ok()) return set_back.status();
   if (*set_back) RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
   RETURN_IF_ERROR(directory.CheckNew());
@@ -240,15 +240,15 @@ Status DataDirectory::Load(ServeConfig* config) {
   if (!config->join && named && (config->cluster != cluster_.cluster || config->self != cluster_.self)) {
     LogInfo("the flags name other members than " + path_ + " was made for, and are ignored");
   }
-  if (!config->advertise_peer_named) config->advertise_peer = self->peer;
-  for (const Member& listed : config->listed) {
-    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_named) continue;
+  if (!config->advertise_peer_explicit) config->advertise_peer = self->peer;
+  for (const Member& listed : config->flag_members) {
+    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_explicit) continue;
     LogInfo("member " + config->name + " stays at " + self->peer.ToString() +
             "; if it has moved, say --advertise-peer " + listed.peer.ToString());
   }
   // One that was recovered is alone, and must be there for the former members to hear of it.
-  const bool called = cluster_.members.size() > 1 || !SupersededBy(cluster_.token).empty();
-  if (called && !config->listen_peer_named) config->listen_peer = config->advertise_peer;
+  const bool called = cluster_.members.size() > 1 || !SupersededClusters(cluster_.token).empty();
+  if (called && !config->listen_peer_explicit) config->listen_peer = config->advertise_peer;
   config->join.reset();
   config->cluster = cluster_.cluster;
   config->self = cluster_.self;
@@ -297,17 +297,17 @@ Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* conf
   for (const Member& member : file->members) {
     if (member.id != file->self) {
       config->join->push_back(member.peer);
-    } else if (!config->advertise_peer_named) {
+    } else if (!config->advertise_peer_explicit) {
       config->advertise_peer = member.peer;
     }
   }
-  for (const Member& listed : config->listed) {
+  for (const Member& listed : config->flag_members) {
     const bool known = std::find(config->join->begin(), config->join->end(), listed.peer) != config->join->end();
     if (!known && listed.name != config->name) config->join->push_back(listed.peer);
   }
-  if (!config->listen_peer_named) config->listen_peer = config->advertise_peer;
+  if (!config->listen_peer_explicit) config->listen_peer = config->advertise_peer;
   config->token = file->token;
-  config->returns = true;
+  config->rejoining = true;
   LogWarn("member " + config->name + " returns under a new id. What its data directory held is in " + path_ + "/" +
           folder + ", and of no use to the cluster: delete it when you do not need it");
   return Status::Ok();
@@ -339,7 +339,7 @@ void DataDirectory::KeepLives(const env::KnownPeers& peers) {
 }
 
 Result<std::string> DataDirectory::Disown() {
-  return BeginSetAside(*disk_, kClusterName);
+  return BeginArchive(*disk_, kClusterName);
 }
 
 Status DataDirectory::RememberPeer(ReplicaId peer, std::uint64_t directory) {

@@ -82,9 +82,9 @@ TEST(DataDirectory, EachStepOfAFirstStartMayFailAndTheNextOneGoesOn) {
       Result<DataDirectory> directory = DataDirectory::Open(disk, random, &config, {});
       return directory.ok() ? directory->LogOpened(/*fresh=*/true) : directory.status();
     };
-    for (const std::uint64_t which : {1, 2}) {  // the file is written once more when there is a log
-      disk.FailOperation(step, which, Status::Unavailable("input/output error"));
-      EXPECT_EQ(start().message(), "input/output error") << static_cast<int>(step) << " " << which;
+    for (const std::uint64_t occurrence : {1, 2}) {  // the file is written once more when there is a log
+      disk.FailOperation(step, occurrence, Status::Unavailable("input/output error"));
+      EXPECT_EQ(start().message(), "input/output error") << static_cast<int>(step) << " " << occurrence;
       disk.Crash(env::Survival::kNothing);
     }
     EXPECT_TRUE(start().ok()) << static_cast<int>(step);
@@ -111,8 +111,8 @@ TEST(DataDirectory, AMemberThatWasSetBackAsksForAdmissionAnew) {
   const Result<std::string> folder = DataDirectory::Open(disk, random, &config, {})->Disown();
   ASSERT_TRUE(folder.ok()) << folder.status().message();
   int join_requests = 0;
-  const Status status = DataDirectory::Open(disk, random, &config, [&](ServeConfig* returning) {
-                          join_requests += returning->returns ? 1 : 0;
+  const Status status = DataDirectory::Open(disk, random, &config, [&](ServeConfig* join_config) {
+                          join_requests += join_config->rejoining ? 1 : 0;
                           return Status::Ok();
                         }).status();
   EXPECT_TRUE(status.ok()) << status.message();
@@ -130,7 +130,7 @@ TEST(DataDirectory, WhatAMemberKnewBeforeItWasSetBackMayFailToBeRead) {
   ASSERT_TRUE(folder.ok()) << folder.status().message();
   const auto start = [&] { return DataDirectory::Open(disk, random, &config, [](auto*) { return Status::Ok(); }); };
   for (const env::DiskCall call : {env::DiskCall::kOpen, env::DiskCall::kRead}) {
-    faults.Fail(call, EIO, env::DiskFaults::kForEver, *folder + "/cluster");
+    faults.Fail(call, EIO, env::DiskFaults::kForever, *folder + "/cluster");
     EXPECT_NE(start().status().message().find("Input/output error"), std::string::npos) << start().status().message();
   }
   faults.Heal();
@@ -152,16 +152,16 @@ TEST(DataDirectory, TwoMembersDoNotShareOne) {
 
 TEST(DataDirectory, TheAdviceOnAnEtcdsNamesPortsThatThereAre) {
   env::OsRandom random;
-  for (const auto& [theirs, ours] : {std::pair("2379", "12379"), std::pair("65000", "55000")}) {
+  for (const auto& [etcd_port, suggested_port] : {std::pair("2379", "12379"), std::pair("65000", "55000")}) {
     env::ManualExecutor executor;
     env::MemoryDisk disk(executor, 1);
     ASSERT_TRUE(disk.CreateDirectory("member").ok() && disk.CreateDirectory("member/snap").ok());
     ASSERT_TRUE(disk.Create("member/snap/db").ok());
     ServeFlags flags;
-    flags.listen_etcd = std::string("127.0.0.1:") + theirs;
+    flags.listen_etcd = std::string("127.0.0.1:") + etcd_port;
     ServeConfig config = *Validate(flags);
     const std::string message = DataDirectory::Open(disk, random, &config, {}).status().message();
-    EXPECT_NE(message.find(std::string("--to 127.0.0.1:") + ours), std::string::npos) << message;
+    EXPECT_NE(message.find(std::string("--to 127.0.0.1:") + suggested_port), std::string::npos) << message;
   }
 }
 

@@ -14,11 +14,11 @@ std::string RestoredToken(std::string token, std::string_view digest) {
   return token.append(kRestored).append(digest);
 }
 
-std::string RecoveredToken(std::string token, ClusterId given_up) {
-  return token.append(kSupersedes).append(std::to_string(given_up.value));
+std::string RecoveredToken(std::string token, ClusterId superseded) {
+  return token.append(kSupersedes).append(std::to_string(superseded.value));
 }
 
-std::set<ClusterId> SupersededBy(std::string_view token) {
+std::set<ClusterId> SupersededClusters(std::string_view token) {
   std::set<ClusterId> clusters;
   for (std::size_t at = token.find(kSupersedes); at != std::string_view::npos; at = token.find(kSupersedes, at)) {
     at += kSupersedes.size();
@@ -29,7 +29,7 @@ std::set<ClusterId> SupersededBy(std::string_view token) {
   return clusters;
 }
 
-bool ComesFrom(std::string_view token, std::string_view origin) {
+bool TokenDerivesFrom(std::string_view token, std::string_view origin) {
   if (!token.starts_with(origin)) return false;
   token.remove_prefix(origin.size());
   return token.empty() || token.starts_with(kRestored) || token.starts_with(kSupersedes);

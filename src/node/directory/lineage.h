@@ -13,9 +13,9 @@
 namespace quorate::server {
 
 std::string RestoredToken(std::string token, std::string_view digest);
-std::string RecoveredToken(std::string token, ClusterId given_up);
-std::set<ClusterId> SupersededBy(std::string_view token);
+std::string RecoveredToken(std::string token, ClusterId superseded);
+std::set<ClusterId> SupersededClusters(std::string_view token);
 // Whether it is `origin`, or was made from that.
-bool ComesFrom(std::string_view token, std::string_view origin);
+bool TokenDerivesFrom(std::string_view token, std::string_view origin);
 
 }  // namespace quorate::server

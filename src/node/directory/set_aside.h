@@ -16,10 +16,10 @@
 namespace quorate::server {
 
 // Marks it; the name of the folder. Nothing else is moved: the log and the keyspace are still open.
-Result<std::string> BeginSetAside(env::Disk& disk, const std::string& cluster_file);
+Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_file);
 // REQUIRES that DIR has no file "cluster". Empty: it never was set back. Otherwise the rest is moved, and the folder's
 // name is the answer.
-Result<std::optional<std::string>> FinishSetAside(env::Disk& disk, const std::string& cluster_file);
+Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file);
 
 // `quorate recover` makes a whole data directory under this name, which is its durable mark.
 inline constexpr char kRecoveryFolder[] = "recovery";

@@ -18,13 +18,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-class SetAsideTest : public ::testing::Test {
+class DataArchiveTest : public ::testing::Test {
  protected:
-  SetAsideTest() {
+  DataArchiveTest() {
     EXPECT_NE(::mkdtemp(root_.data()), nullptr);
     disk_ = env::PosixDisk::Open(root_, executor_).value();
   }
-  ~SetAsideTest() override {
+  ~DataArchiveTest() override {
     disk_.reset();
     fs::remove_all(root_);
   }
@@ -33,51 +33,51 @@ class SetAsideTest : public ::testing::Test {
     fs::create_directories(fs::path(root_) / "wal");
     fs::create_directories(fs::path(root_) / "lost+found");
   }
-  bool Has(const std::string& path) const { return fs::exists(fs::path(root_) / path); }
+  bool Exists(const std::string& path) const { return fs::exists(fs::path(root_) / path); }
 
   std::string root_ = (fs::path(testing::TempDir()) / "set-aside-XXXXXX").string();
   env::QueueExecutor executor_;
   std::unique_ptr<env::PosixDisk> disk_;
 };
 
-TEST_F(SetAsideTest, ADirectoryThatNeverWasSetBackIsLeftAlone) {
+TEST_F(DataArchiveTest, ADirectoryThatNeverWasSetBackIsLeftAlone) {
   MakeMember();
   fs::remove(fs::path(root_) / "cluster");
-  const auto finished = FinishSetAside(*disk_, "cluster");
+  const auto finished = FinishArchive(*disk_, "cluster");
   ASSERT_TRUE(finished.ok()) << finished.status().message();
   EXPECT_FALSE(finished->has_value());
-  EXPECT_TRUE(Has("wal"));
+  EXPECT_TRUE(Exists("wal"));
 }
 
-TEST_F(SetAsideTest, TheMarkComesFirstAndTheRestFollowsAtTheNextStart) {
+TEST_F(DataArchiveTest, TheMarkComesFirstAndTheRestFollowsAtTheNextStart) {
   MakeMember();
-  const auto begun = BeginSetAside(*disk_, "cluster");
-  ASSERT_TRUE(begun.ok()) << begun.status().message();
-  EXPECT_EQ(*begun, "set-back-1");
-  EXPECT_FALSE(Has("cluster"));
-  EXPECT_TRUE(Has("wal"));
+  const auto archive = BeginArchive(*disk_, "cluster");
+  ASSERT_TRUE(archive.ok()) << archive.status().message();
+  EXPECT_EQ(*archive, "set-back-1");
+  EXPECT_FALSE(Exists("cluster"));
+  EXPECT_TRUE(Exists("wal"));
   for (int start = 0; start < 2; ++start) {  // the first may be cut short anywhere
-    const auto finished = FinishSetAside(*disk_, "cluster");
+    const auto finished = FinishArchive(*disk_, "cluster");
     ASSERT_TRUE(finished.ok()) << finished.status().message();
     EXPECT_EQ(*finished, "set-back-1");
     for (const char* name : {"set-back-1/cluster", "set-back-1/peers", "set-back-1/wal", "lock", "lost+found"}) {
-      EXPECT_TRUE(Has(name)) << name;
+      EXPECT_TRUE(Exists(name)) << name;
     }
-    EXPECT_FALSE(Has("wal"));
+    EXPECT_FALSE(Exists("wal"));
   }
 }
 
-TEST_F(SetAsideTest, ItMayHappenAgain) {
+TEST_F(DataArchiveTest, ItMayHappenAgain) {
   for (const char* folder : {"set-back-1", "set-back-2"}) {
     MakeMember();
-    EXPECT_EQ(BeginSetAside(*disk_, "cluster").value(), folder);
-    EXPECT_EQ(FinishSetAside(*disk_, "cluster").value(), folder);
+    EXPECT_EQ(BeginArchive(*disk_, "cluster").value(), folder);
+    EXPECT_EQ(FinishArchive(*disk_, "cluster").value(), folder);
   }
-  EXPECT_TRUE(Has("set-back-1/wal"));
-  EXPECT_TRUE(Has("set-back-2/wal"));
+  EXPECT_TRUE(Exists("set-back-1/wal"));
+  EXPECT_TRUE(Exists("set-back-2/wal"));
 }
 
-TEST_F(SetAsideTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
+TEST_F(DataArchiveTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
   const std::vector<std::pair<std::string, std::string>> steps = {{"cluster", "recovery/cluster"},
                                                                   {"peers", "recovery/peers"},
                                                                   {"wal", "recovery/wal"},
@@ -95,7 +95,7 @@ TEST_F(SetAsideTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
     const std::string backup_folder = "before-recovery-" + std::to_string(done + 1);
     EXPECT_EQ(FinishRecovery(*disk_).value(), backup_folder);
     EXPECT_EQ(fs::file_size(fs::path(root_) / "cluster"), 3u);
-    EXPECT_TRUE(Has("wal/recovered") && !Has("peers") && Has(backup_folder + "/cluster") && Has(backup_folder + "/wal")) << done;
+    EXPECT_TRUE(Exists("wal/recovered") && !Exists("peers") && Exists(backup_folder + "/cluster") && Exists(backup_folder + "/wal")) << done;
   }
 }
 

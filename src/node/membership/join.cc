@@ -204,7 +204,7 @@ class Newcomer {
         Accept(*std::move(heard.welcome), &config_);
         return Status::Ok();
       }
-      const bool waits = config_.returns || heard.replacing || (heard.unknown && waits_to_be_added);
+      const bool waits = config_.rejoining || heard.replacing || (heard.unknown && waits_to_be_added);
       if (!heard.refusal.empty() && !waits && ++refusals >= kRefusalRounds) {
         return Status::FailedPrecondition("--join: " + heard.refusal);
       }

@@ -20,23 +20,23 @@ namespace quorate::server {
 
 class JoinHandler {
  public:
-  struct Peers {
-    std::function<bool(ReplicaId)> linked;  // now
-    std::function<bool(ReplicaId)> met;     // ever, by this member or by one that told it
+  struct PeerHooks {
+    std::function<bool(ReplicaId)> is_linked;  // now
+    std::function<bool(ReplicaId)> was_ever_seen;     // ever, by this member or by one that told it
   };
-  JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, Peers peers);
+  JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers);
 
-  std::string HandleRequest(std::string_view question);  // empty: this member cannot say now
+  std::string HandleRequest(std::string_view encoded);  // empty: this member cannot say now
 
  private:
-  JoinHost Known(const JoinRequest& asking) const;
-  Standing OfFounder(const Claim& claim) const;
-  Standing ReplaceLostMember(const JoinRequest& who);
+  JoinHost MakeJoinHost(const JoinRequest& request) const;
+  Standing HandleFounderClaim(const Claim& claim) const;
+  Standing ReplaceLostMember(const JoinRequest& request);
 
   const ServeConfig& config_;
   host::GroupHost& host_;
   MemberReplacer& replacer_;
-  const Peers peers_;
+  const PeerHooks peers_;
 };
 
 }  // namespace quorate::server

@@ -8,33 +8,33 @@
 
 namespace quorate::server {
 
-std::map<ReplicaId, HostPort> OtherAddresses(const ServeConfig& config) {
-  std::map<ReplicaId, HostPort> others;
+std::map<ReplicaId, HostPort> AlternatePeerAddresses(const ServeConfig& config) {
+  std::map<ReplicaId, HostPort> addresses;
   for (const Member& member : config.members) {
-    for (const Member& listed : config.listed) {
-      if (listed.name == member.name && listed.peer != member.peer) others[member.id] = listed.peer;
+    for (const Member& listed : config.flag_members) {
+      if (listed.name == member.name && listed.peer != member.peer) addresses[member.id] = listed.peer;
     }
   }
-  return others;
+  return addresses;
 }
 
-void Relocation::Tick() {
-  if (done_ || proposing_ || !host_.catch_up_state().now() || host_.machine().feature_level() < coord::kMembersLevel) return;
+void PeerUrlUpdater::Tick() {
+  if (done_ || proposing_ || !host_.catch_up_state().caught_up() || host_.machine().feature_level() < coord::kMembersLevel) return;
   const std::vector<coord::MemberInfo> members = host_.machine().members();
-  if (std::none_of(members.begin(), members.end(), [this](const auto& one) { return one.id == config_.self; })) return;
-  const auto holder = [&members](const std::string& url) {
+  if (std::none_of(members.begin(), members.end(), [this](const auto& info) { return info.id == config_.self; })) return;
+  const auto owner_of = [&members](const std::string& url) {
     for (const coord::MemberInfo& member : members) {
       if (std::find(member.peer_urls.begin(), member.peer_urls.end(), url) != member.peer_urls.end()) return member.id;
     }
     return ReplicaId();
   };
   std::string url = PeerUrl(config_, config_.advertise_peer);
-  done_ = holder(url) == config_.self;
+  done_ = owner_of(url) == config_.self;
   if (done_) return;
   // The table gives no URL to two, so members that have swapped addresses would wait for each other. Another spelling
   // of the new one lets go of the old one.
-  if (holder(url)) url += '/';
-  if (holder(url)) return;
+  if (owner_of(url)) url += '/';
+  if (owner_of(url)) return;
   proposing_ = true;
   coord::RequestContext context;
   context.who = coord::ServerIdentity();

@@ -14,12 +14,12 @@
 namespace quorate::server {
 
 // Of the members whom --initial-cluster has elsewhere than the data directory.
-std::map<ReplicaId, HostPort> OtherAddresses(const ServeConfig& config);
+std::map<ReplicaId, HostPort> AlternatePeerAddresses(const ServeConfig& config);
 
-class Relocation {
+class PeerUrlUpdater {
  public:
-  Relocation(const ServeConfig& config, host::GroupHost& host)
-      : config_(config), host_(host), done_(!config.advertise_peer_named) {}
+  PeerUrlUpdater(const ServeConfig& config, host::GroupHost& host)
+      : config_(config), host_(host), done_(!config.advertise_peer_explicit) {}
 
   void Tick();  // about every 100 ms
 

@@ -19,20 +19,20 @@ namespace quorate::server {
 
 class MemberReplacer {
  public:
-  MemberReplacer(const env::PeerMemory& memory, coord::Machine& machine, replica::Group& group, env::Random& random);
+  MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group, env::Random& random);
 
   void Tick(std::uint64_t now_ns);  // about every 100 ms
   // Proposes a new member in its place, unless such a proposal is under way. `why` is for the log: "was set back".
-  void Replace(const coord::MemberInfo& old, const std::string& why);
+  void Replace(const coord::MemberInfo& old, const std::string& reason);
   // For `quorate status`, a line for each.
   std::vector<std::string> Problems() const;
 
  private:
-  std::vector<coord::MemberInfo> Find() const;
+  std::vector<coord::MemberInfo> RolledBackMembers() const;
   std::string Describe(const coord::MemberInfo& member) const;
   bool HasLeader() const { return group_.leadership().leader.has_value(); }
 
-  const env::PeerMemory& memory_;
+  const env::IncarnationTracker& memory_;
   coord::Machine& machine_;
   replica::Group& group_;
   env::Random& random_;

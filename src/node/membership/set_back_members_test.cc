@@ -19,10 +19,10 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-constexpr ReplicaId kForgetful(3);
+constexpr ReplicaId kRolledBackMember(3);
 
-struct Watching {
-  explicit Watching(TestMember& one) : member(one) {}
+struct ReplacerFixture {
+  explicit ReplacerFixture(TestMember& test_member) : member(test_member) {}
   // The entries that a tick, and another before the first one's proposal is decided, have led to.
   std::uint64_t Tick(std::uint64_t now_ns = kSecond) {
     const LogIndex before = member.machine->applied();
@@ -33,46 +33,46 @@ struct Watching {
   }
   TestMember& member;
   env::OsRandom random;
-  env::PeerMemory memory;
+  env::IncarnationTracker memory;
   MemberReplacer replacer{memory, *member.machine, member.group, random};
 };
 
 TEST(SetBackMembersTest, ItIsReplacedOnceByANewMemberAtItsAddress) {
   TestMember member;
-  Watching watching(member);
-  EXPECT_EQ(watching.Tick(), 0u);
-  EXPECT_THAT(watching.replacer.Problems(), IsEmpty());
-  watching.memory.Condemn(kForgetful);
-  EXPECT_THAT(watching.replacer.Problems(), ElementsAre(HasSubstr("returns under a new one by itself")));
+  ReplacerFixture fixture(member);
+  EXPECT_EQ(fixture.Tick(), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
+  fixture.memory.MarkRolledBack(kRolledBackMember);
+  EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("returns under a new one by itself")));
   const std::vector<std::string> address = member.machine->members().back().peer_urls;
   member.group.fate = replica::Fate::kTimedOut;
-  EXPECT_EQ(watching.Tick(), 0u);
+  EXPECT_EQ(fixture.Tick(), 0u);
   member.group.fate = replica::Fate::kApplied;
-  EXPECT_EQ(watching.Tick(), 1u) << "what failed is tried again, and once is enough";
-  std::size_t there = 0;
-  for (const coord::MemberInfo& now : member.machine->members()) {
-    EXPECT_NE(now.id, kForgetful);
-    there += now.peer_urls == address ? 1 : 0;
+  EXPECT_EQ(fixture.Tick(), 1u) << "what failed is tried again, and once is enough";
+  std::size_t at_address = 0;
+  for (const coord::MemberInfo& info : member.machine->members()) {
+    EXPECT_NE(info.id, kRolledBackMember);
+    at_address += info.peer_urls == address ? 1 : 0;
   }
-  EXPECT_EQ(there, 1u);
+  EXPECT_EQ(at_address, 1u);
   EXPECT_EQ(member.machine->members().size(), 3u);
-  EXPECT_EQ(watching.Tick(), 0u);
-  EXPECT_THAT(watching.replacer.Problems(), IsEmpty());
+  EXPECT_EQ(fixture.Tick(), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
 }
 
 TEST(SetBackMembersTest, WithoutALeaderOrATableNothingIsDecidedAndThePersonIsTold) {
   TestMember member;
-  Watching watching(member);
-  watching.memory.Condemn(kForgetful);
-  member.group.now.leadership.leader.reset();
-  for (const std::uint64_t second : {1, 3, 7, 100}) EXPECT_EQ(watching.Tick(second * kSecond), 0u);
-  EXPECT_THAT(watching.replacer.Problems(), ElementsAre(HasSubstr("no majority without it")));
+  ReplacerFixture fixture(member);
+  fixture.memory.MarkRolledBack(kRolledBackMember);
+  member.group.current_status.leadership.leader.reset();
+  for (const std::uint64_t second : {1, 3, 7, 100}) EXPECT_EQ(fixture.Tick(second * kSecond), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("no majority without it")));
 
-  TestMember old(coord::kFeatureLevelMin);
-  old.group.Execute(coord::EncodeCommand({{}, coord::PublishMember{kForgetful, "n3", {"http://h3:2380"}, {}}}));
-  Watching before(old);
-  before.memory.Condemn(kForgetful);
-  EXPECT_EQ(before.Tick(), 0u);
+  TestMember old_member(coord::kFeatureLevelMin);
+  old_member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kRolledBackMember, "n3", {"http://h3:2380"}, {}}}));
+  ReplacerFixture old_fixture(old_member);
+  old_fixture.memory.MarkRolledBack(kRolledBackMember);
+  EXPECT_EQ(old_fixture.Tick(), 0u);
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kDefaultWorkersMax = 6;  // more would wait for it, unless clients mostly shake hands
 
-std::optional<std::size_t> QuotaIn(const std::string& folder) {
+std::optional<std::size_t> ReadCgroupQuota(const std::string& folder) {
   std::int64_t quota = 0;  // none is "max" or -1
   std::int64_t period = 0;
   if (!(std::ifstream(folder + "/cpu.max") >> quota >> period)) {
@@ -26,7 +26,7 @@ std::optional<std::size_t> QuotaIn(const std::string& folder) {
 }  // namespace
 
 std::optional<std::size_t> QuotaCores(const std::string& root) {
-  std::optional<std::size_t> least;
+  std::optional<std::size_t> min_quota;
   std::ifstream groups(root + "/proc/self/cgroup");
   std::string number;
   std::string controllers;
@@ -38,11 +38,11 @@ std::optional<std::size_t> QuotaCores(const std::string& root) {
     // Up to the mount itself, which in a container is the container's group, whatever the path says.
     for (path += '/'; path.find('/') != std::string::npos;) {
       path.resize(path.rfind('/'));
-      const std::optional<std::size_t> quota = QuotaIn(mount + path);
-      if (quota) least = std::min(*quota, least.value_or(*quota));
+      const std::optional<std::size_t> quota = ReadCgroupQuota(mount + path);
+      if (quota) min_quota = std::min(*quota, min_quota.value_or(*quota));
     }
   }
-  return least;
+  return min_quota;
 }
 
 std::size_t UsableCores() {
@@ -53,7 +53,7 @@ std::size_t UsableCores() {
 }
 
 // Two cores are taken by home, and by the threads of log and keyspace.
-std::size_t ReactorsFor(std::size_t cores) {
+std::size_t WorkerThreadsFor(std::size_t cores) {
   return cores <= 2 ? 0 : std::min(cores - 1, kDefaultWorkersMax);
 }
 

@@ -15,6 +15,6 @@ std::optional<std::size_t> QuotaCores(const std::string& root = "");
 // By affinity and quota; at least one.
 std::size_t UsableCores();
 // Beside the home reactor.
-std::size_t ReactorsFor(std::size_t cores);
+std::size_t WorkerThreadsFor(std::size_t cores);
 
 }  // namespace quorate::server

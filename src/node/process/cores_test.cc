@@ -49,9 +49,9 @@ TEST_F(CoresTest, AffinityCounts) {
 }
 
 TEST_F(CoresTest, TwoCoresGetNoEdgeAndManyNoMoreThanHomeFeeds) {
-  EXPECT_EQ(ReactorsFor(2), 0u);
-  EXPECT_EQ(ReactorsFor(4), 3u);
-  EXPECT_EQ(ReactorsFor(128), 6u);
+  EXPECT_EQ(WorkerThreadsFor(2), 0u);
+  EXPECT_EQ(WorkerThreadsFor(4), 3u);
+  EXPECT_EQ(WorkerThreadsFor(128), 6u);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 
 namespace quorate::server {
 
-void ActAsFirstProcess() {
+void SetUpSignalsIfPid1() {
   if (getpid() != 1) return;
   // Orphans of `docker exec` become its children: the kernel takes them away as soon as they end.
   std::signal(SIGCHLD, SIG_IGN);

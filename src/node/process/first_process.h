@@ -5,6 +5,6 @@
 
 namespace quorate::server {
 
-void ActAsFirstProcess();
+void SetUpSignalsIfPid1();
 
 }  // namespace quorate::server

@@ -18,8 +18,8 @@
 namespace quorate::server {
 namespace {
 
-constexpr auto kMoreTimeEvery = std::chrono::seconds(5);
-constexpr std::string_view kMoreTime = "EXTEND_TIMEOUT_USEC=30000000";
+constexpr auto kExtendInterval = std::chrono::seconds(5);
+constexpr std::string_view kExtendTimeoutMessage = "EXTEND_TIMEOUT_USEC=30000000";
 
 // Gone from the environment afterwards.
 std::string ConsumeEnvVariable(const char* name) {
@@ -56,64 +56,64 @@ int Connect(const std::string& name) {
 ServiceManager::ServiceManager() {
   const std::string name = ConsumeEnvVariable("NOTIFY_SOCKET");
   const std::optional<std::uint64_t> watchdog_us = ReadNumber(ConsumeEnvVariable("WATCHDOG_USEC"));
-  const std::string watched = ConsumeEnvVariable("WATCHDOG_PID");
+  const std::string watchdog_pid = ConsumeEnvVariable("WATCHDOG_PID");
   if (name.empty()) return;
   socket_ = Connect(name);
-  if (!listens()) LogWarn("NOTIFY_SOCKET names no socket that can be reached: " + name);
-  if (watched.empty() || watched == std::to_string(::getpid())) watchdog_ns_ = watchdog_us.value_or(0) * 1000;
+  if (!connected()) LogWarn("NOTIFY_SOCKET names no socket that can be reached: " + name);
+  if (watchdog_pid.empty() || watchdog_pid == std::to_string(::getpid())) watchdog_ns_ = watchdog_us.value_or(0) * 1000;
 }
 
 ServiceManager::~ServiceManager() {
-  if (listens()) ::close(socket_);
+  if (connected()) ::close(socket_);
 }
 
 bool ServiceManager::Send(std::string_view lines) const {
-  return !listens() || ::send(socket_, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
+  return !connected() || ::send(socket_, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
 }
 
 void ServiceManager::NotifyStatus(const std::string& status) {
-  if (!listens() || stopping_ || (status == status_ && !ready_untold_)) return;
+  if (!connected() || stopping_ || (status == status_ && !ready_pending_)) return;
   std::string line = status;
   std::replace(line.begin(), line.end(), '\n', ' ');
-  if (!Send((ready_untold_ ? "READY=1\nSTATUS=" : "STATUS=") + line)) return;
+  if (!Send((ready_pending_ ? "READY=1\nSTATUS=" : "STATUS=") + line)) return;
   status_ = status;
-  ready_untold_ = false;
+  ready_pending_ = false;
 }
 
-void ServiceManager::Ready() {
-  ready_untold_ = true;
+void ServiceManager::NotifyReady() {
+  ready_pending_ = true;
   NotifyStatus(status_);
 }
 
-void ServiceManager::Stopping() {
+void ServiceManager::NotifyStopping() {
   stopping_ = true;
   Send("STOPPING=1\nSTATUS=stopping");
 }
 
-void ServiceManager::Watch(env::Executor& executor) {
-  if (!listens() || watchdog_ns_ == 0) return;
+void ServiceManager::StartWatchdog(env::Executor& executor) {
+  if (!connected() || watchdog_ns_ == 0) return;
   Send("WATCHDOG=1");
-  executor.After(watchdog_ns_ / 2, [this, &executor] { Watch(executor); });
+  executor.After(watchdog_ns_ / 2, [this, &executor] { StartWatchdog(executor); });
 }
 
-ServiceManager::AtWork::AtWork(const ServiceManager& manager) {
-  if (manager.listens()) thread_ = std::thread([this, &manager] { Run(manager); });
+ServiceManager::TimeoutExtender::TimeoutExtender(const ServiceManager& manager) {
+  if (manager.connected()) thread_ = std::thread([this, &manager] { Run(manager); });
 }
 
-ServiceManager::AtWork::~AtWork() {
+ServiceManager::TimeoutExtender::~TimeoutExtender() {
   if (!thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
-    over_ = true;
+    stopped_ = true;
   }
-  ends_.notify_one();
+  stop_signal_.notify_one();
   thread_.join();
 }
 
-void ServiceManager::AtWork::Run(const ServiceManager& manager) {
+void ServiceManager::TimeoutExtender::Run(const ServiceManager& manager) {
   std::unique_lock lock(mutex_);
-  do manager.Send(kMoreTime);
-  while (!ends_.wait_for(lock, kMoreTimeEvery, [this] { return over_; }));
+  do manager.Send(kExtendTimeoutMessage);
+  while (!stop_signal_.wait_for(lock, kExtendInterval, [this] { return stopped_; }));
 }
 
 }  // namespace quorate::server

@@ -25,28 +25,28 @@ class ServiceManager {
   ServiceManager(const ServiceManager&) = delete;
   ServiceManager& operator=(const ServiceManager&) = delete;
 
-  bool listens() const { return socket_ >= 0; }
+  bool connected() const { return socket_ >= 0; }
   void NotifyStatus(const std::string& status);  // told when it is another than the last
-  void Ready();                         // with the last status
-  void Stopping();                      // the last status
+  void NotifyReady();                         // with the last status
+  void NotifyStopping();                      // the last status
   // From then on, as often as the manager wants to hear it, while `executor` turns.
-  void Watch(env::Executor& executor);
+  void StartWatchdog(env::Executor& executor);
 
   // Asks for more time as long as it exists: a start that reads, and an end that writes much, may take longer than the
   // manager would wait.
-  class AtWork {
+  class TimeoutExtender {
    public:
-    explicit AtWork(const ServiceManager& manager);
-    ~AtWork();
-    AtWork(const AtWork&) = delete;
-    AtWork& operator=(const AtWork&) = delete;
+    explicit TimeoutExtender(const ServiceManager& manager);
+    ~TimeoutExtender();
+    TimeoutExtender(const TimeoutExtender&) = delete;
+    TimeoutExtender& operator=(const TimeoutExtender&) = delete;
 
    private:
     void Run(const ServiceManager& manager);
 
     std::mutex mutex_;
-    std::condition_variable ends_;
-    bool over_ = false;
+    std::condition_variable stop_signal_;
+    bool stopped_ = false;
     std::thread thread_;
   };
 
@@ -56,7 +56,7 @@ class ServiceManager {
   int socket_ = -1;  // connected
   std::uint64_t watchdog_ns_ = 0;
   std::string status_;  // the last that was told
-  bool ready_untold_ = false;
+  bool ready_pending_ = false;
   bool stopping_ = false;
 };
 

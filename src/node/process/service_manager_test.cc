@@ -17,10 +17,10 @@
 namespace quorate::server {
 namespace {
 
-class Systemd {
+class FakeSystemd {
  public:
   // `name` as NOTIFY_SOCKET has it: a path, or '@' and an abstract name.
-  explicit Systemd(const std::string& name) : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
+  explicit FakeSystemd(const std::string& name) : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::memcpy(address.sun_path, name.data(), name.size());
@@ -31,7 +31,7 @@ class Systemd {
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &minute, sizeof minute);
     ::setenv("NOTIFY_SOCKET", name.c_str(), 1);
   }
-  ~Systemd() {
+  ~FakeSystemd() {
     ::close(fd_);
     if (!path_.empty()) ::unlink(path_.c_str());
   }
@@ -46,21 +46,21 @@ class Systemd {
   const int fd_;
 };
 
-std::string FreeName(char first, const std::string& what) {
-  return first + ("tmp/quorate-" + what + "-" + std::to_string(::getpid()));
+std::string UniqueSocketName(char first, const std::string& label) {
+  return first + ("tmp/quorate-" + label + "-" + std::to_string(::getpid()));
 }
 
 TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
   for (const char first : {'/', '@'}) {
-    const Systemd systemd(FreeName(first, "notify"));
+    const FakeSystemd systemd(UniqueSocketName(first, "notify"));
     ServiceManager manager;
-    ASSERT_TRUE(manager.listens());
+    ASSERT_TRUE(manager.connected());
     manager.NotifyStatus("reading\nthe log");
     manager.NotifyStatus("reading\nthe log");
     manager.NotifyStatus("waits for a leader");
-    manager.Ready();
+    manager.NotifyReady();
     manager.NotifyStatus("serves");
-    manager.Stopping();
+    manager.NotifyStopping();
     manager.NotifyStatus("serves still");
     EXPECT_EQ(systemd.Receive(), "STATUS=reading the log");
     EXPECT_EQ(systemd.Receive(), "STATUS=waits for a leader");
@@ -72,32 +72,32 @@ TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
 }
 
 TEST(ServiceManagerTest, IsNobodyElsesBusiness) {
-  const Systemd systemd(FreeName('@', "mine"));
+  const FakeSystemd systemd(UniqueSocketName('@', "mine"));
   ::setenv("WATCHDOG_USEC", "1000", 1);
   ::setenv("WATCHDOG_PID", "1", 1);  // of another process
   env::AsioExecutor executor;
   {
     ServiceManager manager;
     for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"}) EXPECT_EQ(std::getenv(name), nullptr);
-    manager.Watch(executor);
+    manager.StartWatchdog(executor);
   }
   EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
-  ServiceManager none;
-  EXPECT_FALSE(none.listens());
-  none.Ready();
-  const ServiceManager::AtWork work(none);
-  for (const char* wrong : {"relative", "/no/such/socket", "vsock:2:1234"}) {
-    ::setenv("NOTIFY_SOCKET", wrong, 1);
-    EXPECT_FALSE(ServiceManager().listens()) << wrong;
+  ServiceManager unconnected;
+  EXPECT_FALSE(unconnected.connected());
+  unconnected.NotifyReady();
+  const ServiceManager::TimeoutExtender extender(unconnected);
+  for (const char* invalid : {"relative", "/no/such/socket", "vsock:2:1234"}) {
+    ::setenv("NOTIFY_SOCKET", invalid, 1);
+    EXPECT_FALSE(ServiceManager().connected()) << invalid;
   }
 }
 
 TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
-  const Systemd systemd(FreeName('@', "watchdog"));
+  const FakeSystemd systemd(UniqueSocketName('@', "watchdog"));
   ::setenv("WATCHDOG_USEC", "2000", 1);
   ServiceManager manager;
   env::AsioExecutor executor;
-  manager.Watch(executor);
+  manager.StartWatchdog(executor);
   EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
   EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
   executor.After(20'000'000, [&] { executor.Stop(); });
@@ -106,17 +106,17 @@ TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
 }
 
 TEST(ServiceManagerTest, GivesMoreTimeToWhoIsAtWork) {
-  const Systemd systemd(FreeName('@', "work"));
+  const FakeSystemd systemd(UniqueSocketName('@', "work"));
   const ServiceManager manager;
-  const ServiceManager::AtWork work(manager);
+  const ServiceManager::TimeoutExtender extender(manager);
   EXPECT_EQ(systemd.Receive(), "EXTEND_TIMEOUT_USEC=30000000");
 }
 
 TEST(ServiceManagerTest, DoesNotHoldTheServerUpWhenItDoesNotRead) {
-  const Systemd systemd(FreeName('@', "deaf"));
+  const FakeSystemd systemd(UniqueSocketName('@', "deaf"));
   ServiceManager manager;
   for (int i = 0; i < 10'000; ++i) manager.NotifyStatus(std::to_string(i));
-  manager.Ready();
+  manager.NotifyReady();
   while (systemd.Receive(MSG_DONTWAIT) != "nothing") {
   }
   manager.NotifyStatus("waits");

@@ -15,8 +15,8 @@ namespace {
 using coord::consul::Check;
 
 constexpr std::uint64_t kCheckTickNs = 250'000'000;
-constexpr int kTicksPerBeat = 5;
-constexpr std::size_t kReportBytesAtOnce = 256 << 10;
+constexpr int kTicksPerHeartbeat = 5;
+constexpr std::size_t kReportBatchBytes = 256 << 10;
 
 }  // namespace
 
@@ -24,72 +24,72 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
                          const std::vector<net::IpNetwork>& networks, std::size_t connections_max)
     : host_(context.host),
       backend_(context.backend),
-      calls_(!networks.empty()),
-      discreet_(options.acl.enabled),
-      sharing_(options.node),
-      schedule_(context.reactor, context.executor, networks, connections_max,
-                [this](const std::string& key) { untold_.insert(key); }),
-      tick_(context.executor) {
-  tick_.Set(kCheckTickNs, [this] { Tick(); });
+      probes_enabled_(!networks.empty()),
+      redact_output_(options.acl.enabled),
+      assigner_(options.node),
+      scheduler_(context.reactor, context.executor, networks, connections_max,
+                [this](const std::string& key) { unreported_.insert(key); }),
+      tick_timer_(context.executor) {
+  tick_timer_.Set(kCheckTickNs, [this] { Tick(); });
 }
 
 void CheckRunner::Tick() {
-  tick_.Set(kCheckTickNs, [this] { Tick(); });
-  if (*proposing_ || !host_.catch_up_state().now()) return;
+  tick_timer_.Set(kCheckTickNs, [this] { Tick(); });
+  if (*proposing_ || !host_.catch_up_state().caught_up()) return;
   const coord::consul::Store& store = host_.machine().consul().store();
   const coord::ClusterView cluster = backend_.cluster();
-  const bool leads = cluster.leader == cluster.self;
-  if (sharing_.Refresh(store) || leads != leads_ || IndexOfCatalog(store) != surveyed_) {
-    leads_ = leads;
-    Survey(store);
+  const bool is_leader = cluster.leader == cluster.self;
+  if (assigner_.Refresh(store) || is_leader != is_leader_ || IndexOfCatalog(store) != scanned_index_) {
+    is_leader_ = is_leader;
+    ScanChecks(store);
   }
   coord::consul::Operations operations;
-  if (calls_ && has_targets_ && --ticks_to_beat_ <= 0) {
-    ticks_to_beat_ = kTicksPerBeat;
-    operations = sharing_.Beat(store);
+  if (probes_enabled_ && has_targets_ && --ticks_to_heartbeat_ <= 0) {
+    ticks_to_heartbeat_ = kTicksPerHeartbeat;
+    operations = assigner_.MakeHeartbeat(store);
   }
   AddReports(store, &operations);
   if (operations.empty()) return;
   *proposing_ = true;
-  backend_.Propose({}, {{}, CommandOf(operations)}, [proposing = proposing_](const auto&) { *proposing = false; });
+  backend_.Propose({}, {{}, EncodeOperations(operations)}, [proposing = proposing_](const auto&) { *proposing = false; });
 }
 
-void CheckRunner::Survey(const coord::consul::Store& store) {
-  surveyed_ = IndexOfCatalog(store);
+void CheckRunner::ScanChecks(const coord::consul::Store& store) {
+  scanned_index_ = IndexOfCatalog(store);
   const bool had_targets = std::exchange(has_targets_, false);
-  Schedule::Checks share;
-  deduced_.clear();
-  AliasEvaluator aliases(store, discreet_);
+  ProbeScheduler::Checks assigned;
+  derived_results_.clear();
+  AliasEvaluator aliases(store, redact_output_);
   for (const Check& check : store.All<Check>()) {
     if (IsAlias(check.definition)) {
-      if (leads_) deduced_[KeyOf(check)] = aliases.Evaluate(check);
-    } else if (HasTarget(check.definition) && !check.by_agent) {
+      if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);
+    } else if (HasTarget(check.definition) && !check.run_by_agent) {
       has_targets_ = true;
-      const Sharing::Duty duty = calls_ ? sharing_.DutyOf(check) : Sharing::Duty::kNone;
-      if (duty == Sharing::Duty::kRun) share[KeyOf(check)] = &check;
-      if (duty != Sharing::Duty::kMourn) continue;
-      deduced_[KeyOf(check)] = {coord::consul::kCritical,
+      const CheckAssigner::Assignment assignment = probes_enabled_ ? assigner_.AssignmentOf(check) : CheckAssigner::Assignment::kNone;
+      if (assignment == CheckAssigner::Assignment::kRun) assigned[KeyOf(check)] = &check;
+      if (assignment != CheckAssigner::Assignment::kMarkCritical) continue;
+      derived_results_[KeyOf(check)] = {coord::consul::kCritical,
                                 "Only the member " + check.node + " can run this check, and it does not"};
     }
   }
-  for (const auto& deduced : deduced_) untold_.insert(deduced.first);
-  schedule_.Run(share);
-  if (has_targets_ && !had_targets && !calls_) {
+  for (const auto& derived : derived_results_) unreported_.insert(derived.first);
+  scheduler_.SetChecks(assigned);
+  if (has_targets_ && !had_targets && !probes_enabled_) {
     LogWarn("the catalogue has HTTP, TCP or gRPC checks; without --check-networks this member runs none of them");
   }
 }
 
 void CheckRunner::AddReports(const coord::consul::Store& store, coord::consul::Operations* operations) {
   std::size_t bytes = 0;
-  for (auto key = untold_.begin(); key != untold_.end() && bytes < kReportBytesAtOnce;) {
-    const auto deduced = deduced_.find(*key);
-    const Verdict* verdict = deduced != deduced_.end() ? &deduced->second : schedule_.VerdictOf(*key);
+  for (auto key = unreported_.begin(); key != unreported_.end() && bytes < kReportBatchBytes;) {
+    const auto derived = derived_results_.find(*key);
+    const CheckResult* result = derived != derived_results_.end() ? &derived->second : scheduler_.LastResult(*key);
     const Check* check = store.Find<Check>(*key);
-    if (verdict == nullptr || check == nullptr || *verdict == Verdict{check->status, check->output}) {
-      key = untold_.erase(key);
+    if (result == nullptr || check == nullptr || *result == CheckResult{check->status, check->output}) {
+      key = unreported_.erase(key);
       continue;
     }
-    const Check report{.node = check->node, .id = check->id, .status = verdict->status, .output = verdict->output};
+    const Check report{.node = check->node, .id = check->id, .status = result->status, .output = result->output};
     bytes += operations->emplace_back(Op(coord::consul::Verb::kReport, report)).record.bytes.size();
     ++key;
   }
@@ -97,8 +97,8 @@ void CheckRunner::AddReports(const coord::consul::Store& store, coord::consul::O
 
 std::string CheckRunner::Metrics() const {
   Exposition page;
-  page.Gauge("quorate_consul_checks_run", "HTTP, TCP and gRPC checks that this member runs.", schedule_.size());
-  page.Counter("quorate_consul_probes_total", "Runs of such checks that have ended.", schedule_.probes());
+  page.Gauge("quorate_consul_checks_run", "HTTP, TCP and gRPC checks that this member runs.", scheduler_.size());
+  page.Counter("quorate_consul_probes_total", "Runs of such checks that have ended.", scheduler_.probes_completed());
   return page.Take();
 }
 

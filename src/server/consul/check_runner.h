@@ -31,23 +31,23 @@ class CheckRunner {
 
  private:
   void Tick();
-  void Survey(const coord::consul::Store& store);
+  void ScanChecks(const coord::consul::Store& store);
   void AddReports(const coord::consul::Store& store, coord::consul::Operations* operations);
 
   host::GroupHost& host_;
   coord::Backend& backend_;
-  const bool calls_, discreet_;
-  Sharing sharing_;
-  Schedule schedule_;
-  std::set<std::string> untold_;            // checks, by key, whose verdicts the catalogue may lack
-  std::map<std::string, Verdict> deduced_;  // without a probe
+  const bool probes_enabled_, redact_output_;
+  CheckAssigner assigner_;
+  ProbeScheduler scheduler_;
+  std::set<std::string> unreported_;            // checks, by key, whose verdicts the catalogue may lack
+  std::map<std::string, CheckResult> derived_results_;  // without a probe
   // As of the last survey.
-  coord::consul::Index surveyed_ = 0;
-  bool leads_ = false, has_targets_ = false;
+  coord::consul::Index scanned_index_ = 0;
+  bool is_leader_ = false, has_targets_ = false;
 
-  int ticks_to_beat_ = 0;
+  int ticks_to_heartbeat_ = 0;
   std::shared_ptr<bool> proposing_ = std::make_shared<bool>(false);
-  env::ScopedTimer tick_;
+  env::ScopedTimer tick_timer_;
 };
 
 }  // namespace quorate::server::consul

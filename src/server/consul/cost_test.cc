@@ -13,17 +13,17 @@ namespace state = coord::consul;
 using frontend::consul::TestApi;
 
 // The node "big" has n pairs of metadata, n checks and n instances of "web".
-void AddBigNode(std::size_t n, TestApi* world) {
+void AddBigNode(std::size_t n, TestApi* fixture) {
   using state::Verb;
   const state::Pairs meta = frontend::consul::NumberedPairs(n);
-  state::Operations all{
+  state::Operations operations{
       Op(Verb::kSet, state::Node{.name = "big", .address = "192.0.2.7", .meta = meta}),
       Op(Verb::kSet, state::PreparedQuery{.id = "id", .name = "q", .service = "web", .node_meta = meta})};
   for (const std::string& id : frontend::consul::Numbered(n, "#")) {
-    all.push_back(Op(Verb::kSet, state::Service{"big", id, "web", {"tag"}}));
-    all.push_back(Op(Verb::kSet, state::Check{"big", id, id, state::kWarning}));
+    operations.push_back(Op(Verb::kSet, state::Service{"big", id, "web", {"tag"}}));
+    operations.push_back(Op(Verb::kSet, state::Check{"big", id, id, state::kWarning}));
   }
-  ASSERT_TRUE(world->Apply(all).failures.empty());
+  ASSERT_TRUE(fixture->Apply(operations).failures.empty());
 }
 
 TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
@@ -34,9 +34,9 @@ TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
                                    {"big.node.consul", Type::kAny},
                                    {"7.2.0.192.in-addr.arpa", Type::kPtr}}) {
     EXPECT_TRUE(CostGrowsLinearly(50, [name = name, type = type](std::size_t n) {
-      TestApi world;
-      AddBigNode(n, &world);
-      CatalogDirectory directory(world.member.machine->consul(), world.api.authority(),
+      TestApi fixture;
+      AddBigNode(n, &fixture);
+      CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
                                  {"dc1", "n1", TestApi::kMaster, false, [] { return true; }});
       directory.version();
       return MeasureCost([&] {
@@ -49,14 +49,14 @@ TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
 
 TEST(ConsulAliasCostTest, ManyAliasesOfManyChecksCostInProportionToTheirSum) {
   EXPECT_TRUE(CostGrowsLinearly(50, [](std::size_t n) {
-    TestApi world;
-    AddBigNode(n, &world);
+    TestApi fixture;
+    AddBigNode(n, &fixture);
     const std::string last = std::ranges::max(frontend::consul::Numbered(n, "#"));
     const state::Check alias{.node = "n1", .id = "alias", .definition = {.alias_node = "big"}};
     return MeasureCost([&] {
-      AliasEvaluator aliases(world.store(), false);
-      for (std::size_t at = 0; at < n; ++at)
-        EXPECT_EQ(aliases.Evaluate(alias), (Verdict{state::kWarning, "Aliased check \"" + last + "\" failing: "}));
+      AliasEvaluator aliases(fixture.store(), false);
+      for (std::size_t i = 0; i < n; ++i)
+        EXPECT_EQ(aliases.Evaluate(alias), (CheckResult{state::kWarning, "Aliased check \"" + last + "\" failing: "}));
     });
   }));
 }

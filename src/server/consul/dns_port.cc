@@ -6,32 +6,32 @@
 namespace quorate::server::consul {
 
 DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& options,
-                 frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings)
+                 frontend::consul::AclResolver& authority, env::Pacer& pacer, const frontend::dns::Settings& settings)
     : reactor_(context.reactor),
       pacer_(pacer),
       directory_(context.host.machine().consul(), authority,
                  {options.datacenter, options.node, settings.token, settings.only_passing,
-                  [&host = context.host] { return host.catch_up_state().once(); }}),
+                  [&host = context.host] { return host.catch_up_state().caught_up_once(); }}),
       responder_(settings, directory_, context.random.Next()) {}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
   const Result<std::uint16_t> port =
-      streams_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address);
+      tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address);
   RETURN_IF_ERROR(port.status());
   address.port = *port;
-  return datagrams_.emplace_back(reactor_, responder_).Listen(address);
+  return udp_servers_.emplace_back(reactor_, responder_).Listen(address);
 }
 
 void DnsPort::Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max) {
-  if (streams_.empty()) streams_.emplace_back(reactor_, responder_, pacer_, connections_max);
+  if (tcp_servers_.empty()) tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max);
   const Result<HostPort> peer = env::ParseHostPort(stream->peer());
   const std::optional<net::IpAddress> from = net::IpAddress::Parse(peer.ok() ? peer->host : "");
-  if (from) streams_.front().Serve(std::move(stream), *from);
+  if (from) tcp_servers_.front().Serve(std::move(stream), *from);
 }
 
-std::string DnsPort::AnswerDatagram(std::string_view question, const net::IpAddress& from) {
+std::string DnsPort::AnswerDatagram(std::string_view query, const net::IpAddress& from) {
   std::string answer;
-  responder_.AnswerDatagram(question, from, net::Reactor::CoarseNowNs(), &answer);
+  responder_.AnswerDatagram(query, from, net::Reactor::CoarseNowNs(), &answer);
   return answer;
 }
 

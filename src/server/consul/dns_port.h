@@ -17,11 +17,11 @@ namespace quorate::server::consul {
 class DnsPort {
  public:
   DnsPort(const Port::Context& context, const frontend::consul::Options& options,
-          frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings);
+          frontend::consul::AclResolver& authority, env::Pacer& pacer, const frontend::dns::Settings& settings);
 
   Status Listen(HostPort address, std::size_t connections_max);  // one more with each call
   void Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max);
-  std::string AnswerDatagram(std::string_view question, const net::IpAddress& from);
+  std::string AnswerDatagram(std::string_view query, const net::IpAddress& from);
   std::string Metrics() const;
 
  private:
@@ -29,8 +29,8 @@ class DnsPort {
   env::Pacer& pacer_;
   CatalogDirectory directory_;
   frontend::dns::Responder responder_;
-  std::list<Streams> streams_;
-  std::list<Datagrams> datagrams_;
+  std::list<DnsTcpServer> tcp_servers_;
+  std::list<DnsUdpServer> udp_servers_;
 };
 
 }  // namespace quorate::server::consul

@@ -19,12 +19,12 @@ namespace quorate::server::consul {
 namespace {
 
 // What other hosts are most likely to reach this one at.
-std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddress>& http) {
+std::string AdvertisedAddress(const ServeConfig& config, const std::vector<ClientAddress>& http) {
   if (!config.consul->advertise_address.empty()) return config.consul->advertise_address;
   for (const ClientAddress& address : http) {
-    const std::string& host = address.at.host;
-    if (address.at.port != 0 && host != "127.0.0.1" && host != "localhost" && host != "::1" &&
-        !frontend::consul::IsAnyAddress(host))
+    const std::string& host = address.host_port.host;
+    if (address.host_port.port != 0 && host != "127.0.0.1" && host != "localhost" && host != "::1" &&
+        !frontend::consul::IsWildcardAddress(host))
       return host;
   }
   return config.advertise_peer.host.empty() ? "127.0.0.1" : config.advertise_peer.host;
@@ -33,11 +33,11 @@ std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddres
 // The ports of all spaces share one thread for each lane, which starts when it is first needed.
 void RunLongRead(frontend::consul::RenderQueue lane, std::function<void()> task) {
   if (lane == frontend::consul::RenderQueue::kPatterns) {
-    static store::WorkPool patterns(1, /*niceness=*/10);
-    return patterns.Post(std::move(task));
+    static store::WorkPool pattern_pool(1, /*niceness=*/10);
+    return pattern_pool.Post(std::move(task));
   }
-  static store::WorkPool plain(1, /*niceness=*/0);
-  plain.Post(std::move(task));
+  static store::WorkPool default_pool(1, /*niceness=*/0);
+  default_pool.Post(std::move(task));
 }
 
 // Of the port's descriptors.
@@ -49,9 +49,9 @@ struct DescriptorShares {
   std::size_t checks, dns, http;
 };
 
-class OpenPort final : public Port {
+class PortImpl final : public Port {
  public:
-  OpenPort(const Context& context, frontend::consul::Options options, const DescriptorShares& shares)
+  PortImpl(const Context& context, frontend::consul::Options options, const DescriptorShares& shares)
       : context_(context),
         api_(std::move(options),
              {context.backend, context.host.machine().consul(), context.executor, context.clock, context.random,
@@ -62,15 +62,15 @@ class OpenPort final : public Port {
                    .http1_body_bytes = frontend::consul::kBodyBytesMax},
                   nullptr, &api_),
         checks_(context, api_.options(), context.config.consul->check_networks, shares.checks) {}
-  ~OpenPort() override { listener_.Close(); }
+  ~PortImpl() override { listener_.Close(); }
 
   Status Listen(const std::vector<ClientAddress>& addresses) {
     if (addresses.empty()) return {};
     const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", context_.config.etcd_tls);
     if (!tls.ok()) return tls.status();
     for (const ClientAddress& address : addresses) {
-      const Status bound = listener_.Bind(address.at.host, address.at.port, address.tls ? *tls : nullptr).status();
-      if (!bound.ok()) return {bound.code(), "--listen-consul: " + bound.message()};
+      const Status status = listener_.Bind(address.host_port.host, address.host_port.port, address.tls ? *tls : nullptr).status();
+      if (!status.ok()) return {status.code(), "--listen-consul: " + status.message()};
     }
     listener_.Accept();
     return {};
@@ -78,16 +78,16 @@ class OpenPort final : public Port {
 
   Status ListenForDns(const std::vector<HostPort>& addresses, std::size_t connections) {
     for (const HostPort& address : addresses) {
-      const Status bound = Dns().Listen(address, connections / addresses.size() + 1);
-      if (!bound.ok()) return {bound.code(), "--listen-dns: " + bound.message()};
+      const Status status = GetDnsPort().Listen(address, connections / addresses.size() + 1);
+      if (!status.ok()) return {status.code(), "--listen-dns: " + status.message()};
     }
     return {};
   }
 
   void Serve(std::unique_ptr<net::Stream> stream) override { listener_.Serve(std::move(stream)); }
-  void ServeDns(std::unique_ptr<net::Stream> stream) override { Dns().Serve(std::move(stream), context_.descriptors); }
-  std::string AnswerDatagram(std::string_view question, const net::IpAddress& from) override {
-    return Dns().AnswerDatagram(question, from);
+  void ServeDns(std::unique_ptr<net::Stream> stream) override { GetDnsPort().Serve(std::move(stream), context_.descriptors); }
+  std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) override {
+    return GetDnsPort().AnswerDatagram(query, from);
   }
 
   std::string Metrics() const override {
@@ -97,7 +97,7 @@ class OpenPort final : public Port {
     out.Counter("quorate_consul_denied_total", "Of them, those that ACLs refused.", api_.counts().denied);
     out.Counter("quorate_consul_failed_total", "Of them, those answered with status 500.", api_.counts().failed);
     out.Gauge("quorate_consul_connections", "Open connections to it.", listener_.metrics().connections_open);
-    out.Gauge("quorate_consul_blocked_queries", "Queries that wait for a change.", api_.blocked());
+    out.Gauge("quorate_consul_blocked_queries", "Queries that wait for a change.", api_.blocked_count());
     out.Gauge("quorate_consul_keys", "Keys of its KV store.", store.count<coord::consul::Entry>());
     out.Gauge("quorate_consul_sessions", "Its sessions.", store.count<coord::consul::Session>());
     out.Gauge("quorate_consul_nodes", "Nodes in the catalogue.", store.count<coord::consul::Node>());
@@ -108,20 +108,20 @@ class OpenPort final : public Port {
   }
 
  private:
-  DnsPort& Dns() {
+  DnsPort& GetDnsPort() {
     if (!dns_)
-      dns_.emplace(context_, api_.options(), api_.authority(), api_.pacer(/*small=*/false), context_.config.consul->dns);
+      dns_.emplace(context_, api_.options(), api_.acl_resolver(), api_.pacer(/*small=*/false), context_.config.consul->dns);
     return *dns_;
   }
 
   std::vector<frontend::consul::Member> Members() const {
-    std::set<ReplicaId> alive = context_.linked();
+    std::set<ReplicaId> alive = context_.connected_peers();
     alive.insert(context_.backend.cluster().self);
     std::vector<frontend::consul::Member> members;
     for (const coord::MemberInfo& member : context_.members ? context_.members() : context_.host.backend().members()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
-      const HostPort at = peer.ok() ? *peer : HostPort{member.name};
-      members.push_back({member.id, member.name, at.host, at.port, !member.learner, alive.contains(member.id)});
+      const HostPort address = peer.ok() ? *peer : HostPort{member.name};
+      members.push_back({member.id, member.name, address.host, address.port, !member.learner, alive.contains(member.id)});
     }
     return members;
   }
@@ -137,10 +137,10 @@ Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::ve
                                      const std::vector<HostPort>& dns, bool removes_members) {
   frontend::consul::Options options = context.config.consul->api;
   options.node = context.config.name;
-  options.address = OwnAddress(context.config, http);
-  options.removes_members = removes_members;
+  options.address = AdvertisedAddress(context.config, http);
+  options.can_remove_members = removes_members;
   const DescriptorShares shares(context, !dns.empty());
-  auto port = std::make_unique<OpenPort>(context, std::move(options), shares);
+  auto port = std::make_unique<PortImpl>(context, std::move(options), shares);
   RETURN_IF_ERROR(port->Listen(http));
   RETURN_IF_ERROR(port->ListenForDns(dns, shares.dns));
   return std::unique_ptr<Port>(std::move(port));
@@ -148,8 +148,8 @@ Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::ve
 
 }  // namespace
 
-bool Port::IsWanted(const ServeConfig& config) {
-  return config.consul != nullptr && config.consul->opens();
+bool Port::IsEnabled(const ServeConfig& config) {
+  return config.consul != nullptr && config.consul->enabled();
 }
 
 Result<std::unique_ptr<Port>> Port::Open(const Context& context) {

@@ -33,11 +33,11 @@ class Port {
     const env::Clock& clock;
     env::Random& random;
     std::size_t descriptors = 0;                                        // for connections
-    std::function<std::set<ReplicaId>()> linked;                        // by their ids in that group
+    std::function<std::set<ReplicaId>()> connected_peers;                        // by their ids in that group
     std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // of a space, which has no table of them
   };
 
-  static bool IsWanted(const ServeConfig& config);
+  static bool IsEnabled(const ServeConfig& config);
   // At the addresses that the flags name.
   static Result<std::unique_ptr<Port>> Open(const Context& context);
   // At these; either list may be empty.
@@ -48,7 +48,7 @@ class Port {
   // What was received elsewhere. An empty answer is not sent.
   virtual void Serve(std::unique_ptr<net::Stream> stream) = 0;
   virtual void ServeDns(std::unique_ptr<net::Stream> stream) = 0;
-  virtual std::string AnswerDatagram(std::string_view question, const net::IpAddress& from) = 0;
+  virtual std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) = 0;
 
   virtual std::string Metrics() const = 0;  // in Prometheus's format
 };

@@ -18,9 +18,9 @@
 
 namespace quorate::server {
 
-class AccessSurvey {
+class AccessMonitor {
  public:
-  AccessSurvey(const ServeConfig& config, host::GroupHost& system_group, fleet::SpaceManager& manager)
+  AccessMonitor(const ServeConfig& config, host::GroupHost& system_group, fleet::SpaceManager& manager)
       : config_(config), system_group_(system_group), manager_(manager) {}
 
   // Runs a survey if one is due. Until the member has caught up, its tables show an old state, and the report is empty.
@@ -33,7 +33,7 @@ class AccessSurvey {
   std::size_t warnings() const { return warnings_; }
 
  private:
-  void Survey();
+  void BuildReport();
   void LogNewFindings();
 
   const ServeConfig& config_;
@@ -42,7 +42,7 @@ class AccessSurvey {
   health::AccessReport report_;
   std::size_t warnings_ = 0;
   std::set<std::vector<std::string>> logged_;  // The details of the previous survey's findings.
-  std::uint64_t earliest_ns_ = 0;              // Of the next survey.
+  std::uint64_t earliest_refresh_ns_ = 0;              // Of the next survey.
 };
 
 }  // namespace quorate::server

@@ -10,20 +10,20 @@ namespace {
 
 // A start that is over sooner opens its ports once, and cuts nobody's connection.
 constexpr std::uint64_t kLongStartNs = 500'000'000;
-constexpr std::size_t kProbesAtOnce = 16;
+constexpr std::size_t kProbeConnectionsMax = 16;
 
 }  // namespace
 
-EarlyPort::EarlyPort(const ServeConfig& config) {
+StartupProbeServer::StartupProbeServer(const ServeConfig& config) {
   std::vector<HostPort> addresses;
   if (config.listen_admin.port != 0) addresses.push_back(config.listen_admin);
   for (const ClientAddress& address : config.listen_metrics) {
-    if (!address.tls) addresses.push_back(address.at);
+    if (!address.tls) addresses.push_back(address.host_port);
   }
   thread_ = std::thread([this, addresses] {
     net::Reactor reactor(executor_.context());
     net::ServerLimits limits;
-    limits.max_connections = kProbesAtOnce;
+    limits.max_connections = kProbeConnectionsMax;
     net::Listener listener(reactor, limits, nullptr, &front_);
     executor_.After(kLongStartNs, [&] {
       for (const HostPort& address : addresses) {
@@ -35,13 +35,13 @@ EarlyPort::EarlyPort(const ServeConfig& config) {
   });
 }
 
-EarlyPort::~EarlyPort() {
+StartupProbeServer::~StartupProbeServer() {
   executor_.Post([this] { executor_.Stop(); });
   thread_.join();
 }
 
-void EarlyPort::SetStatus(const std::string& what) {
-  executor_.Post([this, what] { front_.Say(what); });
+void StartupProbeServer::SetStatus(const std::string& status) {
+  executor_.Post([this, status] { front_.Say(status); });
 }
 
 }  // namespace quorate::server

@@ -14,12 +14,12 @@
 
 namespace quorate::server {
 
-class EarlyPort {
+class StartupProbeServer {
  public:
   // On the admin port, and on those for probes that are in the clear.
-  explicit EarlyPort(const ServeConfig& config);
-  ~EarlyPort();
-  void SetStatus(const std::string& what);  // as Front's
+  explicit StartupProbeServer(const ServeConfig& config);
+  ~StartupProbeServer();
+  void SetStatus(const std::string& status);  // as Front's
 
  private:
   env::AsioExecutor executor_;

@@ -26,7 +26,7 @@ std::string HostWithoutPort(const std::string& host) {
 // The frontend allows every origin. This narrows its headers to `origin`, or removes them.
 net::HttpHeaderEdit RestrictOrigin(std::string origin, bool allowed) {
   return [origin = std::move(origin), allowed](net::HttpHeaders* headers) {
-    if (!allowed) std::erase_if(*headers, [](const auto& one) { return one.first.starts_with("Access-Control-"); });
+    if (!allowed) std::erase_if(*headers, [](const auto& header) { return header.first.starts_with("Access-Control-"); });
     for (auto& [name, value] : *headers) {
       if (name == "Access-Control-Allow-Origin") value = origin;
     }
@@ -59,9 +59,9 @@ net::HttpFilter MakeHttpFilter(const HttpAccess& http, std::optional<net::HttpRe
 
 net::HttpFilter EtcdPortFilter(const ServeConfig& config) {
   if (config.http.gateway) return MakeHttpFilter(config.http, std::nullopt);
-  net::HttpResponse absent = PlainText(404, "404 page not found\n");
-  frontend::etcd::AddCrossOriginHeaders(&absent);
-  return MakeHttpFilter(config.http, std::move(absent));
+  net::HttpResponse not_found = PlainText(404, "404 page not found\n");
+  frontend::etcd::AddCrossOriginHeaders(&not_found);
+  return MakeHttpFilter(config.http, std::move(not_found));
 }
 
 net::HttpFilter AdminPortFilter(const ServeConfig& config) {

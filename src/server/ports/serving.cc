@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
 
 // What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
-net::ServerLimits LimitsFor(std::size_t bytes) {
+net::ServerLimits ServerLimitsFor(std::size_t bytes) {
   net::ServerLimits limits;
   limits.max_message_bytes = bytes + kEnvelopeBytes;
   limits.max_unfinished_message_bytes = std::max(limits.max_unfinished_message_bytes, 2 * limits.max_message_bytes);
@@ -23,29 +23,29 @@ net::ServerLimits LimitsFor(std::size_t bytes) {
   return limits;
 }
 
-Status InFlag(const std::string& flag, const Status& status) {
+Status PrefixWithFlag(const std::string& flag, const Status& status) {
   return {status.code(), "--" + flag + ": " + status.message()};
 }
 
 }  // namespace
 
-Status Serving::ReadFiles() {
+Status ClientEndpoints::LoadFlagFiles() {
   Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);
   if (!keys.ok()) return keys.status();
   jwt_keys_ = *std::move(keys);
   return CheckDatabases(config_);
 }
 
-Status Serving::Bind() {
-  net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
+Status ClientEndpoints::Bind() {
+  net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes);
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
   limits.connections_kept = config_.main_thread_connections;
   limits.max_streams_per_connection = config_.max_streams;
   limits.http_filter = EtcdPortFilter(config_);
   Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
   if (!tls.ok()) return tls.status();
-  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_, *tls));
-  if (!etcd_) etcd_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
+  if (!etcd_listener_) etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
   client_tls_ = *tls;
   limits.max_connections = descriptors_.admin_connections;
   limits.http_filter = AdminPortFilter(config_);
@@ -60,23 +60,23 @@ Status Serving::Bind() {
   return Status::Ok();
 }
 
-Status Serving::Open(Running member) {
-  member_.emplace(std::move(member));
-  OpenFronts();
+Status ClientEndpoints::Open(Dependencies deps) {
+  deps_.emplace(std::move(deps));
+  StartFrontends();
   if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
   RETURN_IF_ERROR(OpenConsul());
   return space_endpoints_->Open();
 }
 
-Status Serving::StartDrivers() {
+Status ClientEndpoints::StartDrivers() {
   if (config_.databases.empty() || quarantined()) return Status::Ok();
   drivers_.emplace(*frontend_, reactor_);
   recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
   return drivers_->Start(config_, executor_);
 }
 
-void Serving::Announce() const {
+void ClientEndpoints::LogServing() const {
   if (quarantined()) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
   if (workers_ > 0) {
@@ -89,25 +89,25 @@ void Serving::Announce() const {
   }
 }
 
-void Serving::Poll(std::uint64_t now) {
+void ClientEndpoints::Poll(std::uint64_t now) {
   reactors_->Poll(now);
   access_->Poll(now);
   health_reporter_->Poll(now);
-  leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
-  peer_times_.Look(now, member_->transport);
+  leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
+  peer_times_.Look(now, deps_->transport);
   if (!quarantined()) space_endpoints_->Tick();
 }
 
-void Serving::NoteJoiner(const HostPort& peer) {
-  if (zookeeper_) zookeeper_->NoteJoiner(peer);
+void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
+  if (zookeeper_) zookeeper_->RecordJoinRequest(peer);
 }
 
-void Serving::EndDrivers() {
-  if (drivers_) drivers_->End();
+void ClientEndpoints::StopDrivers() {
+  if (drivers_) drivers_->Stop();
 }
 
-void Serving::Close() {
-  etcd_->Close();
+void ClientEndpoints::Close() {
+  etcd_listener_->Close();
   if (admin_listener_) admin_listener_->Close();
   if (probe_listener_) probe_listener_->Close();
   zookeeper_.reset();
@@ -116,7 +116,7 @@ void Serving::Close() {
 }
 
 // What the ports answer with.
-void Serving::OpenFronts() {
+void ClientEndpoints::StartFrontends() {
   frontend::etcd::Options frontend_options;
   frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
   frontend_options.quota_bytes = config_.quota_bytes;
@@ -127,91 +127,91 @@ void Serving::OpenFronts() {
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
   frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
-  cross_space_service_.emplace(member_->spaces.manager(), member_->spaces.backends(), member_->spaces.transactions(),
+  cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
                   frontend_options);
-  metered_.emplace(member_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
-  member_->spaces.backups().OnAllSaved([this] { meter_.Saved(clock_.WallNs()); });
+  metered_.emplace(deps_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
+  deps_->spaces.backups().SetFullBackupCallback([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
   space_endpoints_ = spaces::SpaceEndpoints::Make(
-      {config_, member_->spaces.manager(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
+      {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_});
   space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
                  space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
-  reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
-  member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
-  recovery_.emplace(RecoveryReport::From(machine()));
-  recovery_->IncludeSpaces([this] { return member_->spaces.ledgers().Problems(); });
-  access_.emplace(config_, member_->host, member_->spaces.manager());
+  reactors_.emplace(*metered_, executor_, has_port ? etcd_listener_.get() : nullptr);
+  deps_->host.backend().SetWatchBackpressure([this] { return reactors_->HasEventBacklog(); });
+  recovery_.emplace(RecoveryReport::MakeLocalReader(machine()));
+  recovery_->IncludeSpaces([this] { return deps_->spaces.ledgers().Problems(); });
+  access_.emplace(config_, deps_->host, deps_->spaces.manager());
   StartHealthReporter();
   admin_ = std::make_unique<Admin>(
-      Sources(),
-      StatusSources{config_, member_->host.backend(), meter_, *health_reporter_, *recovery_,
-                    [this] { return member_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
-      member_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
+      MakeMetricsSources(),
+      StatusSources{config_, deps_->host.backend(), meter_, *health_reporter_, *recovery_,
+                    [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
+      deps_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics(
-      [this] { return RenderMetrics(Sources()) + member_->spaces.overview().Metrics(!machine().auth().enabled()); });
-  const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
+      [this] { return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(!machine().auth().enabled()); });
+  const Front::Count count = [this](std::function<void()> done) { reactors_->CollectMetrics(std::move(done)); };
   fronts_.etcd.Become(&*space_router_, *space_router_, count);
   fronts_.admin.Become(nullptr, *admin_, count);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
-  member_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
-  quarantined() ? etcd_->Close() : etcd_->Accept();
+  deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
+  quarantined() ? etcd_listener_->Close() : etcd_listener_->Accept();
 }
 
 // Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
-std::size_t Serving::ZooKeeperDescriptors() const {
+std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
   return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0;
 }
 
-Status Serving::OpenZooKeeper() {
+Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
   Result<std::unique_ptr<zookeeper::Port>> port =
-      zookeeper::Port::Open({config_, member_->host, *metered_, reactor_, executor_, clock_, random_,
-                             ZooKeeperDescriptors(), member_->linked});
-  if (!port.ok()) return InFlag("listen-zookeeper", port.status());
+      zookeeper::Port::Open({config_, deps_->host, *metered_, reactor_, executor_, clock_, random_,
+                             ZooKeeperDescriptors(), deps_->linked});
+  if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
 }
 
 // The same of what is left: each blocked query has a connection.
-std::size_t Serving::ConsulDescriptors() const {
-  return consul::Port::IsWanted(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
+std::size_t ClientEndpoints::ConsulDescriptors() const {
+  return consul::Port::IsEnabled(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
 }
 
-Status Serving::OpenConsul() {
-  if (!consul::Port::IsWanted(config_)) return Status::Ok();
+Status ClientEndpoints::OpenConsul() {
+  if (!consul::Port::IsEnabled(config_)) return Status::Ok();
   Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(
-      {config_, member_->host, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(), member_->linked});
+      {config_, deps_->host, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(), deps_->linked});
   if (!port.ok()) return port.status();
   consul_ = *std::move(port);
   return Status::Ok();
 }
 
-void Serving::StartHealthReporter() {
-  health_reporter_.emplace(health::HealthReporter::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
-                                        member_->node.transport, member_->memory, member_->node.disk, clock_,
+void ClientEndpoints::StartHealthReporter() {
+  health_reporter_.emplace(health::HealthReporter::Sources{config_, deps_->host.group(), deps_->host.backend(), deps_->transport,
+                                        deps_->node.transport, deps_->peer_memory, deps_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->is_disk_full, [this] { return Problems(); },
-                                        [this] { return member_->spaces.integrity().Report(); }, access_->report()});
+                                        deps_->is_disk_full, [this] { return Problems(); },
+                                        [this] { return deps_->spaces.integrity().Report(); }, access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
-    return health::EncodeHealthReports(health_reporter_->All());
+    return health::EncodeHealthReports(health_reporter_->AllReports());
   });
   fronts_.etcd.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
-    return health::EncodeHealthReports(health_reporter_->AllForAnybody());
+    return health::EncodeHealthReports(health_reporter_->AllReportsForClients());
   });
 }
 
-MetricsSources Serving::Sources() {
+MetricsSources ClientEndpoints::MakeMetricsSources() {
   return {config_.self,
-          member_->host.group(),
-          member_->host.feature_level(),
-          member_->transport,
-          member_->node.log,
+          deps_->host.group(),
+          deps_->host.feature_level(),
+          deps_->transport,
+          deps_->node.log,
           machine(),
           config_.quota_bytes,
           [this] { return leaders_.count(); },
@@ -219,7 +219,7 @@ MetricsSources Serving::Sources() {
           *frontend_,
           *recovery_,
           *reactors_,
-          [this] { return health_reporter_->Own(); },
+          [this] { return health_reporter_->LocalReport(); },
           [this] {
             Exposition cross_space;
             cross_space_service_->AddMetrics(&cross_space);
@@ -232,14 +232,14 @@ MetricsSources Serving::Sources() {
 }
 
 // The addresses are taken; nobody is accepted yet.
-Status Serving::Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
+Status ClientEndpoints::Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
                      net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
                      const std::shared_ptr<env::TlsContext>& tls) {
   if (addresses.empty()) return Status::Ok();
   *out = std::make_unique<net::Listener>(reactor_, limits, grpc, http);
   for (const ClientAddress& address : addresses) {
-    const Result<std::uint16_t> port = (*out)->Bind(address.at.host, address.at.port, address.tls ? tls : nullptr);
-    if (!port.ok()) return InFlag(flag, port.status());
+    const Result<std::uint16_t> port = (*out)->Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr);
+    if (!port.ok()) return PrefixWithFlag(flag, port.status());
   }
   return Status::Ok();
 }

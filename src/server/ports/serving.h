@@ -36,52 +36,52 @@
 
 namespace quorate::server {
 
-class Serving {
+class ClientEndpoints {
  public:
-  struct Running {  // the member; all of it outlives this
+  struct Dependencies {  // the member; all of it outlives this
     host::GroupHost& host;
     spaces::SpaceNode& spaces;
     env::TcpTransport& transport;
-    const env::PeerMemory& memory;
+    const env::IncarnationTracker& peer_memory;
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
   };
 
-  Serving(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
+  ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
           net::Reactor& reactor)
       : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
 
-  Status ReadFiles();  // that its flags name
+  Status LoadFlagFiles();  // that its flags name
   Status Bind();       // probes are answered from here on, with what Say has said
-  void SetStartupStatus(const std::string& words) { fronts_.admin.Say(words); }
-  Status Open(Running member);
+  void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
+  Status Open(Dependencies deps);
   env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1
   Status StartDrivers();
-  void Announce() const;
+  void LogServing() const;
 
   Reactors& reactors() { return *reactors_; }
   void Poll(std::uint64_t now);  // about every 100 ms
-  void NoteJoiner(const HostPort& peer);
+  void OnMemberJoining(const HostPort& peer);
   std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
 
-  void EndDrivers();
+  void StopDrivers();
   void Close();  // REQUIRES that the reactors were stopped
 
  private:
   Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
               net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
               const std::shared_ptr<env::TlsContext>& tls = nullptr);
-  void OpenFronts();
+  void StartFrontends();
   Status OpenZooKeeper();
   Status OpenConsul();
   std::size_t ZooKeeperDescriptors() const;
   std::size_t ConsulDescriptors() const;
   void StartHealthReporter();
-  MetricsSources Sources();
+  MetricsSources MakeMetricsSources();
   // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
-  bool quarantined() const { return member_->host.group().quarantined(); }
-  coord::Machine& machine() const { return member_->host.machine(); }
+  bool quarantined() const { return deps_->host.group().quarantined(); }
+  coord::Machine& machine() const { return deps_->host.machine(); }
 
   const ServeConfig& config_;
   const std::size_t workers_;
@@ -90,7 +90,7 @@ class Serving {
   net::Reactor& reactor_;
   env::PosixClock clock_;
   env::OsRandom random_;
-  std::optional<Running> member_;
+  std::optional<Dependencies> deps_;
   std::optional<spaces::CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;
   PeerTimes peer_times_;
@@ -102,18 +102,18 @@ class Serving {
   std::unique_ptr<spaces::SpaceEndpoints> space_endpoints_;
   std::optional<spaces::SpaceRouter> space_router_;
   std::optional<RecoveryReport> recovery_;
-  std::optional<AccessSurvey> access_;
+  std::optional<AccessMonitor> access_;
   std::optional<health::HealthReporter> health_reporter_;
   Front quarantine_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
-  std::optional<Drivers> drivers_;
+  std::optional<DriversService> drivers_;
   std::optional<ProbePort> probes_;
   struct {
     Front etcd;
     Front admin;
     Front probes;
   } fronts_;
-  std::unique_ptr<net::Listener> etcd_;
+  std::unique_ptr<net::Listener> etcd_listener_;
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
   std::unique_ptr<zookeeper::Port> zookeeper_;

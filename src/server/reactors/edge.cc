@@ -51,15 +51,15 @@ void WorkerThread::Stop() {
   thread_.join();
 }
 
-void WorkerThread::Count(std::function<void(const net::ServerMetrics&)> done) {
+void WorkerThread::CollectMetrics(std::function<void(const net::ServerMetrics&)> done) {
   backend_.bridge().PostToWorker([this, done = std::move(done)]() mutable {
     backend_.bridge().PostToMain([done = std::move(done), metrics = listener_.metrics()] { done(metrics); });
   });
 }
 
 void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
-  pages_.Begin({request.method, request.target, {}}, std::move(done),
-               [this](auto& call) { main_http_.Handle(call.question, call.Answerer()); });
+  http_calls_.Start({request.method, request.target, {}}, std::move(done),
+               [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
 }
 
 std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {

@@ -31,9 +31,9 @@ class WorkerThread final : private net::HttpService {
   // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
   void Stop();
   env::Executor& executor() { return executor_; }
-  bool LagsWithEvents() { return backend_.LagsWithEvents(); }
+  bool HasEventBacklog() { return backend_.HasEventBacklog(); }
   // `done` is called on home's thread.
-  void Count(std::function<void(const net::ServerMetrics&)> done);
+  void CollectMetrics(std::function<void(const net::ServerMetrics&)> done);
 
  private:
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
@@ -46,7 +46,7 @@ class WorkerThread final : private net::HttpService {
   net::Reactor reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
   bool serving_ = true;
   edge::WorkerBackend backend_;
-  edge::PendingCalls<net::HttpRequest, net::HttpResponse> pages_{backend_.bridge()};
+  edge::PendingCalls<net::HttpRequest, net::HttpResponse> http_calls_{backend_.bridge()};
   frontend::etcd::EtcdFrontend frontend_;
   spaces::SpaceRouter space_router_;
   net::Listener listener_;

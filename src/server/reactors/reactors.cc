@@ -13,7 +13,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kSampleIntervalNs = 1'000'000'000;
-constexpr double kAtItsLimit = 0.9;
+constexpr double kSaturatedUtilization = 0.9;
 constexpr std::uint64_t kLogAfterSeconds = 10;
 constexpr std::uint64_t kLogIntervalSeconds = 600;
 
@@ -78,49 +78,49 @@ void Reactors::Stop() {
   workers_.clear();
 }
 
-bool Reactors::LagWithEvents() {
-  return std::ranges::any_of(workers_, [](const auto& worker) { return worker->LagsWithEvents(); });
+bool Reactors::HasEventBacklog() {
+  return std::ranges::any_of(workers_, [](const auto& worker) { return worker->HasEventBacklog(); });
 }
 
 void Reactors::Poll(std::uint64_t now_ns) {
   Publish();
   if (now_ns < last_sample_ns_ + kSampleIntervalNs) return;
-  const auto passed = static_cast<double>(now_ns - std::exchange(last_sample_ns_, now_ns));
+  const auto elapsed_ns = static_cast<double>(now_ns - std::exchange(last_sample_ns_, now_ns));
   for (Thread& thread : threads_) {
     const std::uint64_t before = std::exchange(thread.busy_ns, CpuNs(thread.clock));
-    thread.busy = std::min(1.0, static_cast<double>(thread.busy_ns - before) / passed);
+    thread.utilization = std::min(1.0, static_cast<double>(thread.busy_ns - before) / elapsed_ns);
   }
   LogIfSaturated();
 }
 
 void Reactors::LogIfSaturated() {
-  const bool any = std::ranges::any_of(threads_, [](const Thread& thread) { return thread.busy >= kAtItsLimit; });
-  busy_seconds_ = any ? busy_seconds_ + 1 : 0;
-  if (busy_seconds_ % kLogIntervalSeconds != kLogAfterSeconds) return;
+  const bool saturated = std::ranges::any_of(threads_, [](const Thread& thread) { return thread.utilization >= kSaturatedUtilization; });
+  saturated_seconds_ = saturated ? saturated_seconds_ + 1 : 0;
+  if (saturated_seconds_ % kLogIntervalSeconds != kLogAfterSeconds) return;
   std::string line = "a reactor is at its limit:";
   for (const Thread& thread : threads_) {
-    line.append(" ").append(thread.name).append(" ").append(std::to_string(static_cast<int>(100 * thread.busy)));
+    line.append(" ").append(thread.name).append(" ").append(std::to_string(static_cast<int>(100 * thread.utilization)));
     line.append(&thread == &threads_.back() ? " %" : " %,");
   }
   LogInfo(line);
 }
 
-void Reactors::Count(std::function<void()> done) {
-  if (port_ != nullptr) threads_.front().counted = port_->metrics();
+void Reactors::CollectMetrics(std::function<void()> done) {
+  if (port_ != nullptr) threads_.front().metrics = port_->metrics();
   if (workers_.empty()) return done();
   const auto round = std::make_shared<std::pair<std::size_t, std::function<void()>>>(workers_.size(), std::move(done));
   for (std::size_t i = 0; i < workers_.size(); ++i) {
-    workers_[i]->Count([this, i, round](const net::ServerMetrics& metrics) {
-      threads_[i + 1].counted = metrics;
+    workers_[i]->CollectMetrics([this, i, round](const net::ServerMetrics& metrics) {
+      threads_[i + 1].metrics = metrics;
       auto& [missing, then] = *round;
       if (--missing == 0) std::exchange(then, nullptr)();
     });
   }
 }
 
-net::ServerMetrics Reactors::Total() const {
+net::ServerMetrics Reactors::TotalMetrics() const {
   net::ServerMetrics total;
-  for (const Thread& thread : threads_) total.Add(thread.counted);
+  for (const Thread& thread : threads_) total.Add(thread.metrics);
   return total;
 }
 

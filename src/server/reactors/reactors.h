@@ -43,13 +43,13 @@ class Reactors final : public ThreadCounters {
   void Publish() {
     if (!workers_.empty()) hub_.Publish();
   }
-  bool LagWithEvents();             // any edge (worker/watch_feed.h)
+  bool HasEventBacklog();             // any edge (worker/watch_feed.h)
   void Poll(std::uint64_t now_ns);  // several times a second
 
-  void Count(std::function<void()> done) override;
+  void CollectMetrics(std::function<void()> done) override;
   bool has_port() const override { return port_ != nullptr; }
   const std::vector<Thread>& threads() const override { return threads_; }
-  net::ServerMetrics Total() const override;
+  net::ServerMetrics TotalMetrics() const override;
 
  private:
   void AddThread(std::string name, pthread_t thread);
@@ -61,7 +61,7 @@ class Reactors final : public ThreadCounters {
   std::vector<std::unique_ptr<WorkerThread>> workers_;
   std::vector<Thread> threads_;  // home, then the edges
   std::uint64_t last_sample_ns_ = 0;
-  std::uint64_t busy_seconds_ = 0;  // in a row, in which one was at its limit
+  std::uint64_t saturated_seconds_ = 0;  // in a row, in which one was at its limit
   std::unique_ptr<StallMonitor> stalls_;
 };
 

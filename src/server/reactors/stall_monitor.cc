@@ -16,16 +16,16 @@ constexpr std::uint64_t kWorkingShareOfInterval = 50;
 constexpr int kProbeTurns = 3;
 constexpr std::uint64_t kReportedStallMaxNs = 10'000'000'000;
 
-void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> waits, int turns) {
-  if (turns == 0) return waits->store(false);
-  executor->Post(std::bind_front(PostProbe, executor, std::move(waits), turns - 1));
+void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> pending, int turns) {
+  if (turns == 0) return pending->store(false);
+  executor->Post(std::bind_front(PostProbe, executor, std::move(pending), turns - 1));
 }
 
 }  // namespace
 
 StallMonitor::StallMonitor(const std::vector<Loop>& loops, std::uint64_t interval_ns, std::function<void()> on_stall)
     : interval_ns_(interval_ns), on_stall_(std::move(on_stall)) {
-  for (const Loop& loop : loops) watched_.push_back({loop, loop.cpu_ns(), std::make_shared<std::atomic<bool>>()});
+  for (const Loop& loop : loops) loops_.push_back({loop, loop.cpu_ns(), std::make_shared<std::atomic<bool>>()});
 }
 
 void StallMonitor::Start() {
@@ -42,16 +42,16 @@ void StallMonitor::Start() {
 void StallMonitor::Poll() {
   bool stalled = false;
   bool report = false;
-  for (Watched& one : watched_) {
-    const std::uint64_t before_ns = std::exchange(one.cpu_ns, one.loop.cpu_ns());
-    if (one.cpu_ns - before_ns < interval_ns_ / kWorkingShareOfInterval) continue;
-    if (one.probe_waits->exchange(true)) {
+  for (LoopState& state : loops_) {
+    const std::uint64_t before_ns = std::exchange(state.cpu_ns, state.loop.cpu_ns());
+    if (state.cpu_ns - before_ns < interval_ns_ / kWorkingShareOfInterval) continue;
+    if (state.probe_pending->exchange(true)) {
       stalled = true;
-      one.stalled_ns += interval_ns_;
-      report |= one.stalled_ns <= kReportedStallMaxNs;
+      state.stalled_ns += interval_ns_;
+      report |= state.stalled_ns <= kReportedStallMaxNs;
     } else {
-      one.stalled_ns = 0;
-      PostProbe(one.loop.executor, one.probe_waits, kProbeTurns);
+      state.stalled_ns = 0;
+      PostProbe(state.loop.executor, state.probe_pending, kProbeTurns);
     }
   }
   if (stalled) stalled_ns_ += interval_ns_;

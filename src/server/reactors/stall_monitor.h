@@ -37,14 +37,14 @@ class StallMonitor {
   std::uint64_t stalled_ns() const { return stalled_ns_; }
 
  private:
-  struct Watched {
+  struct LoopState {
     Loop loop;
     std::uint64_t cpu_ns;
-    std::shared_ptr<std::atomic<bool>> probe_waits;
+    std::shared_ptr<std::atomic<bool>> probe_pending;
     std::uint64_t stalled_ns = 0;  // since the waiting probe was posted
   };
 
-  std::vector<Watched> watched_;
+  std::vector<LoopState> loops_;
   const std::uint64_t interval_ns_;
   const std::function<void()> on_stall_;
   std::atomic<std::uint64_t> stalled_ns_ = 0;

@@ -26,38 +26,38 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
   // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
   // `reactor` is 0.
-  SpaceRouter(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
+  SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
         std::size_t reactor);
   ~SpaceRouter() override;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
-  bool HasService(std::string_view service) const override { return plain_.HasService(service); }
-  std::optional<bool> MayHaveRun(const Status& failed) const override { return plain_.MayHaveRun(failed); }
+  bool HasService(std::string_view service) const override { return default_frontend_.HasService(service); }
+  std::optional<bool> MayHaveRun(const Status& failed) const override { return default_frontend_.MayHaveRun(failed); }
   // Only what OpenHttp has left, which is default's.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
-    plain_.Handle(request, std::move(done));
+    default_frontend_.Handle(request, std::move(done));
   }
   std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override {
-    return plain_.AcceptWebSocket(request);
+    return default_frontend_.AcceptWebSocket(request);
   }
 
  private:
   using FrontendMap = std::map<std::string, std::unique_ptr<SpaceFrontend>>;
 
-  Result<SpaceFrontend*> Choose(const net::ConnectionOrigin* entrance, const std::optional<std::string>& named);  // null: plain_
+  Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested);  // null: plain_
   Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
-  void OnEntered(const std::string& name, SpaceRegistry::Entered entered);
+  void OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved);
   FrontendMap::iterator Close(FrontendMap::iterator space);
-  void SweepLater();
+  void ScheduleSweep();
   void Sweep();
 
-  frontend::etcd::EtcdFrontend& plain_;
+  frontend::etcd::EtcdFrontend& default_frontend_;
   const frontend::etcd::Wiring wiring_;
   SpaceRegistry& registry_;
-  edge::Window* const window_;
+  edge::SendWindow* const window_;
   const std::size_t reactor_;
-  std::optional<edge::PendingCalls<std::string, SpaceRegistry::Entered>> entries_;
+  std::optional<edge::PendingCalls<std::string, SpaceRegistry::ResolveResult>> resolve_calls_;
   frontend::etcd::Passwords passwords_;  // whose thread all rooms use
   frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
   FrontendMap frontends_;

@@ -10,23 +10,23 @@ constexpr std::uint64_t kTicksPerSecond = 10;
 
 class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSetObserver {
  public:
-  explicit SpaceEndpointsImpl(Parts parts) : parts_(std::move(parts)) {
-    parts_.manager.replicas().Observe(this);
-    parts_.backends.OnViews([this](GroupId group) { services_.Review(group); });
-    parts_.backends.NameAddressesBy([this](const coord::Space& space, const coord::MemberInfo& node) {
+  explicit SpaceEndpointsImpl(Dependencies deps) : deps_(std::move(deps)) {
+    deps_.manager.replicas().AddObserver(this);
+    deps_.backends.SetViewListener([this](GroupId group) { services_.OnRouteChanged(group); });
+    deps_.backends.SetAddressResolver([this](const coord::Space& space, const coord::MemberInfo& node) {
       return advertised_urls_.UrlsOf(space.name, node.id);
     });
   }
   ~SpaceEndpointsImpl() override {
-    parts_.manager.replicas().StopObserving(this);
-    parts_.backends.OnViews(nullptr);
-    parts_.backends.NameAddressesBy(nullptr);
+    deps_.manager.replicas().RemoveObserver(this);
+    deps_.backends.SetViewListener(nullptr);
+    deps_.backends.SetAddressResolver(nullptr);
   }
 
   SpaceRegistry& registry() override { return registry_; }
 
   Status Open() override {
-    RETURN_IF_ERROR(ports_.OpenThoseOfFlags());
+    RETURN_IF_ERROR(ports_.OpenConfiguredPorts());
     OnTableChanged();
     return Status::Ok();
   }
@@ -36,14 +36,14 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
     if (++ticks_ % kTicksPerSecond != 0) return;
     registry_.Sweep();
     services_.Sweep();
-    if (ports_.TryAgain()) OnPortsChanged();
-    WakeConsuls();
+    if (ports_.RetryFailedPorts()) OnPortsChanged();
+    StartConsulServices();
   }
 
   std::vector<std::string> Problems() const override { return ports_.Problems(); }
 
   std::string Metrics() const override {
-    const Accounts accounts = parts_.backends.accounts();
+    const Accounts accounts = deps_.backends.accounts();
     Exposition out;
     out.Gauge("quorate_spaces_in_use", "Spaces that have had a client at this node in the last seconds.",
               registry_.size());
@@ -56,13 +56,13 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
 
  private:
   void AddOffloadMetrics(Exposition* out) const {
-    const fleet::OffloadCounts counts = parts_.backends.offload_counts();
-    if (counts.on_reactors.empty()) return;
+    const fleet::OffloadCounts counts = deps_.backends.offload_counts();
+    if (counts.spaces_per_reactor.empty()) return;
     out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", counts.offloads);
     out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
-    for (std::size_t i = 0; i < counts.on_reactors.size(); ++i) {
+    for (std::size_t i = 0; i < counts.spaces_per_reactor.size(); ++i) {
       out->Sample("quorate_spaces_lent", "reactor=\"edge-" + std::to_string(i + 1) + "\"",
-                  static_cast<double>(counts.on_reactors[i]));
+                  static_cast<double>(counts.spaces_per_reactor[i]));
     }
   }
 
@@ -73,37 +73,37 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
   }
 
   void OnPortsChanged() {
-    const std::vector<SpaceAddress> open = ports_.open();
+    const std::vector<SpaceAddress> open = ports_.open_addresses();
     if (advertised_urls_.UpdateLocal(open)) relay_.ReannounceUrls();
     relay_.Poll();
-    consuls_.clear();
-    for (const SpaceAddress& to : open) {
-      const coord::Space* row = context_.table().Named(to.space);
-      if (row != nullptr && to.wire >= coord::SpacePort::Wire::kConsul) consuls_.push_back(row->group);
+    consul_spaces_.clear();
+    for (const SpaceAddress& address : open) {
+      const coord::Space* row = context_.table().FindByName(address.space);
+      if (row != nullptr && address.protocol >= coord::SpacePort::Wire::kConsul) consul_spaces_.push_back(row->group);
     }
   }
 
   // They enter their nodes into the catalogue and run its checks, whether a client comes here or not.
-  void WakeConsuls() {
-    for (const GroupId group : consuls_) services_.Consul(group);
+  void StartConsulServices() {
+    for (const GroupId group : consul_spaces_) services_.GetOrStartConsul(group);
   }
 
-  const Parts parts_;
-  fleet::SpaceContext& context_ = parts_.manager.context();
-  SpaceRegistry registry_{context_, parts_.backends, parts_.config.space_domains};
-  AdvertisedUrls advertised_urls_{parts_.config};
-  SpaceServices services_{parts_.config, parts_.manager, parts_.backends, parts_.reactor,
-                       parts_.listener.limits().max_connections};
-  Relay relay_{{context_, parts_.backends, parts_.reactor, registry_, services_, advertised_urls_}};
-  Ports ports_{parts_.config, parts_.reactor, parts_.listener, parts_.tls, relay_};
-  std::vector<GroupId> consuls_;
+  const Dependencies deps_;
+  fleet::SpaceContext& context_ = deps_.manager.context();
+  SpaceRegistry registry_{context_, deps_.backends, deps_.config.space_domains};
+  AdvertisedUrls advertised_urls_{deps_.config};
+  SpaceServices services_{deps_.config, deps_.manager, deps_.backends, deps_.reactor,
+                       deps_.listener.limits().max_connections};
+  ConnectionRelay relay_{{context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_}};
+  SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, relay_};
+  std::vector<GroupId> consul_spaces_;
   std::uint64_t ticks_ = 0;
 };
 
 }  // namespace
 
-std::unique_ptr<SpaceEndpoints> SpaceEndpoints::Make(const Parts& parts) {
-  return std::make_unique<SpaceEndpointsImpl>(parts);
+std::unique_ptr<SpaceEndpoints> SpaceEndpoints::Make(const Dependencies& deps) {
+  return std::make_unique<SpaceEndpointsImpl>(deps);
 }
 
 }  // namespace quorate::server::spaces

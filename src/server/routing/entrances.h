@@ -17,16 +17,16 @@ namespace quorate::server::spaces {
 
 class SpaceEndpoints {
  public:
-  struct Parts {
+  struct Dependencies {
     const ServeConfig& config;
     fleet::SpaceManager& manager;
-    fleet::Backends& backends;
+    fleet::SpaceBackends& backends;
     net::Reactor& reactor;
     net::Listener& listener;  // of etcd's port
     std::shared_ptr<env::TlsContext> tls;
   };
 
-  static std::unique_ptr<SpaceEndpoints> Make(const Parts& parts);
+  static std::unique_ptr<SpaceEndpoints> Make(const Dependencies& deps);
   virtual ~SpaceEndpoints() = default;
 
   virtual SpaceRegistry& registry() = 0;

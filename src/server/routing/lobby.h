@@ -22,31 +22,31 @@ namespace quorate::server::spaces {
 
 class SpaceRegistry {
  public:
-  struct Lease {
-    Lease(GroupId id, fleet::Backends::Handle found) : group(id), access(std::move(found)) {}
+  struct Handle {
+    Handle(GroupId id, fleet::SpaceBackends::Handle space_access) : group(id), access(std::move(space_access)) {}
 
     const GroupId group;
-    const fleet::Backends::Handle access;
+    const fleet::SpaceBackends::Handle access;
     std::atomic<bool> deleted = false;
-    std::uint64_t entered_ns = 0;
+    std::uint64_t last_resolved_ns = 0;
   };
-  using Entered = Result<std::shared_ptr<Lease>>;
+  using ResolveResult = Result<std::shared_ptr<Handle>>;
 
-  SpaceRegistry(fleet::SpaceContext& context, fleet::Backends& backends, std::vector<std::string> domains)
+  SpaceRegistry(fleet::SpaceContext& context, fleet::SpaceBackends& backends, std::vector<std::string> domains)
       : context_(context), backends_(backends), domains_(std::move(domains)) {}
 
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
   // default.
-  void Enter(const std::string& name, std::function<void(Entered)> done);
+  void Resolve(const std::string& name, std::function<void(ResolveResult)> done);
   void Sweep();  // at the table, and at who is still needed
-  std::size_t size() const { return leases_.size(); }
+  std::size_t size() const { return handles_.size(); }
   const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
 
  private:
   fleet::SpaceContext& context_;
-  fleet::Backends& backends_;
+  fleet::SpaceBackends& backends_;
   const std::vector<std::string> domains_;
-  std::map<GroupId, std::shared_ptr<Lease>> leases_;
+  std::map<GroupId, std::shared_ptr<Handle>> handles_;
 };
 
 }  // namespace quorate::server::spaces

@@ -15,16 +15,16 @@
 
 namespace quorate::server::spaces {
 
-class Pipe final : public net::Stream {
+class RelayedStream final : public net::Stream {
  public:
-  enum class Word : std::uint8_t { kData = 1, kAck = 2, kEnd = 3, kClose = 4 };  // on the wire
-  using SendFn = std::function<void(Word, std::string_view data)>;
+  enum class MessageType : std::uint8_t { kData = 1, kAck = 2, kEnd = 3, kClose = 4 };  // on the wire
+  using SendFn = std::function<void(MessageType, std::string_view data)>;
 
-  Pipe(env::Executor& executor, std::string peer, SendFn send)
+  RelayedStream(env::Executor& executor, std::string peer, SendFn send)
       : executor_(executor), peer_(std::move(peer)), send_(std::move(send)) {}
-  ~Pipe() override { Close(); }
+  ~RelayedStream() override { Close(); }
 
-  void OnMessage(Word word, std::string_view data);  // after kClose it says nothing more
+  void OnMessage(MessageType type, std::string_view data);  // after kClose it says nothing more
   bool broken() const { return !send_; }
 
   net::IoResult Read(std::span<char> into) override;
@@ -39,8 +39,8 @@ class Pipe final : public net::Stream {
   static constexpr std::size_t kAckBytes = 32 << 10;  // that one kTaken stands for
   static constexpr std::size_t kWindowBytes = 4 * kAckBytes;
 
-  void Wake();
-  void PostEvent(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)());
+  void NotifyWaiters();
+  void PostEvent(std::shared_ptr<net::StreamEvents> waiter, void (net::StreamEvents::*event)());
 
   env::Executor& executor_;
   const std::string peer_;

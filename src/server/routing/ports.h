@@ -15,37 +15,37 @@
 
 namespace quorate::server::spaces {
 
-class Ports {
+class SpacePorts {
  public:
   // `listener` accepts, and is closed before this goes; `tls` is its own.
-  Ports(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener, std::shared_ptr<env::TlsContext> tls,
-        Relay& relay)
+  SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener, std::shared_ptr<env::TlsContext> tls,
+        ConnectionRelay& relay)
       : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), relay_(relay) {}
 
-  Status OpenThoseOfFlags();
+  Status OpenConfiguredPorts();
   void Reconcile(const coord::SpaceTable& table);
-  bool TryAgain();  // whether one more is open
-  std::vector<SpaceAddress> open() const;
+  bool RetryFailedPorts();  // whether one more is open
+  std::vector<SpaceAddress> open_addresses() const;
   std::vector<std::string> Problems() const;
 
  private:
   struct Port {
-    SpaceAddress to;
+    SpaceAddress target;
     GroupId group = {};                               // 0: it is of the flags
-    std::shared_ptr<net::Address> address = nullptr;  // null: it is not open
-    std::unique_ptr<consul::Datagrams> datagrams = nullptr;
+    std::shared_ptr<net::ListenAddress> address = nullptr;  // null: it is not open
+    std::unique_ptr<consul::DnsUdpServer> datagrams = nullptr;
     std::string problem = {};
   };
 
   std::vector<ClientAddress> AddressesOf(const coord::SpacePort& port) const;
   Status Open(Port& port);
-  bool Try(Port& port);
+  bool TryOpen(Port& port);
 
   const ServeConfig& config_;
   net::Reactor& reactor_;
   net::Listener& listener_;
   const std::shared_ptr<env::TlsContext> tls_;
-  Relay& relay_;
+  ConnectionRelay& relay_;
   std::map<std::string, Port> ports_;  // by what the log calls them
 };
 

@@ -21,11 +21,11 @@
 
 namespace quorate::server::spaces {
 
-class Relay final : private fleet::remote::FairMux::Receiver {
+class ConnectionRelay final : private fleet::remote::FairMux::Receiver {
  public:
-  struct Parts {  // all outlive it
+  struct Dependencies {  // all outlive it
     fleet::SpaceContext& context;
-    fleet::Backends& backends;
+    fleet::SpaceBackends& backends;
     net::Reactor& reactor;
     SpaceRegistry& registry;
     SpaceServices& services;
@@ -33,34 +33,34 @@ class Relay final : private fleet::remote::FairMux::Receiver {
   };
   using Reply = std::function<void(std::string_view answer)>;
 
-  explicit Relay(const Parts& parts) : parts_(parts) {}
-  ~Relay() override;
+  explicit ConnectionRelay(const Dependencies& deps) : deps_(deps) {}
+  ~ConnectionRelay() override;
 
-  void Accept(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client);
-  void ForwardDnsQuery(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply);  // of DNS
+  void Accept(const std::string& space, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> client);
+  void ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from, Reply reply);  // of DNS
   void Poll();
   void ReannounceUrls() { announced_to_.clear(); }
 
  private:
-  using Name = std::pair<ReplicaId, std::uint64_t>;  // of a pipe: even where it was opened, odd at its other end
-  struct Question {
+  using StreamId = std::pair<ReplicaId, std::uint64_t>;  // of a pipe: even where it was opened, odd at its other end
+  struct PendingQuery {
     std::uint64_t sent_ns = 0;
     Reply reply;
   };
 
   void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override;
-  void OnLost(ReplicaId node) override;
+  void OnNodeLost(ReplicaId node) override;
   void OnSilent(ReplicaId node) override;
-  void Lead(Splice& splice, GroupId group, coord::SpacePort::Wire wire);
-  std::unique_ptr<Pipe> MakePipe(Name name, GroupId group, std::string peer);
-  void DeliverToStream(Name name, Pipe::Word word, std::string_view data);
-  std::string AnswerDnsQuery(GroupId group, std::string_view question, std::string_view from) const;
+  void RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol);
+  std::unique_ptr<RelayedStream> MakeStream(StreamId stream_id, GroupId group, std::string peer);
+  void DeliverToStream(StreamId stream_id, RelayedStream::MessageType type, std::string_view data);
+  std::string AnswerDnsQuery(GroupId group, std::string_view query, std::string_view from) const;
 
-  const Parts parts_;
-  fleet::remote::FairMux mux_{parts_.context.router, fleet::Channel::kRelay, parts_.context.node.executor, *this};
-  std::set<std::shared_ptr<Splice>> splices_;
-  std::map<Name, std::pair<GroupId, Pipe*>> pipes_;
-  std::map<std::uint64_t, Question> questions_;
+  const Dependencies deps_;
+  fleet::remote::FairMux mux_{deps_.context.router, fleet::Channel::kRelay, deps_.context.node.executor, *this};
+  std::set<std::shared_ptr<SplicedConnection>> connections_;
+  std::map<StreamId, std::pair<GroupId, RelayedStream*>> streams_;
+  std::map<std::uint64_t, PendingQuery> pending_queries_;
   std::set<ReplicaId> announced_to_;  // this node's signs
   std::uint64_t last_id_ = 0;
 };

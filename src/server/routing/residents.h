@@ -20,14 +20,14 @@ namespace quorate::server::spaces {
 
 class SpaceServices {
  public:
-  SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
+  SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::SpaceBackends& backends, net::Reactor& reactor,
             std::size_t connections_max);
 
   // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
-  void Serve(GroupId group, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> stream,
+  void Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
              const std::string& subject);
-  consul::Port* Consul(GroupId group);  // null: it is not served from here
-  void Review(GroupId group);           // its route may have changed
+  consul::Port* GetOrStartConsul(GroupId group);  // null: it is not served from here
+  void OnRouteChanged(GroupId group);           // its route may have changed
   void Sweep();                          // at the table, and at who is still needed
 
  private:
@@ -38,15 +38,15 @@ class SpaceServices {
     std::unique_ptr<consul::Port> consul = nullptr;
   };
 
-  bool IsHere(GroupId group) const;
+  bool IsServedLocally(GroupId group) const;
   Services* Open(GroupId group);
-  std::set<ReplicaId> Linked() const;
-  std::vector<coord::MemberInfo> Holders(GroupId group) const;
+  std::set<ReplicaId> LinkedNodes() const;
+  std::vector<coord::MemberInfo> ReplicaNodes(GroupId group) const;
 
   const ServeConfig config_;  // without what is default's alone
   fleet::SpaceManager& manager_;
   fleet::SpaceContext& context_ = manager_.context();
-  fleet::Backends& backends_;
+  fleet::SpaceBackends& backends_;
   net::Reactor& reactor_;
   const std::size_t connections_max_;
   std::map<GroupId, Services> services_;

@@ -28,15 +28,15 @@ Status DeletedWhileInFlight() {
 }  // namespace
 
 // A call's handler, around that of the frontend.
-class SpaceFrontend::Visit final : public net::CallHandler {
+class SpaceFrontend::TrackedCall final : public net::CallHandler {
  public:
-  Visit(SpaceFrontend& owner, net::ServerCall& call) : owner_(&owner), slot_(owner.visits_.size()), call_(&call) {
-    owner.visits_.push_back(this);
+  TrackedCall(SpaceFrontend& owner, net::ServerCall& call) : owner_(&owner), slot_(owner.open_calls_.size()), call_(&call) {
+    owner.open_calls_.push_back(this);
   }
-  ~Visit() override { Leave(); }
+  ~TrackedCall() override { Detach(); }
 
   bool Open(std::string_view path) {
-    if (owner_->furnished()) {
+    if (owner_->initialized()) {
       may_write_ = !IsPassiveStream(path);
       inner_ = owner_->frontend_->Open(path, *call_);
       return inner_ != nullptr;
@@ -45,26 +45,26 @@ class SpaceFrontend::Visit final : public net::CallHandler {
     return true;
   }
   bool may_write() const { return may_write_; }
-  void GoOn() {
+  void Resume() {
     const std::unique_ptr<BufferedCall> buffered = std::move(buffered_);
     if (call_ == nullptr || !Open(buffered->path)) return;
     for (const std::string& message : buffered->messages) inner_->OnMessage(message);
     if (buffered->half_closed) inner_->OnHalfClose();
   }
-  void End(const Status& why) {
+  void End(const Status& error) {
     net::ServerCall* const call = call_;
     OnDone();
-    Leave();
-    if (call != nullptr) call->Finish(why);
+    Detach();
+    if (call != nullptr) call->Finish(error);
   }
-  void Leave() {
+  void Detach() {
     inner_.reset();
     buffered_.reset();
     if (owner_ == nullptr) return;
-    std::vector<Visit*>& all = std::exchange(owner_, nullptr)->visits_;
-    all[slot_] = all.back();
-    all[slot_]->slot_ = slot_;
-    all.pop_back();
+    std::vector<TrackedCall*>& calls = std::exchange(owner_, nullptr)->open_calls_;
+    calls[slot_] = calls.back();
+    calls[slot_]->slot_ = slot_;
+    calls.pop_back();
   }
 
   void OnMessage(std::string_view message) override {
@@ -107,74 +107,74 @@ class SpaceFrontend::Visit final : public net::CallHandler {
 };
 
 SpaceFrontend::~SpaceFrontend() {
-  while (!visits_.empty()) visits_.back()->Leave();
+  while (!open_calls_.empty()) open_calls_.back()->Detach();
 }
 
-void SpaceFrontend::Furnish(frontend::etcd::Wiring like, std::shared_ptr<SpaceRegistry::Lease> lease) {
-  lease_ = std::move(lease);
-  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->access.backend.get();
-  if (lease_ != nullptr) {
-    like.options.space = lease_->group;
-    like.options.node = &like.backend;
-    like.options.shortcuts = &lease_->access.fast_path;
+void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceRegistry::Handle> handle) {
+  handle_ = std::move(handle);
+  coord::Backend* backend = handle_ == nullptr ? &wiring.backend : handle_->access.backend.get();
+  if (handle_ != nullptr) {
+    wiring.options.space = handle_->group;
+    wiring.options.node = &wiring.backend;
+    wiring.options.shortcuts = &handle_->access.fast_path;
   }
-  if (lease_ != nullptr && lease_->access.hub != nullptr) {
-    worker_backend_ = std::make_shared<edge::WorkerBackend>(*lease_->access.hub, lease_->access.fast_path, like.executor, window_);
+  if (handle_ != nullptr && handle_->access.hub != nullptr) {
+    worker_backend_ = std::make_shared<edge::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path, wiring.executor, window_);
     backend = worker_backend_.get();
-    like.options.shortcuts = worker_backend_.get();
+    wiring.options.shortcuts = worker_backend_.get();
   }
   frontend_ =
-      std::make_unique<frontend::etcd::EtcdFrontend>(*backend, like.executor, like.random, std::move(like.options));
-  for (Visit* visit : visits_) visit->GoOn();
-  for (Page& page : std::exchange(waiting_pages_, {})) Handle(page.request, std::move(page.done));
+      std::make_unique<frontend::etcd::EtcdFrontend>(*backend, wiring.executor, wiring.random, std::move(wiring.options));
+  for (TrackedCall* tracked : open_calls_) tracked->Resume();
+  for (QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) Handle(queued.request, std::move(queued.done));
 }
 
-void SpaceFrontend::Clear(const Status& why) {
-  for (std::size_t i = visits_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
-    if (i < visits_.size() && !visits_[i]->may_write()) visits_[i]->End(why);
+void SpaceFrontend::CancelCalls(const Status& error) {
+  for (std::size_t i = open_calls_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
+    if (i < open_calls_.size() && !open_calls_[i]->may_write()) open_calls_[i]->End(error);
   }
-  for (const Page& page : std::exchange(waiting_pages_, {})) page.done(frontend::etcd::ErrorResponse(why));
+  for (const QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) queued.done(frontend::etcd::ErrorResponse(error));
 }
 
 void SpaceFrontend::EndOverdueCalls() {
-  if (++sweeps_since_clear_ < kSweepsForOutcomes) return;
-  while (!visits_.empty()) visits_.back()->End(DeletedWhileInFlight());
+  if (++sweeps_since_cancel_ < kSweepsForOutcomes) return;
+  while (!open_calls_.empty()) open_calls_.back()->End(DeletedWhileInFlight());
 }
 
 std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net::ServerCall& call) {
-  age_ = 0;
-  if (worker_backend_ != nullptr) DrawToSpace(call);
-  auto visit = std::make_unique<Visit>(*this, call);
-  return visit->Open(path) ? std::move(visit) : nullptr;
+  idle_sweeps_ = 0;
+  if (worker_backend_ != nullptr) PreferSpaceThread(call);
+  auto tracked = std::make_unique<TrackedCall>(*this, call);
+  return tracked->Open(path) ? std::move(tracked) : nullptr;
 }
 
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
-void SpaceFrontend::DrawToSpace(net::ServerCall& call) {
+void SpaceFrontend::PreferSpaceThread(net::ServerCall& call) {
   constexpr std::uint64_t kReportEveryCalls = 16;
-  edge::MainThreadHub& hub = *lease_->access.hub;
-  call.Prefer(hub.reactor);
-  if (calls_++ % kReportEveryCalls == 0) hub.client_reactor = reactor_;
+  edge::MainThreadHub& hub = *handle_->access.hub;
+  call.Prefer(hub.preferred_reactor);
+  if (call_count_++ % kReportEveryCalls == 0) hub.client_reactor = reactor_;
 }
 
 void SpaceFrontend::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
-  age_ = 0;
-  if (!furnished()) return waiting_pages_.push_back({{request.method, request.target, {}}, std::move(done)});
-  ++pages_;
+  idle_sweeps_ = 0;
+  if (!initialized()) return queued_http_requests_.push_back({{request.method, request.target, {}}, std::move(done)});
+  ++http_in_flight_;
   frontend_->Handle(request, [this, done = std::move(done)](net::HttpResponse response) {
-    --pages_;
+    --http_in_flight_;
     done(std::move(response));
   });
 }
 
-int SpaceFrontend::Age() {
-  return age_ = visits_.empty() && pages_ == 0 ? age_ + 1 : 0;
+int SpaceFrontend::UpdateIdleSweeps() {
+  return idle_sweeps_ = open_calls_.empty() && http_in_flight_ == 0 ? idle_sweeps_ + 1 : 0;
 }
 
-bool SpaceFrontend::Dismantle() {
+bool SpaceFrontend::TryShutDown() {
   frontend_.reset();
   if (worker_backend_ == nullptr) return true;
   if (!worker_backend_->idle()) return false;
-  edge::WorkerBackend::Retire(std::move(worker_backend_), std::move(lease_));
+  edge::WorkerBackend::Retire(std::move(worker_backend_), std::move(handle_));
   return true;
 }
 

@@ -19,13 +19,13 @@ class AdvertisedUrls {
   explicit AdvertisedUrls(const ServeConfig& config) : config_(config) {}
 
   bool UpdateLocal(const std::vector<SpaceAddress>& open);  // whether that has changed own()
-  const std::vector<std::string>& own() { return of_nodes_[config_.self]; }
-  void Learn(ReplicaId node, std::vector<std::string> urls) { of_nodes_[node] = std::move(urls); }
+  const std::vector<std::string>& local() { return by_node_[config_.self]; }
+  void SetForNode(ReplicaId node, std::vector<std::string> urls) { by_node_[node] = std::move(urls); }
   std::vector<std::string> UrlsOf(const std::string& space, ReplicaId node) const;
 
  private:
   const ServeConfig& config_;
-  std::map<ReplicaId, std::vector<std::string>> of_nodes_;
+  std::map<ReplicaId, std::vector<std::string>> by_node_;
 };
 
 }  // namespace quorate::server::spaces

@@ -12,72 +12,72 @@ constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;  // for a beginning, 
 
 }  // namespace
 
-void Splice::Greet(Callback greeted) {
-  greeted_ = std::move(greeted);
+void SplicedConnection::AwaitHandshake(Callback on_handshake) {
+  on_handshake_ = std::move(on_handshake);
   reactor_.Arm(*this, net::Reactor::NowNs() + kSpliceTimeoutNs);
   OnReadable();
 }
 
-void Splice::OnReadable() {
+void SplicedConnection::OnReadable() {
   const auto self = shared_from_this();
   if (client_->handshaking()) return client_->WaitReadable({self, static_cast<net::StreamEvents*>(this)});
-  client_->failure().empty() ? greeted_(self) : Close();
+  client_->failure().empty() ? on_handshake_(self) : Close();
 }
 
-std::string Splice::subject() const {
+std::string SplicedConnection::subject() const {
   const auto* tls = dynamic_cast<const net::TlsStream*>(client_.get());
-  return tls == nullptr || tls->certificate() == nullptr ? "" : zookeeper::JavaSubject(tls->certificate());
+  return tls == nullptr || tls->certificate() == nullptr ? "" : zookeeper::FormatJavaSubject(tls->certificate());
 }
 
-void Splice::OnTimer() {
-  if (pipe_ == nullptr || std::exchange(was_broken_, pipe_->broken())) return Close();
+void SplicedConnection::OnTimer() {
+  if (remote_ == nullptr || std::exchange(was_broken_, remote_->broken())) return Close();
   reactor_.Arm(*this, net::Reactor::NowNs() + kSpliceTimeoutNs);
 }
 
-std::unique_ptr<net::Stream> Splice::Release() {
+std::unique_ptr<net::Stream> SplicedConnection::Release() {
   const auto self = shared_from_this();
   Disarm();
-  pipe_.reset();
-  over_(self);
+  remote_.reset();
+  on_done_(self);
   return std::move(client_);
 }
 
-void Splice::Close() {
+void SplicedConnection::Close() {
   Release()->Close();
 }
 
-void Splice::Join(std::unique_ptr<Pipe> pipe) {
-  pipe_ = std::move(pipe);
-  ways_[0].from = ways_[1].to = client_.get();
-  ways_[1].from = ways_[0].to = pipe_.get();
-  for (Direction& direction : ways_) {
-    direction.of = this;
+void SplicedConnection::SpliceTo(std::unique_ptr<RelayedStream> remote) {
+  remote_ = std::move(remote);
+  directions_[0].from = directions_[1].to = client_.get();
+  directions_[1].from = directions_[0].to = remote_.get();
+  for (Direction& direction : directions_) {
+    direction.owner = this;
     direction.from->WaitReadable({shared_from_this(), &direction});
   }
 }
 
-void Splice::Direction::OnReadable() {
-  if (!of->open()) return;
-  const std::span<char> buffer = of->reactor_.read_buffer();
-  const net::IoResult got = from->Read(buffer);
-  if (got.state == net::IoResult::State::kClosed) return End();
-  unwritten.assign(buffer.data(), got.bytes);
+void SplicedConnection::Direction::OnReadable() {
+  if (!owner->open()) return;
+  const std::span<char> buffer = owner->reactor_.read_buffer();
+  const net::IoResult read = from->Read(buffer);
+  if (read.state == net::IoResult::State::kClosed) return End();
+  unwritten.assign(buffer.data(), read.bytes);
   OnWritable();
 }
 
-void Splice::Direction::OnWritable() {
-  if (!of->open()) return;
-  const net::IoResult put = unwritten.empty() ? net::IoResult() : to->Write(unwritten);
-  if (put.state == net::IoResult::State::kClosed) return to == of->client_.get() ? of->Close() : End();
-  unwritten.erase(0, put.bytes);
-  if (!unwritten.empty()) return to->WaitWritable({of->shared_from_this(), this});
+void SplicedConnection::Direction::OnWritable() {
+  if (!owner->open()) return;
+  const net::IoResult written = unwritten.empty() ? net::IoResult() : to->Write(unwritten);
+  if (written.state == net::IoResult::State::kClosed) return to == owner->client_.get() ? owner->Close() : End();
+  unwritten.erase(0, written.bytes);
+  if (!unwritten.empty()) return to->WaitWritable({owner->shared_from_this(), this});
   unwritten.shrink_to_fit();
-  from->WaitReadable({of->shared_from_this(), this});
+  from->WaitReadable({owner->shared_from_this(), this});
 }
 
-void Splice::Direction::End() {
+void SplicedConnection::Direction::End() {
   ended = true;
-  if (!to->EndWrites() || (of->ways_[0].ended && of->ways_[1].ended)) of->Close();
+  if (!to->EndWrites() || (owner->directions_[0].ended && owner->directions_[1].ended)) owner->Close();
 }
 
 }  // namespace quorate::server::spaces

@@ -14,20 +14,20 @@
 
 namespace quorate::server::spaces {
 
-class Splice final : public std::enable_shared_from_this<Splice>, private net::StreamEvents, private net::Timer {
+class SplicedConnection final : public std::enable_shared_from_this<SplicedConnection>, private net::StreamEvents, private net::Timer {
  public:
-  using Callback = std::function<void(const std::shared_ptr<Splice>&)>;
+  using Callback = std::function<void(const std::shared_ptr<SplicedConnection>&)>;
 
-  Splice(net::Reactor& reactor, std::unique_ptr<net::Stream> client, Callback over)
-      : reactor_(reactor), client_(std::move(client)), over_(std::move(over)) {}
+  SplicedConnection(net::Reactor& reactor, std::unique_ptr<net::Stream> client, Callback on_done)
+      : reactor_(reactor), client_(std::move(client)), on_done_(std::move(on_done)) {}
 
-  void Greet(Callback greeted);  // when TLS has shaken hands; without, from inside
+  void AwaitHandshake(Callback on_handshake);  // when TLS has shaken hands; without, from inside
   bool open() const { return client_ != nullptr; }
   std::string peer() const { return client_->peer(); }
   std::string subject() const;  // of its certificate, as Java writes it; empty: it has shown none
 
   std::unique_ptr<net::Stream> Release();
-  void Join(std::unique_ptr<Pipe> pipe);
+  void SpliceTo(std::unique_ptr<RelayedStream> remote);
   void Close();
 
  private:
@@ -36,7 +36,7 @@ class Splice final : public std::enable_shared_from_this<Splice>, private net::S
     void OnWritable() override;
     void End();
 
-    Splice* of = nullptr;
+    SplicedConnection* owner = nullptr;
     net::Stream* from = nullptr;
     net::Stream* to = nullptr;
     std::string unwritten;
@@ -49,10 +49,10 @@ class Splice final : public std::enable_shared_from_this<Splice>, private net::S
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> client_;
-  std::unique_ptr<Pipe> pipe_;
-  const Callback over_;
-  Callback greeted_;
-  std::array<Direction, 2> ways_;
+  std::unique_ptr<RelayedStream> remote_;
+  const Callback on_done_;
+  Callback on_handshake_;
+  std::array<Direction, 2> directions_;
   bool was_broken_ = false;
 };
 

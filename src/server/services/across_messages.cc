@@ -42,11 +42,11 @@ std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<Nam
     part.set_space_id(spaces[i].group.value);
     part.set_compares_hold(part_answer.compares_hold);
     part.set_revision(part_answer.revision);
-    etcdserverpb::TxnResponse ran;
-    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(part_answer.responses)}, part_answer.revision, &ran);
-    bytes += ran.ByteSizeLong();
+    etcdserverpb::TxnResponse response;
+    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(part_answer.responses)}, part_answer.revision, &response);
+    bytes += response.ByteSizeLong();
     part.set_responses_lost(part_answer.responses_lost || (bytes_max != 0 && bytes > bytes_max));
-    if (!part.responses_lost()) part.mutable_responses()->Swap(ran.mutable_responses());
+    if (!part.responses_lost()) part.mutable_responses()->Swap(response.mutable_responses());
   }
   return wire.SerializeAsString();
 }
@@ -56,7 +56,7 @@ v1::HeldPart HeldPartToProto(const txn::PreparedPart& part) {
   wire.set_id(part.id);
   wire.set_space(part.space);
   wire.set_since_ms(part.since_ms);
-  wire.set_commit(part.record_attempt != 0 ? "databases" : part.classic ? "classic" : "one-round");
+  wire.set_commit(part.ledger_attempt != 0 ? "databases" : part.classic ? "classic" : "one-round");
   for (const std::string& space : part.spaces) wire.add_spaces(space);
   for (const txn::PreparedPart::Keys& range : part.keys) {
     v1::HeldPart::Keys& keys = *wire.add_keys();

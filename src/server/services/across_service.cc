@@ -19,47 +19,47 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // then the caller had better ask another member
-constexpr std::uint64_t kWeighingNs = 1'000'000'000;
+constexpr std::uint64_t kSizeEstimateTimeoutNs = 1'000'000'000;
 constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 
 // One call, until its answer.
 struct CrossSpaceRpc {
   coord::RequestContext context;
-  NamedGroup own;
-  bool bound = false;
+  NamedGroup own_space;
+  bool bound_to_space = false;
   std::string certificate;
-  std::uint64_t reserved = 0;
+  std::uint64_t reserved_bytes = 0;
   std::function<void(Result<std::string>)> reply;
   std::vector<NamedGroup> spaces = {};  // that it names
-  std::size_t resolved = 0;
+  std::size_t resolved_count = 0;
   google::protobuf::RepeatedPtrField<v1::Part> parts = {};
   txn::Transaction transaction = {};  // that is made of them
 };
 
-Result<txn::RecordName> RecordOf(const CrossSpaceRpc& call, const std::string& id, std::uint32_t attempt) {
-  if (call.own.group != coord::kSystemGroup) {
+Result<txn::LedgerEntryId> ParseRecordName(const CrossSpaceRpc& call, const std::string& id, std::uint32_t attempt) {
+  if (call.own_space.group != coord::kSystemGroup) {
     return Status::FailedPrecondition("quorate: a transaction of databases and several spaces is begun in default");
   }
-  if (!txn::MadeAtMs(id) || attempt > txn::kAttemptsMax) {
+  if (!txn::IdTimeMs(id) || attempt > txn::kAttemptsMax) {
     return Status::InvalidArgument("quorate: id and attempt are those that Begin has answered");
   }
-  return txn::RecordName{id, std::max(attempt, 1u)};
+  return txn::LedgerEntryId{id, std::max(attempt, 1u)};
 }
 
 }  // namespace
 
 class CrossSpaceService::Impl {
  public:
-  Impl(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
-       const frontend::etcd::Options& ports)
+  Impl(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+       const frontend::etcd::Options& frontend_options)
       : manager_(manager),
         spaces_(spaces),
         transactions_(transactions),
-        wiring_{manager.context().first_group.backend(), manager.context().node.executor, manager.context().random, ports} {
-    Serve("Transactions/Run", &Impl::Run);
-    Serve("Transactions/Prepare", &Impl::Prepare);
-    Serve("Transactions/Finish", &Impl::Finish);
-    Serve("Transactions/ListHeld", &Impl::ListHeld);
+        wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random, frontend_options} {
+    RegisterHandler("Transactions/Run", &Impl::Run);
+    RegisterHandler("Transactions/Prepare", &Impl::Prepare);
+    RegisterHandler("Transactions/Finish", &Impl::Finish);
+    RegisterHandler("Transactions/ListHeld", &Impl::ListHeld);
   }
   const fleet::TransactionCounts& counts() const { return transactions_.counts(); }
 
@@ -67,43 +67,43 @@ class CrossSpaceService::Impl {
   using Call = std::shared_ptr<CrossSpaceRpc>;
 
   template <class Request>
-  void Serve(const char* method, void (Impl::*handler)(Request&, const Call&)) {
+  void RegisterHandler(const char* method, void (Impl::*handler)(Request&, const Call&)) {
     const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
                                      std::function<void(Result<std::string>)> done) {
       const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);
-      const coord::Space* row = manager_.context().table().Find(decoded.own);
-      if (row == nullptr && decoded.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
+      const coord::Space* row = manager_.context().table().Find(decoded.origin_space);
+      if (row == nullptr && decoded.origin_space != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
       if (!request.ParseFromArray(decoded.message.data(), static_cast<int>(decoded.message.size()))) {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
       }
-      NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.own};
-      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own), decoded.bound,
+      NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.origin_space};
+      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own_space), decoded.confined,
                                                                            std::string(decoded.certificate),
-                                                                           decoded.reserved, std::move(done)}));
+                                                                           decoded.reserved_bytes, std::move(done)}));
     };
-    manager_.context().first_group.backend().ServeCalls(method, dispatch);
+    manager_.context().system_group.backend().RegisterCallHandler(method, dispatch);
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
     call->transaction.default_last =
-        manager_.context().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+        manager_.context().system_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
-    ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
+    ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), ReplyCallback(call)); });
   }
 
   void Prepare(v1::PrepareRequest& request, const Call& call) {
-    const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
+    const Result<txn::LedgerEntryId> record = ParseRecordName(*call, request.id(), request.attempt());
     if (!record.ok()) return call->reply(record.status());
     call->transaction.deadline_ns = DeadlineOf(*call);
     call->parts.Swap(request.mutable_parts());
     ParseParts(call,
-              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), Telling(call)); });
+              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), ReplyCallback(call)); });
   }
 
   void Finish(v1::FinishRequest& request, const Call& call) {
-    const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
+    const Result<txn::LedgerEntryId> record = ParseRecordName(*call, request.id(), request.attempt());
     if (!record.ok()) return call->reply(record.status());
     for (const std::string& name : request.spaces()) call->spaces.push_back({name, {}});
     Resolve(call, [this, call, record] {
@@ -119,79 +119,79 @@ class CrossSpaceService::Impl {
   }
 
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
-    const bool all = call->own.group == coord::kSystemGroup;
-    transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::PreparedParts held) {
+    const bool all_spaces = call->own_space.group == coord::kSystemGroup;
+    transactions_.List(all_spaces ? std::nullopt : std::optional(call->own_space.group), [this, call, all_spaces](txn::PreparedParts held) {
       const fleet::Nodes nodes = manager_.repairer().nodes();
       v1::ListHeldResponse response;
       for (txn::PreparedPart& part : held.parts) {
-        if (!all) part.spaces = {part.space};
+        if (!all_spaces) part.spaces = {part.space};
         v1::HeldPart& proto = *response.add_parts() = HeldPartToProto(part);
         proto.set_asked(NameOfNode(nodes, part.coordinator));
       }
-      for (const std::string& space : held.unheard) response.add_unheard(space);
+      for (const std::string& space : held.unreachable_spaces) response.add_unheard(space);
       call->reply(response.SerializeAsString());
     });
   }
 
   // Gives each of the call's spaces its group, or fails the call.
-  void Resolve(const Call& call, std::function<void()> then) {
+  void Resolve(const Call& call, std::function<void()> next) {
     if (call->spaces.empty() || call->spaces.size() > txn::kPartsMax) {
       return call->reply(
           Status::InvalidArgument("quorate: 1 to " + std::to_string(txn::kPartsMax) + " spaces take part"));
     }
-    if (call->resolved == call->spaces.size()) return then();
-    NamedGroup& space = call->spaces[call->resolved++];
-    if (space.name.empty() || space.name == call->own.name) {
-      space = call->own;
-      return Resolve(call, std::move(then));
+    if (call->resolved_count == call->spaces.size()) return next();
+    NamedGroup& space = call->spaces[call->resolved_count++];
+    if (space.name.empty() || space.name == call->own_space.name) {
+      space = call->own_space;
+      return Resolve(call, std::move(next));
     }
-    if (call->bound) {
+    if (call->bound_to_space) {
       return call->reply(Status(StatusCode::kPermissionDenied,
-                                 "quorate: a call in the space " + call->own.name + " reaches no other"));
+                                 "quorate: a call in the space " + call->own_space.name + " reaches no other"));
     }
-    spaces_.Resolve(space.name, [this, call, &space, then = std::move(then)](const Result<GroupId>& group) mutable {
+    spaces_.Resolve(space.name, [this, call, &space, next = std::move(next)](const Result<GroupId>& group) mutable {
       if (!group.ok()) return call->reply(group.status());
       space.group = *group;
-      Resolve(call, std::move(then));
+      Resolve(call, std::move(next));
     });
   }
 
-  void ParseParts(const Call& call, std::function<void()> then) {
+  void ParseParts(const Call& call, std::function<void()> next) {
     for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
-    Resolve(call, [this, call, then = std::move(then)]() mutable {
+    Resolve(call, [this, call, next = std::move(next)]() mutable {
       std::vector<txn::Part>& parts = call->transaction.parts;
       parts.reserve(call->spaces.size());
       for (v1::Part& wire : call->parts) {
         Result<txn::Part> part = ParsePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
         if (!part.ok()) return call->reply(part.status());
-        part->who = CredentialFor(*call, *part, wire.token());
+        part->credential = CredentialFor(*call, *part, wire.token());
         parts.push_back(*std::move(part));
       }
-      transactions_.Precheck(call->transaction, [this, call, then = std::move(then)](const Status& allowed) mutable {
-        allowed.ok() ? ReserveResponseSpace(call, std::move(then)) : call->reply(allowed);
+      transactions_.Precheck(call->transaction, [this, call, next = std::move(next)](const Status& allowed) mutable {
+        allowed.ok() ? ReserveResponseSpace(call, std::move(next)) : call->reply(allowed);
       });
     });
   }
 
-  void ReserveResponseSpace(const Call& call, std::function<void()> then) {
+  void ReserveResponseSpace(const Call& call, std::function<void()> next) {
     txn::Transaction& transaction = call->transaction;
-    transaction.reads_bytes = call->reserved;
-    if (call->reserved != 0) return then();
-    WeighReads(
-        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kWeighingNs),
-        [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
+    transaction.read_bytes = call->reserved_bytes;
+    if (call->reserved_bytes != 0) return next();
+    EstimateResponseBytes(
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
+        [call, next = std::move(next), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
           if (alive.expired()) return;
           if (!bytes.ok()) return call->reply(bytes.status());
-          *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes)) : then();
+          *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes)) : next();
         });
   }
 
   coord::Credential CredentialFor(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
     if (!token.empty()) {
-      const auto [who, signed_in] = tokens_->ShowAnywhere(token);
-      return !signed_in || signed_in == part.group ? who : coord::BadToken();
+      const auto [who, token_group] = tokens_->ShowAnywhere(token);
+      return !token_group || token_group == part.group ? who : coord::InvalidToken();
     }
-    if (part.group == call.own.group) return call.context.who;
+    if (part.group == call.own_space.group) return call.context.who;
     std::string user = frontend::etcd::UserOfCertificate(call.certificate, part.space);
     return user.empty() ? coord::Credential() : coord::UserCredential{std::move(user)};
   }
@@ -201,25 +201,25 @@ class CrossSpaceService::Impl {
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
-  fleet::Transactions::AnswerCallback Telling(const Call& call) {
+  fleet::TransactionManager::AnswerCallback ReplyCallback(const Call& call) {
     return [call,
-            bytes_max = manager_.context().first_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
+            bytes_max = manager_.context().system_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
       if (!result.ok()) return call->reply(result.status());
       call->reply(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max));
     };
   }
 
   fleet::SpaceManager& manager_;
-  coord::Spaces& spaces_;
-  fleet::Transactions& transactions_;
+  coord::SpaceProvider& spaces_;
+  fleet::TransactionManager& transactions_;
   const frontend::etcd::Wiring wiring_;
   const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-CrossSpaceService::CrossSpaceService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
-                             const frontend::etcd::Options& ports)
-    : impl_(std::make_unique<Impl>(manager, spaces, transactions, ports)) {}
+CrossSpaceService::CrossSpaceService(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+                             const frontend::etcd::Options& frontend_options)
+    : impl_(std::make_unique<Impl>(manager, spaces, transactions, frontend_options)) {}
 
 CrossSpaceService::~CrossSpaceService() = default;
 

@@ -9,11 +9,11 @@
 #include <memory>
 
 namespace quorate::coord {
-class Spaces;
+class SpaceProvider;
 }
 namespace quorate::fleet {
 class SpaceManager;
-class Transactions;
+class TransactionManager;
 }  // namespace quorate::fleet
 namespace quorate::frontend::etcd {
 struct Options;
@@ -27,8 +27,8 @@ namespace quorate::server::spaces {
 class CrossSpaceService {
  public:
   // `ports`: what the frontends are made with, for their limits and their kind of tokens.
-  CrossSpaceService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
-                const frontend::etcd::Options& ports);
+  CrossSpaceService(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+                const frontend::etcd::Options& frontend_options);
   ~CrossSpaceService();
 
   void AddMetrics(Exposition* out) const;

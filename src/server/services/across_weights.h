@@ -16,7 +16,7 @@ namespace quorate::server::spaces {
 // About how many bytes, rather more; of a space that does not tell in time, none. `parts` are not looked at any more
 // once `done` is called, which is from inside unless a part reads at another node. Fails if a space refuses to visit
 // all the ranges of its part in one request, as it would for a plain transaction.
-void WeighReads(coord::Spaces& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
+void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
                 std::function<void(Result<std::uint64_t>)> done);
 
 }  // namespace quorate::server::spaces

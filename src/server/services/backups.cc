@@ -20,7 +20,7 @@ constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
 // The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr std::uint64_t kPinOfOne = 1, kPinOfAll = 2;  // the lowest two bits of a pin
+constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // the lowest two bits of a pin
 constexpr std::uint64_t kPinRenewIntervalNs = 5'000'000'000;
 
 Status MalformedCall() {
@@ -45,25 +45,25 @@ ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Rep
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
-                          [&](const fleet::ReplicaReport& one) {
-                            return std::tuple(one.votes, std::ranges::binary_search(space.wanted, one.replica),
-                                              coord::NodeTagOf(one.replica) == coord::NodeTagOf(self), one.leads);
+                          [&](const fleet::ReplicaReport& report) {
+                            return std::tuple(report.is_serving, std::ranges::binary_search(space.desired, report.replica),
+                                              coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
                           })
       .replica;
 }
 
-class BackupServiceImpl final : public Backups {
+class BackupServiceImpl final : public BackupService {
  public:
-  BackupServiceImpl(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions)
-      : manager_(manager), space_context_(manager.context()), spaces_(spaces), transactions_(transactions) {
-    Serve("Backups/Pin", &BackupServiceImpl::Pin);
-    Serve("Backups/Deleted", &BackupServiceImpl::Deleted);
-    Serve("Backups/Read", &BackupServiceImpl::Read);
-    Serve("Backups/Plant", &BackupServiceImpl::Restore);
+  BackupServiceImpl(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions)
+      : manager_(manager), space_context_(manager.context()), space_service_(space_service), transactions_(transactions) {
+    RegisterHandler("Backups/Pin", &BackupServiceImpl::Pin);
+    RegisterHandler("Backups/Deleted", &BackupServiceImpl::ListDeleted);
+    RegisterHandler("Backups/Read", &BackupServiceImpl::Read);
+    RegisterHandler("Backups/Plant", &BackupServiceImpl::Restore);
   }
 
   void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) override { deleted_.Save(replica, std::move(done)); }
-  void OnAllSaved(std::function<void()> callback) override { all_saved_ = std::move(callback); }
+  void SetFullBackupCallback(std::function<void()> callback) override { on_full_backup_ = std::move(callback); }
   void Tick() override {
     relay_.Tick();
     pins_.Tick();
@@ -74,12 +74,12 @@ class BackupServiceImpl final : public Backups {
 
  private:
   using ReplyFn = BackupRelay::ReplyFn;
-  using Word = BackupRelay::Word;
+  using MessageType = BackupRelay::MessageType;
   using Context = coord::RequestContext;
 
   template <class Request>
-  void Serve(const char* method, void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
-    space_context_.first_group.backend().ServeCalls(
+  void RegisterHandler(const char* method, void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
+    space_context_.system_group.backend().RegisterCallHandler(
         method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {
           Request request;
           request.ParseFromString(encoded) ? (this->*handler)(context, request, done) : done(MalformedCall());
@@ -94,25 +94,25 @@ class BackupServiceImpl final : public Backups {
     const std::uint64_t left_ns =
         context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
     const std::uint64_t wait_until_ns = now_ns + std::min(kIntentLockWaitNs, left_ns / 4 * 3);
-    const auto choose = [this, request, wait_until_ns, reply](const fleet::Reports& reports) {
-      const Result<v1::BackupParts> parts = Choose(request, reports);
+    const auto pin_sources = [this, request, wait_until_ns, reply](const fleet::Reports& reports) {
+      const Result<v1::BackupParts> parts = ChooseSources(request, reports);
       if (!parts.ok()) return reply(parts.status());
       PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
-                  [this, reply, all = *parts](const Status& status) {
-                    if (status.ok()) return reply(all.SerializeAsString());
-                    Broadcast(Word::kUnpin, all.parts(0));
+                  [this, reply, chosen = *parts](const Status& status) {
+                    if (status.ok()) return reply(chosen.SerializeAsString());
+                    Broadcast(MessageType::kUnpin, chosen.parts(0));
                     reply(status);
                   });
     };
-    space_context_.first_group.backend().ReadBarrier({}, [this, reply, choose](const Status& passed) {
-      if (!passed.ok()) return reply(passed);
-      space_context_.table().all().empty() ? choose({}) : manager_.status_collector().Collect({}, choose);
+    space_context_.system_group.backend().ReadBarrier({}, [this, reply, pin_sources](const Status& barrier_status) {
+      if (!barrier_status.ok()) return reply(barrier_status);
+      space_context_.table().all().empty() ? pin_sources({}) : manager_.status_collector().Collect({}, pin_sources);
     });
   }
 
-  Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
+  Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const fleet::Reports& reports) const {
     const fleet::Nodes nodes = manager_.repairer().nodes();
-    const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
+    const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
       v1::BackupPart& part = *parts.add_parts();
@@ -124,32 +124,32 @@ class BackupServiceImpl final : public Backups {
       part.set_with_log(!request.survivor().empty());
     };
     if (!request.survivor().empty()) {
-      const Result<coord::Space> row = manager_.admin().Row(request.name());
-      const Result<fleet::NodeFacts> node = fleet::NodeNamed(nodes, request.survivor());
+      const Result<coord::Space> row = manager_.admin().GetRow(request.name());
+      const Result<fleet::NodeInfo> node = fleet::FindNodeByName(nodes, request.survivor());
       if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
       add(row->name, row->group, node->id);
       return parts;
     }
-    const bool all = request.name().empty();
-    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
+    const bool all_spaces = request.name().empty();
+    if (all_spaces || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
     const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
     for (const auto& [group, row] : space_context_.table().all()) {
-      const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
+      const bool wanted = all_spaces ? !ignored.contains(row.name) : row.name == request.name();
       if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
       if (!fleet::IsMajorityReachable(row.voters, nodes)) {
         return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
-                                          (all ? ": --ignore saves the others" : ""));
+                                          (all_spaces ? ": --ignore saves the others" : ""));
       }
       const ReplicaId source = BestSource(row, space_context_.self, reports);
       if (!source) return Status(StatusCode::kAborted, "quorate: no copy of space " + row.name + " answers");
       add(row.name, group, source);
     }
     if (parts.parts().empty()) {
-      RETURN_IF_ERROR(manager_.admin().Row(request.name()).status());
+      RETURN_IF_ERROR(manager_.admin().GetRow(request.name()).status());
       return Status::FailedPrecondition("quorate: space " + request.name() + " is being restored or deleted");
     }
-    std::uint64_t behind = parts.parts_size();
-    for (v1::BackupPart& part : *parts.mutable_parts()) part.set_parts_behind(--behind);
+    std::uint64_t remaining = parts.parts_size();
+    for (v1::BackupPart& part : *parts.mutable_parts()) part.set_parts_behind(--remaining);
     return parts;
   }
 
@@ -160,14 +160,14 @@ class BackupServiceImpl final : public Backups {
     std::vector<GroupId> groups;
     for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
     const auto after_pins = [=, this](const Status& opened) {
-      const bool lapsed = opened.code() == StatusCode::kAborted;
-      if (!lapsed || closed_ms >= kLongGateMs) return done(opened);
+      const bool gate_expired = opened.code() == StatusCode::kAborted;
+      if (!gate_expired || closed_ms >= kLongGateMs) return done(opened);
       // This cluster needs more time to pin its spaces.
       PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kNsPerMs),
                   std::min(3 * closed_ms, kLongGateMs), done);
     };
     const std::uint64_t wait_ms = (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
-    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::Gate>& gate) {
+    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::BackupGate>& gate) {
       if (!gate.ok()) return done(gate.status());
       PinEach(parts, [=, this](const Status& pinned) {
         transactions_.OpenGate(*gate, [=](const Status& opened) { pinned.ok() ? after_pins(opened) : done(pinned); });
@@ -176,68 +176,68 @@ class BackupServiceImpl final : public Backups {
   }
 
   void PinEach(const v1::BackupParts& parts, fleet::Done done) {
-    const fleet::Done one = AfterAll(parts.parts_size(), std::move(done));
+    const fleet::Done part_done = AfterAll(parts.parts_size(), std::move(done));
     for (const v1::BackupPart& part : parts.parts()) {
-      relay_.SendRequest(ReplicaId(part.node_id()), Word::kPin, About(part),
-                 [one](const Result<std::string>& pinned) { one(pinned.status()); });
+      relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
+                 [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
     }
   }
 
-  static std::string About(const v1::BackupPart& part) {
+  static std::string EncodePartRequest(const v1::BackupPart& part) {
     v1::ReadPartRequest request;
     *request.mutable_part() = part;
     return request.SerializeAsString();
   }
 
   // Builds without spaces are sent nothing.
-  fleet::Nodes Listening() const {
+  fleet::Nodes ReachableNodes() const {
     fleet::Nodes nodes = manager_.repairer().nodes();
-    const bool others = space_context_.first_group.machine().feature_level() >= coord::kSpacesLevel;
+    const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
     std::erase_if(nodes,
-                  [&](const fleet::NodeFacts& node) { return !node.reachable || (!others && node.id != space_context_.self); });
+                  [&](const fleet::NodeInfo& node) { return !node.reachable || (!peers_support_spaces && node.id != space_context_.self); });
     return nodes;
   }
 
-  void Broadcast(Word word, const v1::BackupPart& part) {
-    for (const fleet::NodeFacts& node : Listening())
-      relay_.SendRequest(node.id, word, About(part), [](const Result<std::string>&) {});
+  void Broadcast(MessageType type, const v1::BackupPart& part) {
+    for (const fleet::NodeInfo& node : ReachableNodes())
+      relay_.SendRequest(node.id, type, EncodePartRequest(part), [](const Result<std::string>&) {});
   }
 
   void Read(const Context&, const v1::ReadPartRequest& request, const ReplyFn& reply) {
     const v1::BackupPart& part = request.part();
-    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second) Broadcast(Word::kRenew, part);
-    const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
-    const auto pass_on = [this, last_of_all, reply](Result<std::string> read) {
-      v1::PartPiece piece;
-      if (last_of_all && read.ok() && piece.ParseFromString(*read) && piece.last()) all_saved_();
+    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second) Broadcast(MessageType::kRenew, part);
+    const bool last_part_of_full_backup = (part.pin() & kAllSpacesPin) != 0 && part.parts_behind() == 0;
+    const auto forward = [this, last_part_of_full_backup, reply](Result<std::string> read) {
+      v1::PartPiece chunk;
+      if (last_part_of_full_backup && read.ok() && chunk.ParseFromString(*read) && chunk.last()) on_full_backup_();
       reply(std::move(read));
     };
-    relay_.SendRequest(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
+    relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
   }
 
-  void Deleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
-    const fleet::Nodes nodes = Listening();
-    const auto all = std::make_shared<v1::BackupParts>();
-    const fleet::Done one =
-        AfterAll(nodes.size() + 1, [all, reply](const Status&) { reply(all->SerializeAsString()); });
-    for (const fleet::NodeFacts& node : nodes) {
-      relay_.SendRequest(node.id, Word::kDeleted, {}, [all, one, node](const Result<std::string>& response) {
-        v1::BackupParts there;
-        if (!response.ok() || !there.ParseFromString(*response)) return one({});
-        for (v1::BackupPart& part : *there.mutable_parts()) {
+  void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
+    const fleet::Nodes nodes = ReachableNodes();
+    const auto merged = std::make_shared<v1::BackupParts>();
+    const fleet::Done node_done =
+        AfterAll(nodes.size() + 1, [merged, reply](const Status&) { reply(merged->SerializeAsString()); });
+    for (const fleet::NodeInfo& node : nodes) {
+      relay_.SendRequest(node.id, MessageType::kListDeleted, {}, [merged, node_done, node](const Result<std::string>& response) {
+        v1::BackupParts node_parts;
+        if (!response.ok() || !node_parts.ParseFromString(*response)) return node_done({});
+        for (v1::BackupPart& part : *node_parts.mutable_parts()) {
           part.set_node_id(node.id.value);
           part.set_node(node.name);
         }
-        all->MergeFrom(there);
-        one({});
+        merged->MergeFrom(node_parts);
+        node_done({});
       });
     }
-    one({});
+    node_done({});
   }
 
   void Restore(const Context&, const v1::PlantRequest& request, const ReplyFn& reply) {
-    if (request.space_id() != 0) return restorer_.Add(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
-    Result<coord::Space> space = spaces_.NewSpace(request.settings());
+    if (request.space_id() != 0) return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
+    Result<coord::Space> space = space_service_.NewSpace(request.settings());
     if (!space.ok()) return reply(space.status());
     restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
       if (!group.ok()) return reply(group.status());
@@ -249,29 +249,29 @@ class BackupServiceImpl final : public Backups {
 
   // ---- the node that has it
 
-  void HandleRelayedRequest(Word word, const std::string& encoded, const ReplyFn& reply) {
+  void HandleRelayedRequest(MessageType type, const std::string& encoded, const ReplyFn& reply) {
     v1::ReadPartRequest request;
     if (!request.ParseFromString(encoded)) return reply(MalformedCall());
-    const auto give = [reply](const Result<PartStream::Piece>& piece) {
-      if (!piece.ok()) return reply(piece.status());
+    const auto send_chunk = [reply](const Result<BackupPartStream::Chunk>& chunk) {
+      if (!chunk.ok()) return reply(chunk.status());
       v1::PartPiece message;
-      message.set_data(piece->bytes.ToString());
-      message.set_last(piece->last);
+      message.set_data(chunk->bytes.ToString());
+      message.set_last(chunk->last);
       reply(message.SerializeAsString());
     };
     const std::uint64_t pin = request.part().pin();
-    switch (word) {
-      case Word::kPin:
+    switch (type) {
+      case MessageType::kPin:
         return pins_.Pin(request.part(), ReplyWhenDone(reply));
-      case Word::kRead:
-        return pin != 0 ? pins_.Read(request, give) : give(deleted_.Read(request));
-      case Word::kDeleted:
+      case MessageType::kRead:
+        return pin != 0 ? pins_.Read(request, send_chunk) : send_chunk(deleted_.Read(request));
+      case MessageType::kListDeleted:
         return reply(deleted_.List().SerializeAsString());
-      case Word::kRenew:
-      case Word::kUnpin:
-        word == Word::kRenew ? pins_.Renew(pin) : pins_.Unpin(pin);
+      case MessageType::kRenew:
+      case MessageType::kUnpin:
+        type == MessageType::kRenew ? pins_.Renew(pin) : pins_.Unpin(pin);
         return reply(std::string());
-      case Word::kReply:
+      case MessageType::kReply:
         break;
     }
     reply(MalformedCall());
@@ -279,10 +279,10 @@ class BackupServiceImpl final : public Backups {
 
   fleet::SpaceManager& manager_;
   fleet::SpaceContext& space_context_;
-  const Service& spaces_;
-  fleet::Transactions& transactions_;
-  std::function<void()> all_saved_ = [] {};
-  Pins pins_{manager_};
+  const SpaceAdminService& space_service_;
+  fleet::TransactionManager& transactions_;
+  std::function<void()> on_full_backup_ = [] {};
+  BackupPins pins_{manager_};
   DeletedSpaces deleted_{manager_};
   fleet::SpaceRestorer restorer_{manager_};
   BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
@@ -291,8 +291,8 @@ class BackupServiceImpl final : public Backups {
 
 }  // namespace
 
-std::unique_ptr<Backups> Backups::Make(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions) {
-  return std::make_unique<BackupServiceImpl>(manager, spaces, transactions);
+std::unique_ptr<BackupService> BackupService::Make(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions) {
+  return std::make_unique<BackupServiceImpl>(manager, space_service, transactions);
 }
 
 }  // namespace quorate::server::spaces

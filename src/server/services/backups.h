@@ -12,14 +12,14 @@
 
 namespace quorate::server::spaces {
 
-class Backups {
+class BackupService {
  public:
-  static std::unique_ptr<Backups> Make(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions);
-  virtual ~Backups() = default;
+  static std::unique_ptr<BackupService> Make(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions);
+  virtual ~BackupService() = default;
 
   virtual void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) = 0;  // FleetOptions::keep_last
   virtual void Tick() = 0;                                         // with the fleet's
-  virtual void OnAllSaved(std::function<void()> callback) = 0;         // a client has read such a file to its end
+  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;         // a client has read such a file to its end
 };
 
 }  // namespace quorate::server::spaces

@@ -18,19 +18,19 @@ namespace quorate::server::spaces {
 class DeletedSpaces final : private fleet::ReplicaSetObserver {
  public:
   explicit DeletedSpaces(fleet::SpaceManager& manager);
-  ~DeletedSpaces() override { manager_.replicas().StopObserving(this); }
+  ~DeletedSpaces() override { manager_.replicas().RemoveObserver(this); }
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
   void Save(fleet::Replica& replica, fleet::Done done);  // FleetOptions::keep_last
   v1::BackupParts List() const;
-  Result<PartStream::Piece> Read(const v1::ReadPartRequest& request) const;
+  Result<BackupPartStream::Chunk> Read(const v1::ReadPartRequest& request) const;
   void Tick();
 
  private:
-  struct Saving {
+  struct PendingSave {
     v1::BackupPart part;
-    std::unique_ptr<PartStream> stream;
+    std::unique_ptr<BackupPartStream> stream;
     fleet::Done done;
     std::uint64_t offset = 0;
   };
@@ -43,7 +43,7 @@ class DeletedSpaces final : private fleet::ReplicaSetObserver {
   fleet::SpaceManager& manager_;
   env::Disk& disk_;
   std::map<GroupId, coord::Space> closing_;  // a follower saves its copy when the row has left the table
-  std::map<GroupId, Saving> saving_;
+  std::map<GroupId, PendingSave> pending_saves_;
   std::uint64_t prune_at_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

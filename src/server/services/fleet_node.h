@@ -17,37 +17,37 @@ namespace quorate::server::spaces {
 
 class SpaceNode {
  public:
-  struct Parts {  // all outlive it
+  struct Dependencies {  // all outlive it
     const ServeConfig& config;
     host::NodeServices node;
     store::Store& store;
     env::Random& random;
-    host::GroupHost& first_group;
+    host::GroupHost& system_group;
     bool has_reactors = false;
     std::function<void(const Status&)> restart;  // See IntegrityGuard.
   };
   // `like`: what group 1 was started with.
-  SpaceNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);
+  SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);
 
   Status Open();  // the copies that the log names; blocks
   fleet::SpaceManager& manager() { return manager_; }
-  fleet::Backends& backends() { return backends_; }
-  fleet::Transactions& transactions() { return transactions_; }
-  Backups& backups() { return *backups_; }
-  Overview& overview() { return overview_; }
+  fleet::SpaceBackends& backends() { return backends_; }
+  fleet::TransactionManager& transactions() { return transactions_; }
+  BackupService& backups() { return *backups_; }
+  SpaceOverview& overview() { return overview_; }
   IntegrityGuard& integrity() { return integrity_; }
   LedgerScanner& ledgers() { return ledgers_; }
 
  private:
-  const Parts parts_;
+  const Dependencies deps_;
   fleet::SpaceManager manager_;
-  fleet::Backends backends_{manager_};
-  fleet::Transactions transactions_{manager_, backends_};
-  Overview overview_{manager_};
-  IntegrityGuard integrity_{manager_, parts_.restart};
+  fleet::SpaceBackends backends_{manager_};
+  fleet::TransactionManager transactions_{manager_, backends_};
+  SpaceOverview overview_{manager_};
+  IntegrityGuard integrity_{manager_, deps_.restart};
   LedgerScanner ledgers_{manager_};
-  Service service_{parts_.config, manager_};
-  const std::unique_ptr<Backups> backups_ = Backups::Make(manager_, service_, transactions_);
+  SpaceAdminService service_{deps_.config, manager_};
+  const std::unique_ptr<BackupService> backups_ = BackupService::Make(manager_, service_, transactions_);
 };
 
 }  // namespace quorate::server::spaces

@@ -12,11 +12,11 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr std::size_t kDivergencesReported = 5;
-constexpr std::size_t kVerifiedAtOnceBytes = 1 << 20;
+constexpr std::size_t kVerifyBatchBytes = 1 << 20;
 
 // The source checks its rows against the state hash. If they do not match, its engine reports a damaged keyspace.
 void VerifyRows(const std::shared_ptr<replica::SnapshotSource>& source, std::uint8_t table, std::string key) {
-  source->Read(table, std::move(key), kVerifiedAtOnceBytes, [source](Result<std::vector<replica::SnapshotRow>> rows) {
+  source->Read(table, std::move(key), kVerifyBatchBytes, [source](Result<std::vector<replica::SnapshotRow>> rows) {
     if (rows.ok() && !rows->empty()) VerifyRows(source, rows->back().table, std::move(rows->back().key));
   });
 }
@@ -30,8 +30,8 @@ IntegrityGuard::IntegrityGuard(fleet::SpaceManager& manager, std::function<void(
 
 void IntegrityGuard::RestoreQuarantines() {
   const auto restore = [this](GroupId group) {
-    if (std::optional<std::string> why = keyspace_.WhyDiverged(group, ReplicaOf(group))) {
-      Quarantine(group, *std::move(why));
+    if (std::optional<std::string> reason = keyspace_.WhyDiverged(group, ReplicaOf(group))) {
+      Quarantine(group, *std::move(reason));
       VerifyReplica(group);
     }
   };
@@ -41,9 +41,9 @@ void IntegrityGuard::RestoreQuarantines() {
 
 void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comparison) {
   if (IsQuarantined(group)) return;
-  const std::string why = Describe(comparison);
-  const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), why);
-  Quarantine(group, why);
+  const std::string reason = Describe(comparison);
+  const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), reason);
+  Quarantine(group, reason);
   if (group == coord::kSystemGroup) return restart_(marked);
   if (!marked.ok()) LogError("the quarantine will not outlast a restart: " + marked.message());
   VerifyReplica(group);
@@ -51,20 +51,20 @@ void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comp
 
 // A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
 void IntegrityGuard::VerifyReplica(GroupId group) {
-  auto& host = group == coord::kSystemGroup ? context_.first_group : manager_.replicas().Find(group)->host();
+  auto& host = group == coord::kSystemGroup ? context_.system_group : manager_.replicas().Find(group)->host();
   VerifyRows(host.machine().OpenSnapshot(), 0, {});
 }
 
-void IntegrityGuard::Quarantine(GroupId group, std::string why) {
-  LogError("the replica of space " + SpaceName(group) + " is quarantined and serves no client: " + why +
+void IntegrityGuard::Quarantine(GroupId group, std::string reason) {
+  LogError("the replica of space " + SpaceName(group) + " is quarantined and serves no client: " + reason +
            ". Run quorate doctor for the next steps");
-  reasons_[group] = std::move(why);
-  if (group == coord::kSystemGroup) return context_.first_group.group().Quarantine();
+  reasons_[group] = std::move(reason);
+  if (group == coord::kSystemGroup) return context_.system_group.group().Quarantine();
   manager_.replicas().Withdraw(group, fleet::Replica::Withdrawal::kDiverged);
 }
 
 bool IntegrityGuard::IsQuarantined(GroupId group) const {
-  if (group == coord::kSystemGroup) return context_.first_group.group().quarantined();
+  if (group == coord::kSystemGroup) return context_.system_group.group().quarantined();
   const fleet::Replica* replica = manager_.replicas().Find(group);
   return replica != nullptr && replica->withdrawal() == fleet::Replica::Withdrawal::kDiverged;
 }
@@ -80,20 +80,20 @@ std::string IntegrityGuard::SpaceName(GroupId group) const {
 std::string IntegrityGuard::Describe(const fleet::HashComparison& comparison) const {
   const fleet::Nodes nodes = manager_.repairer().nodes();
   std::vector<std::string> names;
-  names.reserve(comparison.different.size());
-  for (const ReplicaId node : comparison.different) names.push_back(NameOfNode(nodes, node));
+  names.reserve(comparison.differing_nodes.size());
+  for (const ReplicaId node : comparison.differing_nodes) names.push_back(NameOfNode(nodes, node));
   std::ranges::sort(names);
-  return health::Concat("its state at entry ", comparison.differs.value, " differs from that of ",
+  return health::Concat("its state at entry ", comparison.differing_index.value, " differs from that of ",
                      health::FormatNames(names));
 }
 
 health::Integrity IntegrityGuard::Report() const {
   health::Integrity report;
   report.agreed_index = static_cast<std::int64_t>(auditor_.system_group_agreed().value);
-  for (const auto& [group, why] : reasons_) {
+  for (const auto& [group, reason] : reasons_) {
     if (!IsQuarantined(group)) continue;
     ++report.quarantined;
-    if (report.examples.size() < kDivergencesReported) report.examples.push_back({SpaceName(group), true, why});
+    if (report.examples.size() < kDivergencesReported) report.examples.push_back({SpaceName(group), true, reason});
   }
   for (const auto& [group, comparison] : auditor_.differing()) {
     if (IsQuarantined(group)) continue;

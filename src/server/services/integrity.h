@@ -36,7 +36,7 @@ class IntegrityGuard {
 
  private:
   void OnOutvoted(GroupId group, const fleet::HashComparison& comparison);
-  void Quarantine(GroupId group, std::string why);
+  void Quarantine(GroupId group, std::string reason);
   void VerifyReplica(GroupId group);
   bool IsQuarantined(GroupId group) const;
   ReplicaId ReplicaOf(GroupId group) const;

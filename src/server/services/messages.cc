@@ -10,32 +10,32 @@ namespace {
 
 using Wire = coord::SpacePort::Wire;
 
-Status ParsePorts(Wire wire, const std::string& list, coord::Space& space) {
+Status ParsePorts(Wire protocol, const std::string& list, coord::Space& space) {
   constexpr std::size_t kAddressMax = 260;
-  std::erase_if(space.ports, [wire](const coord::SpacePort& port) { return port.wire == wire; });
+  std::erase_if(space.ports, [protocol](const coord::SpacePort& port) { return port.wire == protocol; });
   for (const std::string_view text : SplitList(list)) {
-    const bool anywhere = text.starts_with(':');
-    const Result<env::HostPort> address = env::ParseHostPort(std::string(anywhere ? "localhost" : "").append(text));
+    const bool any_host = text.starts_with(':');
+    const Result<env::HostPort> address = env::ParseHostPort(std::string(any_host ? "localhost" : "").append(text));
     const bool printable = std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~' && c != '/'; });
     if (!address.ok() || address->port == 0 || !printable || text.size() > kAddressMax) {
       return Status::InvalidArgument("quorate: a port of a space is written :PORT or HOST:PORT");
     }
-    space.ports.push_back({wire, anywhere ? "" : address->host, address->port});
+    space.ports.push_back({protocol, any_host ? "" : address->host, address->port});
   }
   return Status::Ok();
 }
 
-std::string PortsOf(Wire wire, const coord::Space& space) {
+std::string FormatPorts(Wire protocol, const coord::Space& space) {
   std::string list;
   for (const coord::SpacePort& port : space.ports) {
-    if (port.wire != wire) continue;
+    if (port.wire != protocol) continue;
     list.append(list.empty() ? "" : ",")
         .append(env::HostPort{port.host, static_cast<std::uint16_t>(port.port)}.ToString());
   }
   return list;
 }
 
-v1::SpaceRequest SettingsOf(const coord::Space& space) {
+v1::SpaceRequest MakeSettings(const coord::Space& space) {
   v1::SpaceRequest settings;
   settings.set_name(space.name);
   settings.set_protocol(std::string(consensus::ProtocolName(space.protocol)));
@@ -44,43 +44,43 @@ v1::SpaceRequest SettingsOf(const coord::Space& space) {
   for (const std::string& node : space.nodes) nodes.append(nodes.empty() ? "" : ",").append(node);
   settings.set_across_zones(space.distinct_zones);
   settings.set_quota_bytes(space.quota_bytes);
-  settings.set_listen(PortsOf(Wire::kEtcd, space));
-  settings.set_listen_zookeeper(PortsOf(Wire::kZooKeeper, space));
-  settings.set_listen_consul(PortsOf(Wire::kConsul, space));
-  settings.set_listen_dns(PortsOf(Wire::kDns, space));
+  settings.set_listen(FormatPorts(Wire::kEtcd, space));
+  settings.set_listen_zookeeper(FormatPorts(Wire::kZooKeeper, space));
+  settings.set_listen_consul(FormatPorts(Wire::kConsul, space));
+  settings.set_listen_dns(FormatPorts(Wire::kDns, space));
   return settings;
 }
 
 const fleet::ReplicaReport* FindReplicaReport(const fleet::Reports& reports, GroupId group, ReplicaId replica) {
-  const auto of_space = reports.find(group);
-  if (of_space == reports.end()) return nullptr;
-  const auto found = std::ranges::find(of_space->second, replica, &fleet::ReplicaReport::replica);
-  return found == of_space->second.end() ? nullptr : &*found;
+  const auto space_reports = reports.find(group);
+  if (space_reports == reports.end()) return nullptr;
+  const auto found = std::ranges::find(space_reports->second, replica, &fleet::ReplicaReport::replica);
+  return found == space_reports->second.end() ? nullptr : &*found;
 }
 
-const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeFacts* node, bool wanted, bool leads) {
-  if (leads) return "leader";
+const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeInfo* node, bool wanted, bool is_leader) {
+  if (is_leader) return "leader";
   if (!wanted) return "leaving";
   if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
   if (!report->problem.empty()) return "broken";
-  return report->votes ? "follower" : "arriving";
+  return report->is_serving ? "follower" : "arriving";
 }
 
 // The keeper lets only so many move at once.
-bool WaitsToMove(coord::Space space, fleet::Nodes nodes) {
+bool HasPendingMove(coord::Space space, fleet::Nodes nodes) {
   return fleet::FixPlacement(space, nodes);
 }
 
-const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool led, std::size_t voting) {
+const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool has_leader, std::size_t voting) {
   if (space.phase == coord::Space::Phase::kRestoring) return "restoring";
   if (space.phase != coord::Space::Phase::kServing) return "deleting";
-  if (!led) return "leaderless";
+  if (!has_leader) return "leaderless";
   if (space.moving()) return "moving";
   if (voting < space.replica_count) return "degraded";
-  return WaitsToMove(space, nodes) ? "moving" : "serving";
+  return HasPendingMove(space, nodes) ? "moving" : "serving";
 }
 
-const char* StateOfNode(const fleet::NodeFacts& node) {
+const char* StateOfNode(const fleet::NodeInfo& node) {
   if (node.name.empty()) return "unstarted";
   if (!node.reachable) return node.dead ? "dead" : "unreachable";
   return node.draining ? "draining" : "up";
@@ -103,21 +103,21 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) 
 }
 
 std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica) {
-  const fleet::NodeFacts* node = fleet::FindNode(nodes, node_or_replica);
+  const fleet::NodeInfo* node = fleet::FindNode(nodes, node_or_replica);
   return node == nullptr ? "(removed)" : node->name;
 }
 
-v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports) {
+v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports) {
   v1::SpaceInfo info;
-  *info.mutable_settings() = SettingsOf(space);
+  *info.mutable_settings() = MakeSettings(space);
   info.set_id(space.group.value);
   info.set_created_unix_ms(space.created_ms);
   ReplicaId leader;
-  if (const fleet::ReplicaReport* foremost = fleet::Foremost(reports, space.group)) {
-    if (foremost->leads) leader = foremost->replica;
-    info.set_size_bytes(foremost->size_bytes);
-    info.set_revision(foremost->revision);
-    info.set_alarmed(foremost->alarmed);
+  if (const fleet::ReplicaReport* best_report = fleet::MostAuthoritativeReport(reports, space.group)) {
+    if (best_report->is_leader) leader = best_report->replica;
+    info.set_size_bytes(best_report->size_bytes);
+    info.set_revision(best_report->revision);
+    info.set_alarmed(best_report->alarmed);
   }
   if (leader) info.set_leader(NameOfNode(nodes, leader));
   std::vector<ReplicaId> replicas = space.placed();
@@ -128,29 +128,29 @@ v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const
     v1::SpaceInfo::Copy& replica = *info.add_copies();
     replica.set_node(NameOfNode(nodes, id));
     replica.set_role(
-        RoleOfReplica(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.wanted, id), id == leader));
+        RoleOfReplica(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.desired, id), id == leader));
     if (report == nullptr) continue;
     replica.set_asleep(report->quiesced);
     replica.set_applied(report->applied.value);
     replica.set_trouble(report->problem);
     info.set_load(std::max(info.load(), report->load));
-    voting += report->votes ? 1 : 0;
+    voting += report->is_serving ? 1 : 0;
   }
   info.set_state(StateOfSpace(space, nodes, bool(leader), voting));
   return info;
 }
 
-v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes,
+v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet::Nodes& nodes,
                               const fleet::Reports& reports) {
   v1::ListSpacesResponse list;
   list.set_replace_after_ms(table.policy().replace_after_ms);
   list.set_moves_at_once(table.policy().moves_at_once);
   std::map<std::string_view, const coord::Space*> by_name;
   for (const auto& [group, space] : table.all()) by_name[space.name] = &space;
-  for (const auto& [name, space] : by_name) *list.add_spaces() = InfoOf(*space, nodes, reports);
+  for (const auto& [name, space] : by_name) *list.add_spaces() = MakeSpaceInfo(*space, nodes, reports);
   fleet::Nodes sorted = nodes;
-  std::ranges::sort(sorted, {}, &fleet::NodeFacts::name);
-  for (const fleet::NodeFacts& facts : sorted) {
+  std::ranges::sort(sorted, {}, &fleet::NodeInfo::name);
+  for (const fleet::NodeInfo& facts : sorted) {
     v1::ListSpacesResponse::Node& node = *list.add_nodes();
     node.set_name(facts.name);
     node.set_zone(facts.zone);
@@ -160,7 +160,7 @@ v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes
       if (replica) node.set_copies(node.copies() + 1);
       const fleet::ReplicaReport* report = FindReplicaReport(reports, group, replica);
       if (report == nullptr) continue;
-      node.set_leaders(node.leaders() + (report->leads ? 1 : 0));
+      node.set_leaders(node.leaders() + (report->is_leader ? 1 : 0));
       node.set_size_bytes(node.size_bytes() + report->size_bytes);
       node.set_load(node.load() + report->load);
     }

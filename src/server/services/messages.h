@@ -12,8 +12,8 @@ namespace quorate::server::spaces {
 // Changes what `asked` gives. Name and protocol are not among that.
 Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 
-v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
-v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
+v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
+v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
 std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica);
 
 }  // namespace quorate::server::spaces

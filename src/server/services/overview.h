@@ -21,9 +21,9 @@ namespace quorate::server::spaces {
 
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms);
 
-class Overview {
+class SpaceOverview {
  public:
-  explicit Overview(fleet::SpaceManager& manager) : manager_(manager) {}
+  explicit SpaceOverview(fleet::SpaceManager& manager) : manager_(manager) {}
 
   // Of this node's copies. `by_name`: the busiest have series of their own.
   std::string Metrics(bool by_name) const;

@@ -12,27 +12,27 @@
 
 namespace quorate::server::spaces {
 
-class PartStream {
+class BackupPartStream {
  public:
-  using Piece = coord::SnapshotDownload::Piece;
-  using Given = std::function<void(Result<Piece>)>;
+  using Chunk = coord::SnapshotDownload::Piece;
+  using ChunkCallback = std::function<void(Result<Chunk>)>;
 
   // With `log`, the entries that it has behind the state follow, up to the first hole: any of them may have been
   // acknowledged. REQUIRES part.space then.
-  static Result<std::unique_ptr<PartStream>> Open(host::GroupHost& host, SpacePart part, wal::Log* log);
+  static Result<std::unique_ptr<BackupPartStream>> Open(host::GroupHost& host, SpaceFilePart part, wal::Log* log);
 
-  void Next(Given done);                   // one call at a time, none after the last piece
-  LogIndex last() const { return last_; }  // of what it has given
+  void Next(ChunkCallback done);                   // one call at a time, none after the last piece
+  LogIndex last_index() const { return last_index_; }  // of what it has given
 
  private:
-  PartStream() = default;
-  void OnEntries(const std::vector<consensus::Entry>& entries, const Given& done);
+  BackupPartStream() = default;
+  void OnEntries(const std::vector<consensus::Entry>& entries, const ChunkCallback& done);
 
-  SpacePart part_;
+  SpaceFilePart part_;
   std::unique_ptr<coord::SnapshotDownload> snapshot_;
-  bool snapshot_given_ = false;
+  bool snapshot_done_ = false;
   wal::Log* log_ = nullptr;
-  LogIndex last_;
+  LogIndex last_index_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

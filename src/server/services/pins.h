@@ -14,16 +14,16 @@
 
 namespace quorate::server::spaces {
 
-class Pins final : private fleet::ReplicaSetObserver {
+class BackupPins final : private fleet::ReplicaSetObserver {
  public:
-  explicit Pins(fleet::SpaceManager& manager) : manager_(manager) { manager_.replicas().Observe(this); }
-  ~Pins() override { manager_.replicas().StopObserving(this); }
-  Pins(const Pins&) = delete;
-  Pins& operator=(const Pins&) = delete;
+  explicit BackupPins(fleet::SpaceManager& manager) : manager_(manager) { manager_.replicas().AddObserver(this); }
+  ~BackupPins() override { manager_.replicas().RemoveObserver(this); }
+  BackupPins(const BackupPins&) = delete;
+  BackupPins& operator=(const BackupPins&) = delete;
 
   // Behind a read barrier, unless it is with its log.
   void Pin(const v1::BackupPart& part, fleet::Done done);
-  void Read(const v1::ReadPartRequest& request, PartStream::Given done);
+  void Read(const v1::ReadPartRequest& request, BackupPartStream::ChunkCallback done);
   void Renew(std::uint64_t pin);
   void Unpin(std::uint64_t pin) { backups_.erase(pin); }
   void Tick();
@@ -31,12 +31,12 @@ class Pins final : private fleet::ReplicaSetObserver {
  private:
   struct PinnedPart {
     std::shared_ptr<const void> main_thread_pin;
-    std::unique_ptr<PartStream> stream;
+    std::unique_ptr<BackupPartStream> stream;
     std::uint64_t offset = 0;
-    PartStream::Given reader = nullptr;
+    BackupPartStream::ChunkCallback reader = nullptr;
   };
   struct Backup {
-    std::uint64_t until_ns = 0;
+    std::uint64_t expires_ns = 0;
     std::map<GroupId, PinnedPart> parts;
   };
 

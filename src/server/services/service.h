@@ -19,9 +19,9 @@ class SpaceRequest;
 
 namespace quorate::server::spaces {
 
-class Service {
+class SpaceAdminService {
  public:
-  Service(const ServeConfig& config, fleet::SpaceManager& manager);
+  SpaceAdminService(const ServeConfig& config, fleet::SpaceManager& manager);
 
   // What `asked` says of a new space, with this member's defaults for the rest.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
@@ -29,7 +29,7 @@ class Service {
  private:
   using ReplyFn = std::function<void(Result<std::string>)>;
   template <class Request>
-  void Serve(const char* method, void (Service::*handler)(const Request&, const ReplyFn&));
+  void RegisterHandler(const char* method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&));
 
   void Create(const v1::SpaceRequest& request, const ReplyFn& reply);
   void Update(const v1::SpaceRequest& request, const ReplyFn& reply);
@@ -41,7 +41,7 @@ class Service {
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 
   fleet::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
-  void Survey(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode);
+  void ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode);
   const coord::SpaceTable& table() const { return manager_.context().table(); }
 
   const ServeConfig& config_;

@@ -9,22 +9,22 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr std::int64_t kFirstElectionMs = 3'000;
-constexpr std::size_t kSpacesNamed = 5;
+constexpr std::size_t kListedSpacesMax = 5;
 
 bool HasReplicaWithRole(const v1::SpaceInfo& space, std::string_view role) {
   return std::any_of(space.copies().begin(), space.copies().end(),
                      [role](const auto& replica) { return replica.role() == role; });
 }
 
-struct Ailment {
+struct SpaceProblem {
   health::Severity severity;
-  bool (*has)(const v1::SpaceInfo&);
-  const char* what;
+  bool (*matches)(const v1::SpaceInfo&);
+  const char* description;
   const char* remedy;
   const char* command;  // the name follows
 };
 // A space is told under the first that it has.
-constexpr Ailment kAilments[] = {
+constexpr SpaceProblem kSpaceProblems[] = {
     {health::Severity::kNote, [](const v1::SpaceInfo& space) { return space.state() == "deleting"; }, "not yet deleted",
      "It waits for its nodes, its transactions, or room for its snapshot", "quorate space describe "},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.state() == "leaderless"; },
@@ -55,25 +55,25 @@ constexpr Ailment kAilments[] = {
 }  // namespace
 
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms) {
-  std::map<const Ailment*, std::vector<std::string>> ailing;
+  std::map<const SpaceProblem*, std::vector<std::string>> names_by_problem;
   for (const v1::SpaceInfo& space : list.spaces()) {
-    const bool young = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
-    if (young && space.state() == "leaderless") continue;
-    const auto* ailment = std::ranges::find_if(kAilments, [&](const Ailment& one) { return one.has(space); });
-    if (ailment != std::end(kAilments)) ailing[ailment].push_back(space.settings().name());
+    const bool just_created = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
+    if (just_created && space.state() == "leaderless") continue;
+    const auto* problem = std::ranges::find_if(kSpaceProblems, [&](const SpaceProblem& candidate) { return candidate.matches(space); });
+    if (problem != std::end(kSpaceProblems)) names_by_problem[problem].push_back(space.settings().name());
   }
   health::Findings findings;
-  for (auto& [ailment, names] : ailing) {
-    if (const std::size_t all = names.size(); all > kSpacesNamed) {
-      names.resize(kSpacesNamed);
-      names.push_back(health::Concat(all - kSpacesNamed, " more"));
+  for (auto& [problem, names] : names_by_problem) {
+    if (const std::size_t total = names.size(); total > kListedSpacesMax) {
+      names.resize(kListedSpacesMax);
+      names.push_back(health::Concat(total - kListedSpacesMax, " more"));
     }
     findings.push_back(
-        {ailment->severity,
+        {problem->severity,
          health::Check::kSpaces,
          "",
-         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ", ailment->what),
-         {{ailment->remedy, ailment->command + health::ShellWord(names.front())}}});
+         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ", problem->description),
+         {{problem->remedy, problem->command + health::ShellQuote(names.front())}}});
   }
   return findings;
 }

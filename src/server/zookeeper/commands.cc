@@ -47,18 +47,18 @@ std::string Json(const PathsBySession& sessions) {
   return Json(fields);
 }
 
-Fields Quoted(Fields texts) {
-  for (auto& [key, value] : texts) value = Json(value);
-  return texts;
+Fields QuoteValues(Fields fields) {
+  for (auto& [key, value] : fields) value = Json(value);
+  return fields;
 }
 
-Fields Joined(Fields first, const Fields& second) {
+Fields ConcatFields(Fields first, const Fields& second) {
   first.insert(first.end(), second.begin(), second.end());
   return first;
 }
 
-Fields SessionFields(const Facts::Client& client) {
-  const frontend::zookeeper::ConnectionTraffic& traffic = client.traffic;
+Fields SessionFields(const ServerInfo::Client& client) {
+  const frontend::zookeeper::ConnectionStats& traffic = client.traffic;
   return {{"session_id", Json(client.session)},
           {"last_operation", Json(client.last_operation)},
           {"established", Json(client.established_ms)},
@@ -72,35 +72,35 @@ Fields SessionFields(const Facts::Client& client) {
           {"max_latency", Json(WholeMs(traffic.latency_ns.max))}};
 }
 
-Fields ConnectionFields(const Facts& facts, bool with_sessions) {
-  std::vector<Fields> all;
-  for (const Facts::Client& client : facts.Clients()) {
-    all.push_back(Joined({{"remote_socket_address", Json(client.peer)},
-                          {"interest_ops", Json(client.interest)},
+Fields ConnectionFields(const ServerInfo& info, bool with_sessions) {
+  std::vector<Fields> connections;
+  for (const ServerInfo::Client& client : info.Clients()) {
+    connections.push_back(ConcatFields({{"remote_socket_address", Json(client.peer)},
+                          {"interest_ops", Json(client.interest_ops)},
                           {"outstanding_requests", Json(client.queued)},
                           {"packets_received", Json(client.traffic.received)},
                           {"packets_sent", Json(client.traffic.sent)}},
                          with_sessions ? SessionFields(client) : Fields()));
   }
-  return {{"connections", JsonList(all)}, {"secure_connections", "[ ]"}};
+  return {{"connections", JsonList(connections)}, {"secure_connections", "[ ]"}};
 }
 
-Fields ConfigurationFields(Facts& facts) {
-  const frontend::zookeeper::Options& options = facts.settings().service;
-  return {{"client_port", Json(facts.client_port())},
-          {"data_dir", Json(facts.data().path)},
-          {"data_log_dir", Json(facts.log().path)},
-          {"tick_time", Json(facts.settings().tick_ms)},
+Fields ConfigurationFields(ServerInfo& info) {
+  const frontend::zookeeper::Options& options = info.settings().service;
+  return {{"client_port", Json(info.client_port())},
+          {"data_dir", Json(info.data_dir().path)},
+          {"data_log_dir", Json(info.log_dir().path)},
+          {"tick_time", Json(info.settings().tick_ms)},
           {"max_client_cnxns", Json(options.connections_per_address_max)},
           {"min_session_timeout", Json(options.session_timeout_min_ms)},
           {"max_session_timeout", Json(options.session_timeout_max_ms)},
-          {"server_id", Json(facts.roster().OwnId())},
+          {"server_id", Json(info.ensemble().OwnId())},
           {"client_port_listen_backlog", "-1"}};
 }
 
-Fields ServerFields(Facts& facts) {
-  const frontend::zookeeper::PortTraffic& traffic = facts.traffic();
-  const Facts::Load load = facts.CountLoad();
+Fields ServerFields(ServerInfo& info) {
+  const frontend::zookeeper::PortStats& traffic = info.traffic();
+  const ServerInfo::Load load = info.CountLoad();
   const Fields response_sizes{{"last_buffer_size", Json(traffic.response_bytes.last)},
                        {"min_buffer_size", Json(traffic.response_bytes.min)},
                        {"max_buffer_size", Json(traffic.response_bytes.max)}};
@@ -108,44 +108,44 @@ Fields ServerFields(Facts& facts) {
                      {"packets_received", Json(traffic.received)},
                      {"client_response_stats", Json(response_sizes)},
                      {"auth_failed_count", Json(traffic.auth_failures)},
-                     {"server_state", Json(facts.State())},
+                     {"server_state", Json(info.State())},
                      {"provider_null", "false"},
-                     {"uptime", Json(facts.uptime_ms())},
+                     {"uptime", Json(info.uptime_ms())},
                      {"min_latency", Json(WholeMs(traffic.latency_ns.min))},
                      {"avg_latency", AverageMs(traffic.latency_ns)},
                      {"max_latency", Json(WholeMs(traffic.latency_ns.max))},
                      {"outstanding_requests", Json(load.outstanding)},
-                     {"last_processed_zxid", Json(facts.zxid())},
-                     {"data_dir_size", Json(facts.data().Bytes())},
-                     {"log_dir_size", Json(facts.log().Bytes())},
+                     {"last_processed_zxid", Json(info.zxid())},
+                     {"data_dir_size", Json(info.data_dir().Bytes())},
+                     {"log_dir_size", Json(info.log_dir().Bytes())},
                      {"num_alive_client_connections", Json(load.connections)}};
-  return {{"version", Json(facts.version())},
-          {"read_only", Json(facts.read_only())},
+  return {{"version", Json(info.version())},
+          {"read_only", Json(info.read_only())},
           {"server_stats", Json(stats)},
           {"client_response", Json(response_sizes)},
-          {"node_count", Json(facts.ZnodeCount())}};
+          {"node_count", Json(info.ZnodeCount())}};
 }
 
-Fields LeaderFields(Facts& facts) {
-  const Roster::Servers now = facts.roster().Now();
-  const std::optional<ServerId> id = now.IdOf(facts.cluster().leader);
-  if (!id || facts.roster().IsStandalone()) return {{"error", Json("server is not initialized")}};
-  return {{"is_leader", Json(facts.State() == "leader")},
+Fields LeaderFields(ServerInfo& info) {
+  const EnsembleView::Servers servers = info.ensemble().CurrentServers();
+  const std::optional<ServerId> id = servers.IdOf(info.cluster().leader);
+  if (!id || info.ensemble().IsStandalone()) return {{"error", Json("server is not initialized")}};
+  return {{"is_leader", Json(info.State() == "leader")},
           {"leader_id", Json(*id)},
-          {"leader_ip", Json(now.lines.at(*id).quorum.host)}};
+          {"leader_ip", Json(servers.lines.at(*id).quorum.host)}};
 }
 
-Fields ObserverFields(Facts& facts) {
-  std::vector<Fields> all;
-  for (const ServerId id : facts.CountFollowers().observers) all.push_back({{"sid", Json(id)}});
-  return {{"synced_observers", Json(all.size())}, {"observers", JsonList(all)}};
+Fields ObserverFields(ServerInfo& info) {
+  std::vector<Fields> observers;
+  for (const ServerId id : info.CountFollowers().observers) observers.push_back({{"sid", Json(id)}});
+  return {{"synced_observers", Json(observers.size())}, {"observers", JsonList(observers)}};
 }
 
-Fields VoterFields(Facts& facts) {
-  const Roster::Servers now = facts.roster().Now();
+Fields VoterFields(ServerInfo& info) {
+  const EnsembleView::Servers servers = info.ensemble().CurrentServers();
   Fields voters;
-  for (const auto& [id, line] : now.lines) {
-    if (line.observer || facts.roster().IsStandalone()) continue;
+  for (const auto& [id, line] : servers.lines) {
+    if (line.observer || info.ensemble().IsStandalone()) continue;
     const env::HostPort election{line.quorum.host, line.election_port};
     const Fields voter{{"server_addresses", JsonList(std::vector{line.quorum.ToString()})},
                        {"election_addresses", JsonList(std::vector{election.ToString()})},
@@ -156,98 +156,98 @@ Fields VoterFields(Facts& facts) {
   return {{"current_config", Json(voters)}};
 }
 
-Fields ZabFields(Facts& facts) {
-  if (facts.roster().IsStandalone()) return {{"voting", "false"}, {"zabstate", Json("")}};
-  return {{"myid", Json(facts.roster().OwnId())},
-          {"is_leader", Json(facts.State() == "leader")},
-          {"voting", Json(!facts.OwnLine().observer)},
-          {"last_zxid", Json(std::string("0x").append(InHex(facts.zxid())))},
-          {"zab_epoch", Json(facts.zxid() >> 32)},
-          {"zab_counter", Json(facts.zxid() & UINT32_MAX)},
-          {"zabstate", Json(facts.cluster().leader ? "broadcast" : "election")}};
+Fields ZabFields(ServerInfo& info) {
+  if (info.ensemble().IsStandalone()) return {{"voting", "false"}, {"zabstate", Json("")}};
+  return {{"myid", Json(info.ensemble().OwnId())},
+          {"is_leader", Json(info.State() == "leader")},
+          {"voting", Json(!info.OwnLine().observer)},
+          {"last_zxid", Json(std::string("0x").append(ToHex(info.zxid())))},
+          {"zab_epoch", Json(info.zxid() >> 32)},
+          {"zab_counter", Json(info.zxid() & UINT32_MAX)},
+          {"zabstate", Json(info.cluster().leader ? "broadcast" : "election")}};
 }
 
-Fields WatchedPathFields(Facts& facts) {
+Fields WatchedPathFields(ServerInfo& info) {
   Fields paths;
-  for (const auto& [path, sessions] : facts.WatchesByPath()) paths.emplace_back(path, JsonList(sessions));
+  for (const auto& [path, sessions] : info.WatchesByPath()) paths.emplace_back(path, JsonList(sessions));
   return {{"path_to_session_ids", Json(paths)}};
 }
 
-Fields WatchSummaryFields(Facts& facts) {
-  return {{"num_connections", Json(facts.CountLoad().watching)},
-          {"num_paths", Json(facts.watches().data.by_path().size())},
-          {"num_total_watches", Json(facts.watches().data.size())}};
+Fields WatchSummaryFields(ServerInfo& info) {
+  return {{"num_connections", Json(info.CountLoad().watching_connections)},
+          {"num_paths", Json(info.watches().data.by_path().size())},
+          {"num_total_watches", Json(info.watches().data.size())}};
 }
 
-Fields WatchFields(Facts& facts) {
-  return {{"session_id_to_watched_paths", Json(facts.WatchesBySession())}};
+Fields WatchFields(ServerInfo& info) {
+  return {{"session_id_to_watched_paths", Json(info.WatchesBySession())}};
 }
 
-Fields DirectoryFields(Facts& facts) {
-  return {{"datadir_size", Json(facts.data().Bytes())}, {"logdir_size", Json(facts.log().Bytes())}};
+Fields DirectoryFields(ServerInfo& info) {
+  return {{"datadir_size", Json(info.data_dir().Bytes())}, {"logdir_size", Json(info.log_dir().Bytes())}};
 }
 
-Fields DumpFields(Facts& facts) {
-  return {{"expiry_time_to_session_ids", "{ }"}, {"session_id_to_ephemeral_paths", Json(facts.Ephemerals())}};
+Fields DumpFields(ServerInfo& info) {
+  return {{"expiry_time_to_session_ids", "{ }"}, {"session_id_to_ephemeral_paths", Json(info.Ephemerals())}};
 }
 
-Fields TraceMaskFields(Facts& facts) {
-  return {{"tracemask", Json(facts.trace_mask())}};
+Fields TraceMaskFields(ServerInfo& info) {
+  return {{"tracemask", Json(info.trace_mask())}};
 }
 
-template <void (Facts::*kReset)()>
-Fields Reset(Facts& facts) {
-  (facts.*kReset)();
+template <void (ServerInfo::*kReset)()>
+Fields Reset(ServerInfo& info) {
+  (info.*kReset)();
   return {};
 }
 
-bool SetTraceMask(Facts& facts, std::string_view query) {
+bool SetTraceMask(ServerInfo& info, std::string_view query) {
   constexpr std::string_view kKey = "traceMask=";
-  const std::size_t at = query.find(kKey);
-  return at != std::string_view::npos &&
-         std::from_chars(query.data() + at + kKey.size(), query.data() + query.size(), facts.trace_mask()).ec ==
+  const std::size_t pos = query.find(kKey);
+  return pos != std::string_view::npos &&
+         std::from_chars(query.data() + pos + kKey.size(), query.data() + query.size(), info.trace_mask()).ec ==
              std::errc();
 }
 
 struct AdminCommand {
   std::array<std::string_view, 3> names;
-  Fields (*run)(Facts&);
-  bool always = false;  // also when it does not serve
+  Fields (*run)(ServerInfo&);
+  bool always_available = false;  // also when it does not serve
 };
 constexpr auto kAdminCommands = std::to_array<AdminCommand>({
     {{"configuration", "conf", "config"}, ConfigurationFields},
-    {{"connection_stat_reset", "crst"}, Reset<&Facts::ResetClients>},
-    {{"connections", "cons"}, [](Facts& facts) { return ConnectionFields(facts, true); }},
+    {{"connection_stat_reset", "crst"}, Reset<&ServerInfo::ResetClientStats>},
+    {{"connections", "cons"}, [](ServerInfo& info) { return ConnectionFields(info, true); }},
     {{"dirs"}, DirectoryFields},
     {{"dump"}, DumpFields},
-    {{"environment", "env", "envi"}, [](Facts& facts) { return Quoted(facts.environment()); }, true},
+    {{"environment", "env", "envi"}, [](ServerInfo& info) { return QuoteValues(info.environment()); }, true},
     {{"get_trace_mask", "gtmk"}, TraceMaskFields, true},
     {{"hash"},
-     [](Facts&) {
+     [](ServerInfo&) {
        return Fields(1, {"digests", "[ ]"});
      }},
     {{"initial_configuration", "icfg"},
-     [](Facts& facts) {
-       return Fields(1, {"initial_configuration", Json(ConfigurationText(facts))});
+     [](ServerInfo& info) {
+       return Fields(1, {"initial_configuration", Json(ConfigurationText(info))});
      }},
     {{"is_read_only", "isro"},
-     [](Facts& facts) {
-       return Fields(1, {"read_only", Json(facts.read_only())});
+     [](ServerInfo& info) {
+       return Fields(1, {"read_only", Json(info.read_only())});
      }},
     {{"last_snapshot", "lsnp"},
-     [](Facts&) {
-       return Fields{{"zxid", Json(InHex(UINT64_MAX))}, {"timestamp", "-1"}};
+     [](ServerInfo&) {
+       return Fields{{"zxid", Json(ToHex(UINT64_MAX))}, {"timestamp", "-1"}};
      }},
     {{"leader", "lead"}, LeaderFields},
-    {{"monitor", "mntr"}, [](Facts& facts) { return Joined(Quoted(MonitorTexts(facts)), MonitorNumbers(facts)); }},
-    {{"observer_connection_stat_reset", "orst"}, [](Facts&) { return Fields(); }},
+    {{"monitor", "mntr"}, [](ServerInfo& info) { return ConcatFields(QuoteValues(MonitorStrings(info)), MonitorNumbers(info)); }},
+    {{"observer_connection_stat_reset", "orst"}, [](ServerInfo&) { return Fields(); }},
     {{"observers", "obsr"}, ObserverFields},
-    {{"ruok"}, [](Facts&) { return Fields(); }},
+    {{"ruok"}, [](ServerInfo&) { return Fields(); }},
     {{"server_stats", "srvr"}, ServerFields},
     {{"set_trace_mask", "stmk"}, TraceMaskFields, true},
-    {{"stat_reset", "srst"}, Reset<&Facts::ResetServer>},
-    {{"stats", "stat"}, [](Facts& facts) { return Joined(ServerFields(facts), ConnectionFields(facts, false)); }},
-    {{"system_properties", "sysp"}, [](Facts& facts) { return Quoted(facts.environment()); }, true},
+    {{"stat_reset", "srst"}, Reset<&ServerInfo::ResetServerStats>},
+    {{"stats", "stat"}, [](ServerInfo& info) { return ConcatFields(ServerFields(info), ConnectionFields(info, false)); }},
+    {{"system_properties", "sysp"}, [](ServerInfo& info) { return QuoteValues(info.environment()); }, true},
     {{"voting_view"}, VoterFields},
     {{"watch_summary", "wchs"}, WatchSummaryFields},
     {{"watches", "wchc"}, WatchFields},
@@ -255,28 +255,28 @@ constexpr auto kAdminCommands = std::to_array<AdminCommand>({
     {{"zabstate"}, ZabFields, true},
 });
 
-std::string Failure(std::string_view name, std::string_view why) {
-  return Json(Fields{{"command", Json(name)}, {"error", Json(why)}});
+std::string ErrorJson(std::string_view name, std::string_view reason) {
+  return Json(Fields{{"command", Json(name)}, {"error", Json(reason)}});
 }
 
 }  // namespace
 
-std::string RunAdminCommand(Facts& facts, std::string_view name, std::string_view query) {
+std::string RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query) {
   for (const AdminCommand& command : kAdminCommands) {
     if (name.empty() || std::find(command.names.begin(), command.names.end(), name) == command.names.end()) continue;
-    if (!command.always && !facts.serves()) return Failure(name, kNotServing);
-    if (command.names[0] == "set_trace_mask" && !SetTraceMask(facts, query)) {
-      return Failure(command.names[0], "setTraceMask requires long traceMask argument");
+    if (!command.always_available && !info.is_serving()) return ErrorJson(name, kNotServing);
+    if (command.names[0] == "set_trace_mask" && !SetTraceMask(info, query)) {
+      return ErrorJson(command.names[0], "setTraceMask requires long traceMask argument");
     }
-    Fields fields = command.run(facts);
+    Fields fields = command.run(info);
     fields.emplace_back("command", Json(command.names[0]));
     if (fields.front().first != "error") fields.emplace_back("error", "null");
     return Json(fields);
   }
-  return Failure(name, std::string("Unknown command: ").append(name));
+  return ErrorJson(name, std::string("Unknown command: ").append(name));
 }
 
-std::vector<std::string_view> CommandNames() {
+std::vector<std::string_view> AdminCommandNames() {
   std::vector<std::string_view> names;
   names.reserve(kAdminCommands.size());
   for (const AdminCommand& command : kAdminCommands) names.push_back(command.names[0]);

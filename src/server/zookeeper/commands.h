@@ -12,7 +12,7 @@
 namespace quorate::server::zookeeper {
 
 // Any name is answered; "error" says what is wrong.
-std::string RunAdminCommand(Facts& facts, std::string_view name, std::string_view query);
-std::vector<std::string_view> CommandNames();
+std::string RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query);
+std::vector<std::string_view> AdminCommandNames();
 
 }  // namespace quorate::server::zookeeper

@@ -50,8 +50,8 @@ constexpr auto kOperationNames = std::to_array<std::pair<Op, std::string_view>>(
 });
 
 std::string_view NameOfOperation(Op op) {
-  for (const auto& [known, name] : kOperationNames) {
-    if (known == op) return name;
+  for (const auto& [known_op, name] : kOperationNames) {
+    if (known_op == op) return name;
   }
   return "NA";
 }
@@ -72,7 +72,7 @@ std::string AbsolutePath(const std::string& path) {
   return std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error).string();
 }
 
-Fields FindEnvironment(const std::string& version) {
+Fields CollectEnvironment(const std::string& version) {
   utsname system{};
   ::uname(&system);
   return {{"zookeeper.version", version},
@@ -86,7 +86,7 @@ Fields FindEnvironment(const std::string& version) {
 
 }  // namespace
 
-std::string AverageMs(const frontend::zookeeper::Spread& ns) {
+std::string AverageMs(const frontend::zookeeper::SampleStats& ns) {
   std::array<char, 32> digits{};
   const double ms = ns.count == 0 ? 0 : static_cast<double>(ns.sum) / static_cast<double>(ns.count) / 1e6;
   std::string text(digits.data(), std::to_chars(digits.begin(), digits.end(), ms, std::chars_format::fixed, 4).ptr);
@@ -94,74 +94,74 @@ std::string AverageMs(const frontend::zookeeper::Spread& ns) {
   return text;
 }
 
-std::string InHex(std::uint64_t number) {
+std::string ToHex(std::uint64_t number) {
   std::array<char, 16> digits{};
   return {digits.data(), std::to_chars(digits.begin(), digits.end(), number, 16).ptr};
 }
 
-std::uint64_t Facts::Folder::Bytes() const {
+std::uint64_t ServerInfo::Directory::Bytes() const {
   std::uint64_t bytes = 0;
-  std::error_code error, no_file;
-  for (std::filesystem::recursive_directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
-    const std::uintmax_t size = at->file_size(no_file);
-    if (!no_file) bytes += size;
+  std::error_code error, size_error;
+  for (std::filesystem::recursive_directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
+    const std::uintmax_t size = it->file_size(size_error);
+    if (!size_error) bytes += size;
   }
   return bytes;
 }
 
-Facts::Facts(const Port::Context& context, frontend::zookeeper::Service& service, const Roster& roster)
+ServerInfo::ServerInfo(const Port::Context& context, frontend::zookeeper::Service& service, const EnsembleView& ensemble)
     : context_(context),
       service_(service),
-      roster_(roster),
+      ensemble_(ensemble),
       started_ns_(context.clock.MonotonicNs()),
       version_(FullVersion()),
-      environment_(FindEnvironment(version_)),
-      data_{AbsolutePath(context.config.data_dir + "/" + Keyspace::kDirectory)},
-      log_{AbsolutePath(context.config.data_dir + "/wal")} {}
+      environment_(CollectEnvironment(version_)),
+      data_dir_{AbsolutePath(context.config.data_dir + "/" + Keyspace::kDirectory)},
+      log_dir_{AbsolutePath(context.config.data_dir + "/wal")} {}
 
-std::string_view Facts::State() const {
+std::string_view ServerInfo::State() const {
   if (read_only()) return "read-only";
-  if (roster_.IsStandalone()) return "standalone";
+  if (ensemble_.IsStandalone()) return "standalone";
   const coord::ClusterView view = cluster();
   if (view.leader == view.self) return "leader";
   return OwnLine().observer ? "observer" : "follower";
 }
 
-ServerLine Facts::OwnLine() const {
-  const Roster::Servers now = roster_.Now();
-  const std::optional<ServerId> id = now.IdOf(context_.config.self);
-  ServerLine line = id ? now.lines.at(*id) : ServerLine();
+ServerLine ServerInfo::OwnLine() const {
+  const EnsembleView::Servers servers = ensemble_.CurrentServers();
+  const std::optional<ServerId> id = servers.IdOf(context_.config.self);
+  ServerLine line = id ? servers.lines.at(*id) : ServerLine();
   line.quorum = context_.config.advertise_peer;
   return line;
 }
 
 // ZooKeeper counts its root twice, as "" and as "/". The built-in ones are there for whoever looks.
-std::uint64_t Facts::ZnodeCount() const {
+std::uint64_t ServerInfo::ZnodeCount() const {
   constexpr std::uint64_t kBuiltIn = 4;
   return std::max(tree().size(), kBuiltIn) + 1;
 }
 
-Facts::Load Facts::CountLoad() const {
+ServerInfo::Load ServerInfo::CountLoad() const {
   Load load;
   for (const auto& [id, connection] : service_.connections()) {
     if (connection->closed()) continue;
     ++load.connections;
     load.outstanding += connection->outstanding();
-    if (!watches().data.WatchesOf(id).paths.empty()) ++load.watching;
+    if (!watches().data.WatchesOf(id).paths.empty()) ++load.watching_connections;
   }
   return load;
 }
 
-Facts::Followers Facts::CountFollowers() const {
+ServerInfo::Followers ServerInfo::CountFollowers() const {
   const members::GroupControl group(context_.host.group());
-  const std::set<ReplicaId> linked = context_.linked(), caught_up = group.CaughtUp();
-  const Roster::Servers now = roster_.Now();
+  const std::set<ReplicaId> connected = context_.connected_peers(), caught_up = group.CaughtUp();
+  const EnsembleView::Servers servers = ensemble_.CurrentServers();
   Followers followers;
-  for (const auto& [id, member] : now.members) {
-    if (!linked.contains(member)) continue;
-    ++followers.linked;
+  for (const auto& [id, member] : servers.members) {
+    if (!connected.contains(member)) continue;
+    ++followers.connected;
     if (!caught_up.contains(member)) continue;
-    if (now.lines.at(id).observer) {
+    if (servers.lines.at(id).observer) {
       followers.observers.push_back(id);
     } else {
       const std::vector<ReplicaId>& voters = group.membership().voters;
@@ -171,33 +171,33 @@ Facts::Followers Facts::CountFollowers() const {
   return followers;
 }
 
-std::vector<Facts::Client> Facts::Clients() const {
+std::vector<ServerInfo::Client> ServerInfo::Clients() const {
   const std::uint64_t origin_ns = static_cast<std::uint64_t>(context_.clock.WallNs()) - context_.clock.MonotonicNs();
   std::vector<Client> clients;
   for (const auto& [id, connection] : service_.connections()) {
     if (connection->closed()) continue;
-    const frontend::zookeeper::ConnectionTraffic& own = connection->traffic();
-    const bool reads = connection->session() && connection->wants_input();
+    const frontend::zookeeper::ConnectionStats& stats = connection->traffic();
+    const bool readable = connection->session() && connection->wants_input();
     clients.push_back({.peer = connection->peer(),
-                       .interest = (reads ? 1 : 0) | (connection->output().empty() ? 0 : 4),
+                       .interest_ops = (readable ? 1 : 0) | (connection->output().empty() ? 0 : 4),
                        .queued = connection->outstanding(),
                        .session = connection->session().value,
                        .timeout_ms = connection->timeout_ms(),
-                       .traffic = own,
-                       .last_operation = NameOfOperation(own.op),
-                       .established_ms = WholeMs(origin_ns + own.opened_ns),
-                       .average_ms = WholeMs(own.latency_ns.sum / std::max<std::uint64_t>(own.latency_ns.count, 1))});
+                       .traffic = stats,
+                       .last_operation = NameOfOperation(stats.op),
+                       .established_ms = WholeMs(origin_ns + stats.opened_ns),
+                       .average_ms = WholeMs(stats.latency_ns.sum / std::max<std::uint64_t>(stats.latency_ns.count, 1))});
   }
   return clients;
 }
 
-PathsBySession Facts::Ephemerals() const {
+PathsBySession ServerInfo::Ephemerals() const {
   PathsBySession paths;
   for (const auto& [owner, path] : tree().ephemerals()) paths[static_cast<std::uint64_t>(owner)].push_back(path);
   return paths;
 }
 
-PathsBySession Facts::WatchesBySession() const {
+PathsBySession ServerInfo::WatchesBySession() const {
   PathsBySession paths;
   for (const auto& [id, connection] : service_.connections()) {
     for (const std::string_view path : watches().data.WatchesOf(id).paths) {
@@ -207,7 +207,7 @@ PathsBySession Facts::WatchesBySession() const {
   return paths;
 }
 
-std::map<std::string_view, std::vector<std::uint64_t>> Facts::WatchesByPath() const {
+std::map<std::string_view, std::vector<std::uint64_t>> ServerInfo::WatchesByPath() const {
   std::map<std::string_view, std::vector<std::uint64_t>> sessions;
   for (const auto& [session, paths] : WatchesBySession()) {
     for (const std::string_view path : paths) sessions[path].push_back(session);
@@ -215,16 +215,16 @@ std::map<std::string_view, std::vector<std::uint64_t>> Facts::WatchesByPath() co
   return sessions;
 }
 
-void Facts::ResetServer() {
+void ServerInfo::ResetServerStats() {
   service_.traffic() = {};
 }
 
-void Facts::ResetClients() {
+void ServerInfo::ResetClientStats() {
   for (const auto& [id, connection] : service_.connections()) {
-    frontend::zookeeper::ConnectionTraffic fresh;
-    fresh.opened_ns = connection->traffic().opened_ns;
-    fresh.op = Op::kError;
-    connection->traffic() = fresh;
+    frontend::zookeeper::ConnectionStats cleared;
+    cleared.opened_ns = connection->traffic().opened_ns;
+    cleared.op = Op::kError;
+    connection->traffic() = cleared;
   }
 }
 

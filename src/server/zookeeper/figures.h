@@ -10,8 +10,8 @@
 
 namespace quorate::server::zookeeper {
 
-Fields MonitorTexts(const Facts& facts);
-Fields MonitorNumbers(const Facts& facts);
-std::string PrometheusText(const Facts& facts);
+Fields MonitorStrings(const ServerInfo& info);
+Fields MonitorNumbers(const ServerInfo& info);
+std::string PrometheusText(const ServerInfo& info);
 
 }  // namespace quorate::server::zookeeper

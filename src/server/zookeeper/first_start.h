@@ -9,6 +9,6 @@
 namespace quorate::server::zookeeper {
 
 // Sets config->join if it is to. REQUIRES config->zookeeper.
-Status FindOutWhetherToJoin(ServeConfig* config);
+Status DetectExistingEnsemble(ServeConfig* config);
 
 }  // namespace quorate::server::zookeeper

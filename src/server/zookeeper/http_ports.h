@@ -12,19 +12,19 @@
 
 namespace quorate::server::zookeeper {
 
-class HttpPorts {
+class AdminHttpPorts {
  public:
-  HttpPorts(const Port::Context& context, Facts& facts);
-  ~HttpPorts();
+  AdminHttpPorts(const Port::Context& context, ServerInfo& info);
+  ~AdminHttpPorts();
 
   Status Open();  // those that the settings ask for; it may be tried again
 
  private:
-  class One;
+  class Endpoint;
 
   const Port::Context& context_;
-  Facts& facts_;
-  std::vector<std::unique_ptr<One>> open_;
+  ServerInfo& info_;
+  std::vector<std::unique_ptr<Endpoint>> endpoints_;
 };
 
 }  // namespace quorate::server::zookeeper

@@ -8,44 +8,44 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kBindEveryNs = 50'000'000;
+constexpr std::uint64_t kBindRetryNs = 50'000'000;
 constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // no import ends below it
 
 }  // namespace
 
-Opening::Opening(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor)
+DeferredBinder::DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor)
     : awaits_import_(awaits_import), feed_(feed), executor_(executor) {
   if (awaits_import_ && !imported()) LogInfo("ZooKeeper's port is closed until an import has ended (awaitImport)");
 }
 
-Opening::~Opening() {
+DeferredBinder::~DeferredBinder() {
   if (!unbound_.empty()) executor_.Cancel(timer_);
 }
 
-Status Opening::Add(std::function<Status()> bind) {
+Status DeferredBinder::Add(std::function<Status()> bind) {
   if (!awaits_import_) return bind();
-  if (unbound_.empty()) TryLater();
+  if (unbound_.empty()) ScheduleRetry();
   unbound_.push_back({std::move(bind)});
   return Status::Ok();
 }
 
-bool Opening::imported() const {
+bool DeferredBinder::imported() const {
   return feed_.revision() >= kFirstEpochZxid && !feed_.tree().importing();
 }
 
-void Opening::TryLater() {
-  timer_ = executor_.After(kBindEveryNs, [this] { Try(); });
+void DeferredBinder::ScheduleRetry() {
+  timer_ = executor_.After(kBindRetryNs, [this] { TryBindAll(); });
 }
 
-void Opening::Try() {
-  if (!imported()) return TryLater();
-  for (Address& address : std::exchange(unbound_, {})) {
-    const Status bound = address.bind();
-    if (bound.ok()) continue;
-    if (!address.complained) LogWarn("ZooKeeper's port: " + bound.message() + "; trying until it is free");
-    unbound_.push_back({std::move(address.bind), true});
+void DeferredBinder::TryBindAll() {
+  if (!imported()) return ScheduleRetry();
+  for (PendingBind& pending : std::exchange(unbound_, {})) {
+    const Status status = pending.bind();
+    if (status.ok()) continue;
+    if (!pending.warned) LogWarn("ZooKeeper's port: " + status.message() + "; trying until it is free");
+    unbound_.push_back({std::move(pending.bind), true});
   }
-  if (!unbound_.empty()) return TryLater();
+  if (!unbound_.empty()) return ScheduleRetry();
   LogInfo("the import has ended: ZooKeeper's port is open");
 }
 

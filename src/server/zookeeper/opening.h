@@ -13,30 +13,30 @@
 
 namespace quorate::server::zookeeper {
 
-class Opening {
+class DeferredBinder {
  public:
-  Opening(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor);
-  Opening(const Opening&) = delete;
-  Opening& operator=(const Opening&) = delete;
-  ~Opening();
+  DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor);
+  DeferredBinder(const DeferredBinder&) = delete;
+  DeferredBinder& operator=(const DeferredBinder&) = delete;
+  ~DeferredBinder();
 
   // Calls `bind` now and returns what it says; with awaitImport in due time, until it succeeds.
   Status Add(std::function<Status()> bind);
 
  private:
-  struct Address {
+  struct PendingBind {
     std::function<Status()> bind;
-    bool complained = false;
+    bool warned = false;
   };
 
   bool imported() const;
-  void TryLater();
-  void Try();
+  void ScheduleRetry();
+  void TryBindAll();
 
   const bool awaits_import_;
   const coord::ZnodeFeed& feed_;
   env::Executor& executor_;
-  std::vector<Address> unbound_;
+  std::vector<PendingBind> unbound_;
   env::TimerId timer_ = {};  // set while any is unbound
 };
 

@@ -20,14 +20,14 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-class OpenPort final : public Port {
+class PortImpl final : public Port {
  public:
-  explicit OpenPort(const Context& context)
+  explicit PortImpl(const Context& context)
       : context_(context),
         settings_(*context.config.zookeeper),
         service_(ServiceOptions(), MakeHooks(),
                  {context.backend, context.host.machine().znodes(), context.executor, context.clock, context.random}) {}
-  ~OpenPort() override {
+  ~PortImpl() override {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }
 
@@ -37,23 +37,23 @@ class OpenPort final : public Port {
     if (!subject.empty()) client->SetSubject(subject);
   }
   std::size_t connections() const override { return service_.connections().size(); }
-  std::string Metrics() const override { return PrometheusText(facts_); }
-  void NoteJoiner(const env::HostPort& peer) override { reconfig_.NoteJoiner(peer); }
+  std::string Metrics() const override { return PrometheusText(server_info_); }
+  void RecordJoinRequest(const env::HostPort& peer) override { reconfig_.RecordJoinRequest(peer); }
 
   Status Start() {
-    const std::string& passed_over = settings_.ensemble.passed_over;
-    if (!passed_over.empty()) LogInfo("these keys mean nothing here, and are passed over: " + passed_over);
-    RETURN_IF_ERROR(opening_.Add([this] { return http_.Open(); }));
+    const std::string& ignored_keys = settings_.ensemble.ignored_keys;
+    if (!ignored_keys.empty()) LogInfo("these keys mean nothing here, and are passed over: " + ignored_keys);
+    RETURN_IF_ERROR(binder_.Add([this] { return http_.Open(); }));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
-    if (const auto& secure = settings_.access.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
+    if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
     return Status::Ok();
   }
 
  private:
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
-    options.server_id = roster_.OwnId();
-    options.leaderless_ns = coord::ZnodeLeaderlessNs(context_.config.election_ns);
+    options.server_id = ensemble_.OwnId();
+    options.leaderless_grace_ns = coord::ZnodeLeaderlessTimeoutNs(context_.config.election_ns);
     if (options.connections_max == 0 || options.connections_max > context_.descriptors) {
       options.connections_max = context_.descriptors;
     }
@@ -62,9 +62,9 @@ class OpenPort final : public Port {
 
   frontend::zookeeper::Hooks MakeHooks() {
     frontend::zookeeper::Hooks hooks;
-    hooks.handle_four_letter_word = [this](std::string_view sent) { return HandleFourLetterWord(facts_, sent); };
-    if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&Reconfig::Run, &reconfig_);
-    hooks.begin_sasl = settings_.access.sasl;
+    hooks.handle_four_letter_word = [this](std::string_view input) { return HandleFourLetterWord(server_info_, input); };
+    if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&ReconfigHandler::Run, &reconfig_);
+    hooks.begin_sasl = settings_.auth.sasl;
     return hooks;
   }
 
@@ -73,12 +73,12 @@ class OpenPort final : public Port {
         context_.reactor.context(), [this, secure](net::Acceptor::Protocol::socket socket) {
           auto stream = std::make_unique<net::TcpStream>(context_.reactor, std::move(socket));
           const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
-          if (secure) client->RequireTls(*settings_.access.tls);
-          if (!secure && settings_.access.port_unification) client->OfferTls(settings_.access.tls);
+          if (secure) client->RequireTls(*settings_.auth.tls);
+          if (!secure && settings_.auth.port_unification) client->OfferTls(settings_.auth.tls);
           client->Serve(service_);
         });
     acceptors_.push_back(acceptor);
-    return opening_.Add([acceptor, address] {
+    return binder_.Add([acceptor, address] {
       RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());
       acceptor->Accept();
       return Status::Ok();
@@ -87,19 +87,19 @@ class OpenPort final : public Port {
 
   const Context context_;
   const Settings& settings_;
-  Roster roster_{context_};
-  Reconfig reconfig_{context_, roster_};
+  EnsembleView ensemble_{context_};
+  ReconfigHandler reconfig_{context_, ensemble_};
   frontend::zookeeper::Service service_;
-  Facts facts_{context_, service_, roster_};
-  HttpPorts http_{context_, facts_};
+  ServerInfo server_info_{context_, service_, ensemble_};
+  AdminHttpPorts http_{context_, server_info_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
-  Opening opening_{settings_.await_import, context_.host.machine().znodes(), context_.executor};
+  DeferredBinder binder_{settings_.await_import, context_.host.machine().znodes(), context_.executor};
 };
 
 }  // namespace
 
 Result<std::unique_ptr<Port>> Port::Open(const Context& context) {
-  auto port = std::make_unique<OpenPort>(context);
+  auto port = std::make_unique<PortImpl>(context);
   RETURN_IF_ERROR(port->Start());
   return std::unique_ptr<Port>(std::move(port));
 }

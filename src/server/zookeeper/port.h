@@ -30,7 +30,7 @@ class Port {
     const env::Clock& clock;
     env::Random& random;
     std::size_t descriptors = 0;  // for connections
-    std::function<std::set<ReplicaId>()> linked;
+    std::function<std::set<ReplicaId>()> connected_peers;
   };
 
   // REQUIRES config.zookeeper. It serves until it is destroyed.
@@ -41,7 +41,7 @@ class Port {
   virtual void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) = 0;
   virtual std::size_t connections() const = 0;
   virtual std::string Metrics() const = 0;                 // in Prometheus's format, under ZooKeeper's names
-  virtual void NoteJoiner(const env::HostPort& peer) = 0;  // somebody there asks to become a member
+  virtual void RecordJoinRequest(const env::HostPort& peer) = 0;  // somebody there asks to become a member
 };
 
 }  // namespace quorate::server::zookeeper

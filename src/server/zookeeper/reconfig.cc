@@ -12,34 +12,34 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kJoinerCountsNs = 15 * kNsPerSecond;
+constexpr std::uint64_t kJoinerTtlNs = 15 * kNsPerSecond;
 constexpr std::size_t kJoinersMax = 64;
 constexpr std::uint64_t kStepTimeoutNs = 20 * kNsPerSecond;
-constexpr std::uint64_t kStepAgainNs = 100'000'000;
+constexpr std::uint64_t kStepRetryNs = 100'000'000;
 
 // Nothing: it cannot be read.
-std::optional<ServerLines> ParseList(std::string_view list, bool joiners) {
-  Properties given;
+std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) {
+  Properties properties;
   for (const std::string_view part : SplitList(list)) {
-    const bool number_alone = joiners && !part.starts_with("server.");
-    ParseJavaProperties(std::string(number_alone ? "server." : "").append(part), "", &given);
+    const bool needs_prefix = joiners && !part.starts_with("server.");
+    ParseJavaProperties(std::string(needs_prefix ? "server." : "").append(part), "", &properties);
   }
-  ServerLines lines = TakeServerLines(given);
-  given.Take("version");
+  ServerLines lines = TakeServerLines(properties);
+  properties.Take("version");
   const auto is_consumed = [](const auto& entry) { return entry.second.consumed; };
-  if (!given.status().ok() || !std::all_of(given.all().begin(), given.all().end(), is_consumed)) return std::nullopt;
+  if (!properties.status().ok() || !std::all_of(properties.all().begin(), properties.all().end(), is_consumed)) return std::nullopt;
   return lines;
 }
 
-std::optional<ServerLines> Changed(ServerLines lines, const Reconfig::Request& request) {
-  if (request.members) return ParseList(*request.members, false);
+std::optional<ServerLines> ApplyRequest(ServerLines lines, const ReconfigHandler::Request& request) {
+  if (request.members) return ParseServerList(*request.members, false);
   const std::string leaving = request.leaving.value_or("");
   for (const std::string_view part : SplitList(leaving)) {
     const std::optional<ServerId> id = ParseServerId(part);
     if (!id) return std::nullopt;
     lines.erase(*id);
   }
-  const std::optional<ServerLines> joining = ParseList(request.joining.value_or(""), true);
+  const std::optional<ServerLines> joining = ParseServerList(request.joining.value_or(""), true);
   if (!joining) return std::nullopt;
   for (const auto& [id, line] : *joining) {
     if (line.client.port == 0) return std::nullopt;
@@ -49,7 +49,7 @@ std::optional<ServerLines> Changed(ServerLines lines, const Reconfig::Request& r
 }
 
 // Why ZooKeeper could do it and this cluster cannot; empty: it can.
-std::string_view Obstacle(const ServerLines& from, const ServerLines& to) {
+std::string_view FindUnsupportedChange(const ServerLines& from, const ServerLines& to) {
   if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most 32 observers";
   for (const auto& [id, line] : to) {
     for (const auto& [old_id, old] : from) {
@@ -66,58 +66,58 @@ std::string_view Obstacle(const ServerLines& from, const ServerLines& to) {
 
 }  // namespace
 
-Reconfig::Reconfig(const Port::Context& context, Roster& roster)
-    : context_(context), settings_(context.config.zookeeper->ensemble), roster_(roster) {}
+ReconfigHandler::ReconfigHandler(const Port::Context& context, EnsembleView& ensemble)
+    : context_(context), settings_(context.config.zookeeper->ensemble), ensemble_(ensemble) {}
 
-void Reconfig::NoteJoiner(const env::HostPort& peer) {
+void ReconfigHandler::RecordJoinRequest(const env::HostPort& peer) {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   std::erase_if(joiners_, [now_ns](const auto& joiner) { return joiner.second < now_ns; });
-  if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerCountsNs;
+  if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerTtlNs;
 }
 
-void Reconfig::Run(Request request, Done done) {
+void ReconfigHandler::Run(Request request, Done done) {
   context_.backend.ReadBarrier(
-      {}, [this, request = std::move(request), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& read) {
-        if (!alive.expired()) read.ok() ? Begin(request, done) : done(std::nullopt);
+      {}, [this, request = std::move(request), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
+        if (!alive.expired()) status.ok() ? Begin(request, done) : done(std::nullopt);
       });
 }
 
-void Reconfig::Begin(const Request& request, const Done& done) {
-  const Roster::Published published = roster_.Read();
+void ReconfigHandler::Begin(const Request& request, const Done& done) {
+  const EnsembleView::PublishedConfig published = ensemble_.ReadPublished();
   if (const Code code = Validate(request, published); code != Code::kOk) return done(code);
   done_ = done;
   PlanSteps();
-  const Code overtaken = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
-  roster_.Propose(coord::SetZnodeConfig{FormatServerLines(to_), published.mzxid},
-                  [this, overtaken](const Result<coord::CommandOutcome>& outcome) {
+  const Code conflict_code = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
+  ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid},
+                  [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
                     if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
                     const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
-                    if (!written) return std::exchange(done_, nullptr)(overtaken);
+                    if (!written) return std::exchange(done_, nullptr)(conflict_code);
                     deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
-                    Proceed();
+                    RunNextStep();
                   });
 }
 
 // In ZooKeeper's order. Sets from_ and to_.
-Reconfig::Code Reconfig::Validate(const Request& request, const Roster::Published& published) {
-  if (roster_.IsStandalone()) return Code::kUnimplemented;
+ReconfigHandler::Code ReconfigHandler::Validate(const Request& request, const EnsembleView::PublishedConfig& published) {
+  if (ensemble_.IsStandalone()) return Code::kUnimplemented;
   if (done_) return Code::kReconfigInProgress;
-  from_ = roster_.Now();
-  if (!published.text.empty() && published.text != FormatServerLines(from_.lines)) return Code::kReconfigInProgress;
+  old_servers_ = ensemble_.CurrentServers();
+  if (!published.text.empty() && published.text != FormatServerLines(old_servers_.lines)) return Code::kReconfigInProgress;
   if (request.from_version != -1 && request.from_version != published.version) return Code::kBadVersion;
-  to_ = Changed(from_.lines, request).value_or(ServerLines());
-  if (CountVoters(to_) < (settings_.standalone_enabled ? 2U : 1U)) return Code::kBadArguments;
+  new_servers_ = ApplyRequest(old_servers_.lines, request).value_or(ServerLines());
+  if (CountVoters(new_servers_) < (settings_.standalone_enabled ? 2U : 1U)) return Code::kBadArguments;
   std::set<std::string> addresses;
-  std::size_t there = 0;
-  for (const auto& [id, line] : to_) {
-    if (settings_.PeerOf(line).port == 0 || !addresses.insert(line.quorum.ToString()).second)
+  std::size_t reachable = 0;
+  for (const auto& [id, line] : new_servers_) {
+    if (settings_.PeerAddress(line).port == 0 || !addresses.insert(line.quorum.ToString()).second)
       return Code::kBadArguments;
-    if (!line.observer && IsThere(id, line)) ++there;
+    if (!line.observer && IsReachable(id, line)) ++reachable;
   }
-  if (there <= CountVoters(to_) / 2) return Code::kNewConfigNoQuorum;
+  if (reachable <= CountVoters(new_servers_) / 2) return Code::kNewConfigNoQuorum;
   if (!request.allowed) return Code::kNoAuth;
-  if (const std::string_view obstacle = Obstacle(from_.lines, to_); !obstacle.empty()) {
-    LogWarn(std::string("reconfig is refused: ").append(obstacle));
+  if (const std::string_view problem = FindUnsupportedChange(old_servers_.lines, new_servers_); !problem.empty()) {
+    LogWarn(std::string("reconfig is refused: ").append(problem));
     return Code::kBadArguments;
   }
   if (CanGrow()) return Code::kOk;
@@ -125,58 +125,58 @@ Reconfig::Code Reconfig::Validate(const Request& request, const Roster::Publishe
   return Code::kNewConfigNoQuorum;
 }
 
-bool Reconfig::IsThere(ServerId id, const ServerLine& line) const {
-  if (const auto member = from_.members.find(id); member != from_.members.end()) {
-    return member->second == context_.config.self || context_.linked().contains(member->second);
+bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
+  if (const auto member = old_servers_.members.find(id); member != old_servers_.members.end()) {
+    return member->second == context_.config.self || context_.connected_peers().contains(member->second);
   }
-  const auto joiner = joiners_.find(settings_.PeerOf(line).ToString());
+  const auto joiner = joiners_.find(settings_.PeerAddress(line).ToString());
   return joiner != joiners_.end() && joiner->second >= context_.clock.MonotonicNs();
 }
 
 // What the guards would say half way.
-bool Reconfig::CanGrow() const {
-  std::size_t added = 0, absent_new = 0, absent_old = 0;
-  for (const auto& [id, line] : to_) {
-    const bool is_new = !from_.lines.contains(id);
+bool ReconfigHandler::CanGrow() const {
+  std::size_t added = 0, unreachable_new = 0, unreachable_old = 0;
+  for (const auto& [id, line] : new_servers_) {
+    const bool is_new = !old_servers_.lines.contains(id);
     if (is_new) ++added;
-    if (line.observer || IsThere(id, line)) continue;
-    if (!is_new && from_.lines.at(id).observer) return false;
-    ++(is_new ? absent_new : absent_old);
+    if (line.observer || IsReachable(id, line)) continue;
+    if (!is_new && old_servers_.lines.at(id).observer) return false;
+    ++(is_new ? unreachable_new : unreachable_old);
   }
-  return added == 0 || (absent_old == 0 && absent_new <= 1);
+  return added == 0 || (unreachable_old == 0 && unreachable_new <= 1);
 }
 
 // The one that Roster would give it, unless that was used.
-ReplicaId Reconfig::NewMemberId(ServerId id, const ServerLine& line) const {
+ReplicaId ReconfigHandler::NewMemberId(ServerId id, const ServerLine& line) const {
   const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
   ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
-  while (from_.IdOf(member) || std::find(removed.begin(), removed.end(), member) != removed.end()) {
+  while (old_servers_.IdOf(member) || std::find(removed.begin(), removed.end(), member) != removed.end()) {
     member = ReplicaId(context_.random.Next() >> 1 | 1);
   }
   return member;
 }
 
-void Reconfig::PlanSteps() {
+void ReconfigHandler::PlanSteps() {
   steps_.clear();
-  for (const auto& [id, line] : from_.lines) {
-    const ReplicaId member = from_.members.at(id);
-    if (!to_.contains(id)) {
-      const Phase phase = line.observer || !IsThere(id, line) ? Phase::kDrop : Phase::kRemove;
-      steps_.push_back({member == context_.config.self ? Phase::kLeave : phase, member, coord::RemoveMember{member}});
-    } else if (line.observer && !to_.at(id).observer) {
+  for (const auto& [id, line] : old_servers_.lines) {
+    const ReplicaId member = old_servers_.members.at(id);
+    if (!new_servers_.contains(id)) {
+      const Phase phase = line.observer || !IsReachable(id, line) ? Phase::kRemoveInactive : Phase::kRemoveVoter;
+      steps_.push_back({member == context_.config.self ? Phase::kRemoveSelf : phase, member, coord::RemoveMember{member}});
+    } else if (line.observer && !new_servers_.at(id).observer) {
       steps_.push_back({Phase::kPromote, member, coord::PromoteMember{member}});
     }
   }
-  for (const auto& [id, line] : to_) {
-    if (from_.lines.contains(id)) continue;
+  for (const auto& [id, line] : new_servers_) {
+    if (old_servers_.lines.contains(id)) continue;
     const ReplicaId member = NewMemberId(id, line);
-    steps_.push_back({line.observer || IsThere(id, line) ? Phase::kAdd : Phase::kAddAbsent, member,
-                      coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerOf(line))}, line.observer}});
+    steps_.push_back({line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,
+                      coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerAddress(line))}, line.observer}});
   }
 }
 
 // By the table, since an attempt whose outcome was lost may have been executed.
-bool Reconfig::IsApplied(const Step& step) const {
+bool ReconfigHandler::IsApplied(const Step& step) const {
   const bool removes = std::holds_alternative<coord::RemoveMember>(step.command);
   for (const coord::MemberInfo& member : context_.host.machine().members()) {
     if (member.id == step.member) return !removes && !(step.phase == Phase::kPromote && member.learner);
@@ -184,17 +184,17 @@ bool Reconfig::IsApplied(const Step& step) const {
   return removes;
 }
 
-void Reconfig::Proceed() {
+void ReconfigHandler::RunNextStep() {
   const Step* next = nullptr;
   for (const Step& step : steps_) {
     if (!IsApplied(step) && (next == nullptr || step.phase < next->phase)) next = &step;
   }
   if (next == nullptr) return Finish(Code::kOk);
-  roster_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
+  ensemble_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
     if (outcome.ok()) deadline_ns_ = now_ns + kStepTimeoutNs;
     if (now_ns < deadline_ns_) {  // the guards wait for who was added last
-      timer_ = context_.executor.After(outcome.ok() ? 0 : kStepAgainNs, [this] { Proceed(); });
+      timer_ = context_.executor.After(outcome.ok() ? 0 : kStepRetryNs, [this] { RunNextStep(); });
       return;
     }
     LogWarn("reconfig has stopped before its end: " + outcome.status().message());
@@ -203,11 +203,11 @@ void Reconfig::Proceed() {
 }
 
 // After slow steps the leader has put back what was true then.
-void Reconfig::Finish(std::optional<Code> code) {
-  to_.merge(from_.lines);
-  const std::string text = FormatServerLines(roster_.Now(to_).lines);
-  if (text == roster_.Read().text) return std::exchange(done_, nullptr)(code);
-  roster_.Propose(coord::SetZnodeConfig{text}, [this, code](const Result<coord::CommandOutcome>& outcome) {
+void ReconfigHandler::Finish(std::optional<Code> code) {
+  new_servers_.merge(old_servers_.lines);
+  const std::string text = FormatServerLines(ensemble_.CurrentServers(new_servers_).lines);
+  if (text == ensemble_.ReadPublished().text) return std::exchange(done_, nullptr)(code);
+  ensemble_.Propose(coord::SetZnodeConfig{text}, [this, code](const Result<coord::CommandOutcome>& outcome) {
     std::exchange(done_, nullptr)(outcome.ok() ? code : std::nullopt);
   });
 }

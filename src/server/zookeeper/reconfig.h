@@ -19,46 +19,46 @@
 
 namespace quorate::server::zookeeper {
 
-class Reconfig {
+class ReconfigHandler {
  public:
-  using Request = frontend::zookeeper::Reconfiguration;
+  using Request = frontend::zookeeper::ReconfigRequest;
   using Code = coord::ZnodeCode;
   using Done = std::function<void(std::optional<Code>)>;
 
-  Reconfig(const Port::Context& context, Roster& roster);
-  ~Reconfig() { context_.executor.Cancel(timer_); }
+  ReconfigHandler(const Port::Context& context, EnsembleView& ensemble);
+  ~ReconfigHandler() { context_.executor.Cancel(timer_); }
 
   void Run(Request request, Done done);  // Hooks::reconfigure
   // Somebody asks to be let in. It counts for the quorum of a new configuration.
-  void NoteJoiner(const env::HostPort& peer);
+  void RecordJoinRequest(const env::HostPort& peer);
 
  private:
   // In this order, which the guards ask for: the cluster grows only while all its voters are there.
-  enum class Phase : std::uint8_t { kDrop, kPromote, kAdd, kAddAbsent, kRemove, kLeave };
+  enum class Phase : std::uint8_t { kRemoveInactive, kPromote, kAdd, kAddUnreachable, kRemoveVoter, kRemoveSelf };
   struct Step {
-    Phase phase = Phase::kDrop;
+    Phase phase = Phase::kRemoveInactive;
     ReplicaId member;
     coord::CommandBody command;
   };
 
   void Begin(const Request& request, const Done& done);
-  Code Validate(const Request& request, const Roster::Published& published);
-  bool IsThere(ServerId id, const ServerLine& line) const;
+  Code Validate(const Request& request, const EnsembleView::PublishedConfig& published);
+  bool IsReachable(ServerId id, const ServerLine& line) const;
   bool CanGrow() const;
   ReplicaId NewMemberId(ServerId id, const ServerLine& line) const;
   void PlanSteps();
   bool IsApplied(const Step& step) const;
-  void Proceed();
+  void RunNextStep();
   void Finish(std::optional<Code> code);
 
   const Port::Context& context_;
   const EnsembleSettings& settings_;
-  Roster& roster_;
+  EnsembleView& ensemble_;
   std::map<std::string, std::uint64_t> joiners_;  // until when each counts
   // Of the one that is under way:
   Done done_;
-  Roster::Servers from_;
-  ServerLines to_;
+  EnsembleView::Servers old_servers_;
+  ServerLines new_servers_;
   std::vector<Step> steps_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;

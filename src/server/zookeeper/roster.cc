@@ -15,7 +15,7 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kRosterTickNs = 100'000'000;
+constexpr std::uint64_t kEnsembleTickNs = 100'000'000;
 constexpr std::uint64_t kEnsemblePollIntervalNs = 500'000'000;
 constexpr std::uint64_t kReconfigGraceNs = 3'000'000'000;
 
@@ -26,39 +26,39 @@ env::HostPort PeerAddressOf(const coord::MemberInfo& member) {
 
 }  // namespace
 
-std::optional<ServerId> Roster::Servers::IdOf(ReplicaId member) const {
-  for (const auto& [id, seated] : members) {
-    if (seated == member) return id;
+std::optional<ServerId> EnsembleView::Servers::IdOf(ReplicaId member) const {
+  for (const auto& [id, member_id] : members) {
+    if (member_id == member) return id;
   }
   return std::nullopt;
 }
 
-Roster::Roster(const Port::Context& context)
-    : context_(context), settings_(context.config.zookeeper->ensemble), followed_ns_(context.clock.MonotonicNs()) {
-  timer_ = context_.executor.After(kRosterTickNs, [this] { Tick(); });
+EnsembleView::EnsembleView(const Port::Context& context)
+    : context_(context), settings_(context.config.zookeeper->ensemble), last_non_leader_ns_(context.clock.MonotonicNs()) {
+  timer_ = context_.executor.After(kEnsembleTickNs, [this] { Tick(); });
 }
 
-Roster::Servers Roster::Now(const ServerLines& preferred) const {
+EnsembleView::Servers EnsembleView::CurrentServers(const ServerLines& preferred) const {
   ServerLines known = preferred;
-  known.merge(Read().lines);
+  known.merge(ReadPublished().lines);
   known.insert(settings_.servers.begin(), settings_.servers.end());
   std::vector<coord::MemberInfo> members = context_.host.backend().members();
   std::stable_sort(members.begin(), members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  Servers now;
+  Servers servers;
   const auto assign = [&](const coord::MemberInfo& member, ServerId id, ServerLine line) {
-    if (now.IdOf(member.id) || now.members.contains(id)) return;
+    if (servers.IdOf(member.id) || servers.members.contains(id)) return;
     env::HostPort peer = PeerAddressOf(member);
     if (peer.port > settings_.peer_port_offset) peer.port -= static_cast<std::uint16_t>(settings_.peer_port_offset);
     if (line.client.host == line.quorum.host && !IsAnyHost(line.client.host)) line.client.host = peer.host;
     if (line.election_port == peer.port) line.election_port = 0;  // or Java's clients refuse the line
-    now.lines[id] = {peer, line.election_port, member.learner, line.client};
-    now.members[id] = member.id;
+    servers.lines[id] = {peer, line.election_port, member.learner, line.client};
+    servers.members[id] = member.id;
   };
   // A member is known by its address; else by its name; else it gets a free number, once it has started.
-  for (const ServerLines& lines : {preferred, Read().lines, settings_.servers}) {
+  for (const ServerLines& lines : {preferred, ReadPublished().lines, settings_.servers}) {
     for (const coord::MemberInfo& member : members) {
       for (const auto& [id, line] : lines) {
-        if (settings_.PeerOf(line) == PeerAddressOf(member)) assign(member, id, line);
+        if (settings_.PeerAddress(line) == PeerAddressOf(member)) assign(member, id, line);
       }
     }
   }
@@ -68,37 +68,37 @@ Roster::Servers Roster::Now(const ServerLines& preferred) const {
     if (id && MemberNameOf(*id) == member.name) assign(member, *id, known[*id]);
   }
   for (const coord::MemberInfo& member : members) {
-    for (ServerId id = 1; !now.IdOf(member.id); ++id) assign(member, id, {});
+    for (ServerId id = 1; !servers.IdOf(member.id); ++id) assign(member, id, {});
   }
-  return now;
+  return servers;
 }
 
-Roster::Published Roster::Read() const {
+EnsembleView::PublishedConfig EnsembleView::ReadPublished() const {
   const std::optional<coord::Znode> node = context_.host.machine().znodes().tree().Find(coord::kConfigZnode);
   if (!node) return {};
-  Properties given;
-  ParseJavaProperties(node->data, "", &given);
-  Published published{std::string(node->data.substr(0, node->data.rfind("version="))), TakeServerLines(given), 0,
+  Properties properties;
+  ParseJavaProperties(node->data, "", &properties);
+  PublishedConfig published{std::string(node->data.substr(0, node->data.rfind("version="))), TakeServerLines(properties), 0,
                       node->mzxid};
-  const std::string version = given.Take("version").value_or("");
+  const std::string version = properties.Take("version").value_or("");
   std::from_chars(version.data(), version.data() + version.size(), published.version, 16);
   return published;
 }
 
-ServerId Roster::OwnId() const {
+ServerId EnsembleView::OwnId() const {
   if (settings_.myid) return *settings_.myid;
-  return IsStandalone() ? 0 : Now().IdOf(context_.config.self).value_or(0);
+  return IsStandalone() ? 0 : CurrentServers().IdOf(context_.config.self).value_or(0);
 }
 
-bool Roster::IsStandalone() const {
+bool EnsembleView::IsStandalone() const {
   return settings_.standalone_enabled && context_.host.backend().members().size() == 1;
 }
 
-std::uint64_t Roster::LeadsForNs() const {
-  return context_.clock.MonotonicNs() - followed_ns_;
+std::uint64_t EnsembleView::LeaderUptimeNs() const {
+  return context_.clock.MonotonicNs() - last_non_leader_ns_;
 }
 
-void Roster::Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done) {
+void EnsembleView::Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done) {
   coord::RequestContext context;
   context.who = coord::ServerIdentity();
   context_.host.backend().Propose(
@@ -109,14 +109,14 @@ void Roster::Propose(coord::CommandBody body, std::function<void(const Result<co
       });
 }
 
-void Roster::Tick() {
-  timer_ = context_.executor.After(kRosterTickNs, [this] { Tick(); });
+void EnsembleView::Tick() {
+  timer_ = context_.executor.After(kEnsembleTickNs, [this] { Tick(); });
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
-  if (context_.backend.cluster().leader != context_.config.self) followed_ns_ = now_ns;
+  if (context_.backend.cluster().leader != context_.config.self) last_non_leader_ns_ = now_ns;
   coord::Machine& machine = context_.host.machine();
-  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().now() || machine.feature_level() < coord::kZnodesLevel) return;
+  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().caught_up() || machine.feature_level() < coord::kZnodesLevel) return;
   if (machine.znodes().tree().importing()) {
-    rewrite_ns_ = 0;  // the old ensemble's addresses are not to stand for long
+    rewrite_after_ns_ = 0;  // the old ensemble's addresses are not to stand for long
     return;
   }
   std::optional<coord::CommandBody> update = NextUpdate();
@@ -127,29 +127,29 @@ void Roster::Tick() {
   });
 }
 
-std::optional<coord::CommandBody> Roster::NextUpdate() {
+std::optional<coord::CommandBody> EnsembleView::NextUpdate() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
-  const bool leads = context_.backend.cluster().leader == context_.config.self;
-  Published published = Read();
-  const Servers now = Now();
-  ServerLines wanted = IsStandalone() ? ServerLines() : now.lines;
-  if (FormatServerLines(wanted) != published.text && leads && now_ns >= rewrite_ns_) {
-    CorrectOwnClient(now, &wanted);
-    return coord::SetZnodeConfig{FormatServerLines(wanted), published.mzxid};
+  const bool is_leader = context_.backend.cluster().leader == context_.config.self;
+  PublishedConfig published = ReadPublished();
+  const Servers servers = CurrentServers();
+  ServerLines desired = IsStandalone() ? ServerLines() : servers.lines;
+  if (FormatServerLines(desired) != published.text && is_leader && now_ns >= rewrite_after_ns_) {
+    FixOwnClientAddress(servers, &desired);
+    return coord::SetZnodeConfig{FormatServerLines(desired), published.mzxid};
   }
-  if (std::optional<coord::AddMember> add = leads ? MissingObserver(now) : std::nullopt) return *std::move(add);
-  if (FormatServerLines(wanted) == published.text) rewrite_ns_ = now_ns + kReconfigGraceNs;
-  if (!CorrectOwnClient(now, &published.lines)) return std::nullopt;
+  if (std::optional<coord::AddMember> add = is_leader ? FindMissingObserver(servers) : std::nullopt) return *std::move(add);
+  if (FormatServerLines(desired) == published.text) rewrite_after_ns_ = now_ns + kReconfigGraceNs;
+  if (!FixOwnClientAddress(servers, &published.lines)) return std::nullopt;
   return coord::SetZnodeConfig{FormatServerLines(published.lines), published.mzxid};
 }
 
 // Its id follows from its line, so one that was removed does not come back by a file that still names it.
-std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) const {
+std::optional<coord::AddMember> EnsembleView::FindMissingObserver(const Servers& servers) const {
   const std::vector<coord::MemberInfo> members = context_.host.machine().members();
   const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
   for (const auto& [id, line] : settings_.servers) {
-    if (!line.observer || now.lines.contains(id)) continue;
-    const env::HostPort peer = settings_.PeerOf(line);
+    if (!line.observer || servers.lines.contains(id)) continue;
+    const env::HostPort peer = settings_.PeerAddress(line);
     const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
     const auto conflicts = [&](const coord::MemberInfo& other) {
       return other.id == member || PeerAddressOf(other) == peer;
@@ -162,13 +162,13 @@ std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) cons
 }
 
 // Whether it was wrong.
-bool Roster::CorrectOwnClient(const Servers& now, ServerLines* lines) const {
-  const std::optional<ServerId> id = now.IdOf(context_.config.self);
+bool EnsembleView::FixOwnClientAddress(const Servers& servers, ServerLines* lines) const {
+  const std::optional<ServerId> id = servers.IdOf(context_.config.self);
   if (!id || !lines->contains(*id)) return false;
   env::HostPort& published = lines->at(*id).client;
   const std::vector<env::HostPort>& listen = context_.config.zookeeper->listen;
-  const auto serves = [&published](const env::HostPort& at) {
-    return at.port == published.port && (at.host == published.host || IsAnyHost(at.host) || IsAnyHost(published.host));
+  const auto serves = [&published](const env::HostPort& address) {
+    return address.port == published.port && (address.host == published.host || IsAnyHost(address.host) || IsAnyHost(published.host));
   };
   if (published.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
   published = listen.empty() ? env::HostPort() : listen.front();

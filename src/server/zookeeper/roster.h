@@ -20,7 +20,7 @@
 
 namespace quorate::server::zookeeper {
 
-class Roster {
+class EnsembleView {
  public:
   struct Servers {
     ServerLines lines;
@@ -28,21 +28,21 @@ class Roster {
 
     std::optional<ServerId> IdOf(ReplicaId member) const;
   };
-  struct Published {
+  struct PublishedConfig {
     std::string text;  // without the version
     ServerLines lines;
     Revision version = 0, mzxid = 0;
   };
 
-  explicit Roster(const Port::Context& context);
-  ~Roster() { context_.executor.Cancel(timer_); }
+  explicit EnsembleView(const Port::Context& context);
+  ~EnsembleView() { context_.executor.Cancel(timer_); }
 
   // The members now, by these lines where one fits, else by the znode's, else by the file's.
-  Servers Now(const ServerLines& preferred = {}) const;
-  Published Read() const;
+  Servers CurrentServers(const ServerLines& preferred = {}) const;
+  PublishedConfig ReadPublished() const;
   ServerId OwnId() const;
   bool IsStandalone() const;
-  std::uint64_t LeadsForNs() const;
+  std::uint64_t LeaderUptimeNs() const;
 
   // With the server's own rights. `done` is not called when this is gone; a refusal is a Status too.
   void Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done);
@@ -50,14 +50,14 @@ class Roster {
  private:
   void Tick();
   std::optional<coord::CommandBody> NextUpdate();
-  std::optional<coord::AddMember> MissingObserver(const Servers& now) const;
-  bool CorrectOwnClient(const Servers& now, ServerLines* lines) const;
+  std::optional<coord::AddMember> FindMissingObserver(const Servers& servers) const;
+  bool FixOwnClientAddress(const Servers& servers, ServerLines* lines) const;
 
   const Port::Context& context_;
   const EnsembleSettings& settings_;
   env::TimerId timer_ = 0;
-  std::uint64_t followed_ns_ = 0;  // when it last did not lead
-  std::uint64_t rewrite_ns_ = 0;   // till then a difference may be a reconfig that is under way
+  std::uint64_t last_non_leader_ns_ = 0;  // when it last did not lead
+  std::uint64_t rewrite_after_ns_ = 0;   // till then a difference may be a reconfig that is under way
   std::uint64_t next_poll_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

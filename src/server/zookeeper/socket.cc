@@ -7,42 +7,42 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::size_t kSentAtOnce = 256 << 10;
+constexpr std::size_t kSendChunkBytes = 256 << 10;
 constexpr char kTlsHandshake = 0x16;  // no length of a frame begins so, and no four-letter word
 
 // A stream whose first byte was read to find that it is TLS's. That is read again before anybody waits.
 class RewoundStream final : public net::Stream {
  public:
-  explicit RewoundStream(std::unique_ptr<net::Stream> rest) : rest_(std::move(rest)) {}
+  explicit RewoundStream(std::unique_ptr<net::Stream> inner) : inner_(std::move(inner)) {}
 
   net::IoResult Read(std::span<char> into) override {
-    if (std::exchange(begun_, true)) return rest_->Read(into);
+    if (std::exchange(first_byte_read_, true)) return inner_->Read(into);
     into[0] = kTlsHandshake;
     return {.bytes = 1};
   }
-  net::IoResult Write(std::string_view from) override { return rest_->Write(from); }
-  void WaitReadable(std::shared_ptr<net::StreamEvents> events) override { rest_->WaitReadable(std::move(events)); }
-  void WaitWritable(std::shared_ptr<net::StreamEvents> events) override { rest_->WaitWritable(std::move(events)); }
-  void Close() override { rest_->Close(); }
-  bool EndWrites() override { return rest_->EndWrites(); }
-  std::string peer() const override { return rest_->peer(); }
+  net::IoResult Write(std::string_view from) override { return inner_->Write(from); }
+  void WaitReadable(std::shared_ptr<net::StreamEvents> events) override { inner_->WaitReadable(std::move(events)); }
+  void WaitWritable(std::shared_ptr<net::StreamEvents> events) override { inner_->WaitWritable(std::move(events)); }
+  void Close() override { inner_->Close(); }
+  bool EndWrites() override { return inner_->EndWrites(); }
+  std::string peer() const override { return inner_->peer(); }
 
  private:
-  const std::unique_ptr<net::Stream> rest_;
-  bool begun_ = false;
+  const std::unique_ptr<net::Stream> inner_;
+  bool first_byte_read_ = false;
 };
 
 }  // namespace
 
 void Socket::RequireTls(env::TlsContext& context) {
   auto tls = net::TlsStream::Accept(reactor_, std::move(stream_), context);
-  unnamed_ = tls.get();
+  unidentified_tls_ = tls.get();
   stream_ = std::move(tls);
 }
 
 void Socket::IdentifyByCertificate() {
-  const X509* const certificate = std::exchange(unnamed_, nullptr)->certificate();
-  if (certificate != nullptr) SetSubject(JavaSubject(certificate));
+  const X509* const certificate = std::exchange(unidentified_tls_, nullptr)->certificate();
+  if (certificate != nullptr) SetSubject(FormatJavaSubject(certificate));
 }
 
 void Socket::SetSubject(const std::string& subject) {
@@ -64,27 +64,27 @@ void Socket::Wake() {
 
 void Socket::ReadIfWanted() {
   if (connection_ == nullptr || input_ended_ || !connection_->wants_input()) return;
-  if (!std::exchange(awaits_input_, true)) stream_->WaitReadable(shared_from_this());
+  if (!std::exchange(awaits_readable_, true)) stream_->WaitReadable(shared_from_this());
 }
 
 void Socket::OnReadable() {
-  awaits_input_ = false;
+  awaits_readable_ = false;
   const auto connection = connection_;
   if (connection == nullptr) return;
   const std::span<char> buffer = reactor_.read_buffer();
-  const net::IoResult got = stream_->Read(offered_ == nullptr ? buffer : buffer.first(1));
-  if (got.state == net::IoResult::State::kClosed) {
+  const net::IoResult result = stream_->Read(optional_tls_ == nullptr ? buffer : buffer.first(1));
+  if (result.state == net::IoResult::State::kClosed) {
     input_ended_ = true;
     connection->Close(stream_->failure());
     return Wake();
   }
-  if (const auto tls = got.bytes > 0 ? std::exchange(offered_, nullptr) : nullptr; tls && buffer[0] == kTlsHandshake) {
+  if (const auto tls = result.bytes > 0 ? std::exchange(optional_tls_, nullptr) : nullptr; tls && buffer[0] == kTlsHandshake) {
     stream_ = std::make_unique<RewoundStream>(std::move(stream_));
     RequireTls(*tls);
     return ReadIfWanted();
   }
-  if (unnamed_ != nullptr && got.bytes > 0) IdentifyByCertificate();
-  connection->Receive({buffer.data(), got.bytes});
+  if (unidentified_tls_ != nullptr && result.bytes > 0) IdentifyByCertificate();
+  connection->Receive({buffer.data(), result.bytes});
   ReadIfWanted();
 }
 
@@ -96,21 +96,21 @@ void Socket::OnWritable() {
 void Socket::FlushNow() {
   const auto connection = connection_;
   if (connection == nullptr) return;
-  connection->Proceed();
+  connection->ProcessPendingInput();
   ReadIfWanted();
   if (connection->dropped() || awaits_writable_) return;
   if (!connection->output().empty()) {
-    return reactor_.Send(shared_from_this(), *stream_, connection->output().substr(0, kSentAtOnce));
+    return reactor_.Send(shared_from_this(), *stream_, connection->output().substr(0, kSendChunkBytes));
   }
   if (!connection->closed()) return;
   if (input_ended_ || (!std::exchange(output_ended_, true) && !stream_->EndWrites())) connection->Drop();
 }
 
-void Socket::OnSent(const net::IoResult& put, std::string_view bytes) {
+void Socket::OnSent(const net::IoResult& result, std::string_view bytes) {
   if (connection_ == nullptr) return;
-  if (put.state == net::IoResult::State::kClosed) return connection_->Drop();
-  connection_->Sent(put.bytes);
-  awaits_writable_ = put.bytes < bytes.size();
+  if (result.state == net::IoResult::State::kClosed) return connection_->Drop();
+  connection_->OnSent(result.bytes);
+  awaits_writable_ = result.bytes < bytes.size();
   if (awaits_writable_) return stream_->WaitWritable(shared_from_this());
   if (!connection_->output().empty() || connection_->closed()) Wake();
 }

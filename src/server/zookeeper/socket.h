@@ -17,7 +17,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream) : reactor_(reactor), stream_(std::move(stream)) {}
   // One of them or none, before Serve. A client's certificate becomes its id of scheme x509.
   void RequireTls(env::TlsContext& context);
-  void OfferTls(std::shared_ptr<env::TlsContext> context) { offered_ = std::move(context); }
+  void OfferTls(std::shared_ptr<env::TlsContext> context) { optional_tls_ = std::move(context); }
   void Serve(frontend::zookeeper::Service& service);
   void SetSubject(const std::string& subject);  // after Serve, where TLS ends elsewhere
 
@@ -25,17 +25,17 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   void OnReadable() override;
   void OnWritable() override;
   void FlushNow() override;
-  void OnSent(const net::IoResult& put, std::string_view bytes) override;
+  void OnSent(const net::IoResult& result, std::string_view bytes) override;
   void Wake();
   void ReadIfWanted();
   void IdentifyByCertificate();
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> stream_;
-  std::shared_ptr<env::TlsContext> offered_;                     // until the first byte has come
-  const net::TlsStream* unnamed_ = nullptr;                      // stream_, until its certificate is taken
+  std::shared_ptr<env::TlsContext> optional_tls_;                     // until the first byte has come
+  const net::TlsStream* unidentified_tls_ = nullptr;                      // stream_, until its certificate is taken
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
-  bool awaits_input_ = false, awaits_writable_ = false;
+  bool awaits_readable_ = false, awaits_writable_ = false;
   bool input_ended_ = false, output_ended_ = false;
 };
 

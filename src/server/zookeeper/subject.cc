@@ -12,7 +12,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 // RFC 2253 has words for these. Others, a mail address too, are written as numbers.
-constexpr std::array kAttributesWithWords{NID_commonName,       NID_localityName,           NID_stateOrProvinceName,
+constexpr std::array kAttributesWithKeywords{NID_commonName,       NID_localityName,           NID_stateOrProvinceName,
                                           NID_organizationName, NID_organizationalUnitName, NID_countryName,
                                           NID_streetAddress,    NID_domainComponent,        NID_userId};
 
@@ -22,7 +22,7 @@ std::string TakeFromOpenssl(unsigned char* bytes, int length) {
   return copy;
 }
 
-std::string EscapedForName(std::string_view value) {
+std::string EscapeAttributeValue(std::string_view value) {
   const std::size_t first = value.find_first_not_of(" \r");
   const std::size_t last = value.find_last_not_of(" \r");
   std::string text;
@@ -33,22 +33,22 @@ std::string EscapedForName(std::string_view value) {
   return text;
 }
 
-std::string DottedNumbers(const ASN1_OBJECT* type) {
+std::string FormatOid(const ASN1_OBJECT* type) {
   const int length = std::max(OBJ_obj2txt(nullptr, 0, type, 1), 0);
   std::string text(static_cast<std::size_t>(length), '\0');
   OBJ_obj2txt(text.data(), length + 1, type, 1);
   return text;
 }
 
-std::string AttributeOf(const X509_NAME_ENTRY* entry) {
+std::string FormatAttribute(const X509_NAME_ENTRY* entry) {
   const ASN1_OBJECT* const type = X509_NAME_ENTRY_get_object(entry);
   const ASN1_STRING* const value = X509_NAME_ENTRY_get_data(entry);
-  const int kind = OBJ_obj2nid(type);
-  const bool has_word = std::ranges::count(kAttributesWithWords, kind) > 0;
-  const std::string name = !has_word ? DottedNumbers(type) : kind == NID_streetAddress ? "STREET" : OBJ_nid2sn(kind);
+  const int nid = OBJ_obj2nid(type);
+  const bool has_keyword = std::ranges::count(kAttributesWithKeywords, nid) > 0;
+  const std::string name = !has_keyword ? FormatOid(type) : nid == NID_streetAddress ? "STREET" : OBJ_nid2sn(nid);
   unsigned char* bytes = nullptr;
-  int length = has_word ? ASN1_STRING_to_UTF8(&bytes, value) : -1;
-  if (length >= 0) return name + "=" + EscapedForName(TakeFromOpenssl(bytes, length));
+  int length = has_keyword ? ASN1_STRING_to_UTF8(&bytes, value) : -1;
+  if (length >= 0) return name + "=" + EscapeAttributeValue(TakeFromOpenssl(bytes, length));
   length = i2d_ASN1_PRINTABLE(value, &bytes);
   return name + "=#" + HexDigits(TakeFromOpenssl(bytes, length));
 }
@@ -56,18 +56,18 @@ std::string AttributeOf(const X509_NAME_ENTRY* entry) {
 }  // namespace
 
 // The last part first; the attributes within one part stay in their order.
-std::string JavaSubject(const X509* certificate) {
+std::string FormatJavaSubject(const X509* certificate) {
   const X509_NAME* const subject = X509_get_subject_name(certificate);
   std::string text;
-  std::size_t at = 0;
-  for (int i = 0, part = -1; i < X509_NAME_entry_count(subject); ++i) {
+  std::size_t pos = 0;
+  for (int i = 0, rdn = -1; i < X509_NAME_entry_count(subject); ++i) {
     const X509_NAME_ENTRY* const entry = X509_NAME_get_entry(subject, i);
-    const bool goes_on = X509_NAME_ENTRY_set(entry) == part;
-    part = X509_NAME_ENTRY_set(entry);
-    if (!goes_on && i > 0) text.insert(at = 0, ",");
-    const std::string attribute = (goes_on ? "+" : "") + AttributeOf(entry);
-    text.insert(at, attribute);
-    at += attribute.size();
+    const bool same_rdn = X509_NAME_ENTRY_set(entry) == rdn;
+    rdn = X509_NAME_ENTRY_set(entry);
+    if (!same_rdn && i > 0) text.insert(pos = 0, ",");
+    const std::string attribute = (same_rdn ? "+" : "") + FormatAttribute(entry);
+    text.insert(pos, attribute);
+    pos += attribute.size();
   }
   return text;
 }

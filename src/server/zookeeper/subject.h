@@ -10,6 +10,6 @@ typedef struct x509_st X509;
 
 namespace quorate::server::zookeeper {
 
-std::string JavaSubject(const X509* certificate);
+std::string FormatJavaSubject(const X509* certificate);
 
 }  // namespace quorate::server::zookeeper

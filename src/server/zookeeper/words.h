@@ -12,7 +12,7 @@
 namespace quorate::server::zookeeper {
 
 // Nothing: `sent` begins with none.
-std::optional<std::string> HandleFourLetterWord(Facts& facts, std::string_view sent);
-std::string ConfigurationText(const Facts& facts);  // that of `conf`; it has no secrets
+std::optional<std::string> HandleFourLetterWord(ServerInfo& info, std::string_view input);
+std::string ConfigurationText(const ServerInfo& info);  // that of `conf`; it has no secrets
 
 }  // namespace quorate::server::zookeeper

@@ -68,7 +68,7 @@ std::vector<SeededBug> ReplicaBugs() {
   };
 }
 
-std::vector<SeededBug> BugsOfCrossings() {
+std::vector<SeededBug> ForwardingBugs() {
   return {
       {"fleet_events_of_another_space",
        "events that are passed on reach a watch of another space",
@@ -93,7 +93,7 @@ std::vector<SeededBug> BugsOfCrossings() {
 
 std::vector<SeededBug> FleetBugs() {
   std::vector<SeededBug> bugs = ReplicaBugs();
-  for (SeededBug& bug : BugsOfCrossings()) bugs.push_back(std::move(bug));
+  for (SeededBug& bug : ForwardingBugs()) bugs.push_back(std::move(bug));
   return bugs;
 }
 

@@ -10,58 +10,58 @@ namespace quorate::sim::consul {
 
 namespace real = coord::consul;
 
-std::string Question::target() const {
-  if (of == Of::kSessions) return "session/list?";
-  if (of == Of::kService) return "health/service/" + name + "?";
-  return "kv/" + name + (of == Of::kPrefix ? "?recurse&" : "?");
+std::string ModelQuery::target() const {
+  if (kind == Kind::kSessions) return "session/list?";
+  if (kind == Kind::kService) return "health/service/" + name + "?";
+  return "kv/" + name + (kind == Kind::kPrefix ? "?recurse&" : "?");
 }
 
-const std::vector<Question>& Questions() {
-  using enum Question::Of;
-  static const std::vector<Question> all{{kKey, "lock/0"},       {kKey, "data/0"},   {kKey, "never"},
+const std::vector<ModelQuery>& ModelQueries() {
+  using enum ModelQuery::Kind;
+  static const std::vector<ModelQuery> all{{kKey, "lock/0"},       {kKey, "data/0"},   {kKey, "never"},
                                          {kPrefix, "lock/"},     {kPrefix, "data/"}, {kService, "service0"},
                                          {kService, "service1"}, {kSessions, ""}};
   return all;
 }
 
-std::string WordOf(const std::string& what, Index modified) {
-  return what + "@" + std::to_string(modified) + " ";
+std::string FormatRecord(const std::string& label, Index modify_index) {
+  return label + "@" + std::to_string(modify_index) + " ";
 }
 
-std::string WordOf(const real::Entry& entry) {
-  return WordOf(entry.key + "=" + entry.value + "," + entry.session + "#" + std::to_string(entry.lock_index) + "," +
+std::string FormatRecord(const real::Entry& entry) {
+  return FormatRecord(entry.key + "=" + entry.value + "," + entry.session + "#" + std::to_string(entry.lock_index) + "," +
                     std::to_string(entry.create_index),
                 entry.modify_index);
 }
 
 std::string Digest(const coord::ConsulChanged& changed) {
-  return real::OutcomeOf(changed).failures.empty() ? "Consul's operations done" : "Consul's operations failed";
+  return real::DecodeOutcome(changed).failures.empty() ? "Consul's operations done" : "Consul's operations failed";
 }
 
 ConsulModel::ConsulModel() {
-  for (const Question& question : Questions()) results_[question.target()] = {{1, ""}};
+  for (const ModelQuery& query : ModelQueries()) results_[query.target()] = {{1, ""}};
 }
 
-Index ConsulModel::IndexAt(const Question& question, Index revision) const {
-  return std::prev(ResultsOf(question).upper_bound(revision))->first;
+Index ConsulModel::IndexAt(const ModelQuery& query, Index revision) const {
+  return std::prev(ResultsOf(query).upper_bound(revision))->first;
 }
 
 coord::ConsulChanged ConsulModel::Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns) {
   index_ = index;
   now_ns_ = now_ns;
   State before = state_;
-  for (const real::Operation& operation : real::OperationsOf(change).value_or(real::Operations())) {
+  for (const real::Operation& operation : real::DecodeOperations(change).value_or(real::Operations())) {
     if (!Run(operation)) {
       state_ = std::move(before);
-      return real::ResponseOf({{}, {real::Failure()}});
+      return real::EncodeOutcome({{}, {real::Failure()}});
     }
     DropOrphans();
   }
-  for (const Question& question : Questions()) {
-    ResultHistory& results = results_[question.target()];
-    if (std::string now = Evaluate(question); now != results.rbegin()->second) results[index] = std::move(now);
+  for (const ModelQuery& query : ModelQueries()) {
+    ResultHistory& results = results_[query.target()];
+    if (std::string result = Evaluate(query); result != results.rbegin()->second) results[index] = std::move(result);
   }
-  return real::ResponseOf({});
+  return real::EncodeOutcome({});
 }
 
 template <class Record>
@@ -89,7 +89,7 @@ bool ConsulModel::Run(const real::Operation& operation) {
   if (const auto service = real::Unpack<real::Service>(record)) return Write(verb, state_.services, *service);
   const std::string timer = real::Unpack<real::Timer>(record).value_or(real::Timer()).name;
   CHECK(!timer.empty()) << "the model does not know records of kind " << static_cast<int>(record.kind);
-  if (const std::string id = timer.substr(1); HasSession(id) && state_.ends_ns[id] <= now_ns_) End(id);
+  if (const std::string id = timer.substr(1); HasSession(id) && state_.expiry_ns[id] <= now_ns_) InvalidateSession(id);
   return true;
 }
 
@@ -120,36 +120,36 @@ bool ConsulModel::Run(Verb verb, real::Entry entry) {
 }
 
 bool ConsulModel::Run(Verb verb, const real::Session& session) {
-  if (verb == Verb::kSet && !(MayLive(session) && Write(verb, state_.sessions, session))) return false;
+  if (verb == Verb::kSet && !(IsSessionValid(session) && Write(verb, state_.sessions, session))) return false;
   if (!HasSession(session.id)) return true;
-  state_.ends_ns[session.id] = now_ns_ + 2 * state_.sessions[session.id].ttl_ns;
-  if (verb == Verb::kDelete) End(session.id);
+  state_.expiry_ns[session.id] = now_ns_ + 2 * state_.sessions[session.id].ttl_ns;
+  if (verb == Verb::kDelete) InvalidateSession(session.id);
   return true;
 }
 
 bool ConsulModel::Run(Verb verb, real::Check check) {
   check.service_name.clear();  // it follows from the id, whatever was sent
   const bool orphan =
-      !check.service_id.empty() && !state_.services.contains(real::OnNode(check.node, check.service_id));
+      !check.service_id.empty() && !state_.services.contains(real::NodeScopedKey(check.node, check.service_id));
   return !orphan && Write(verb, state_.checks, check);
 }
 
-bool ConsulModel::MayLive(const real::Session& session) const {
-  const auto good = [&](const std::string& id) {
-    const auto check = state_.checks.find(real::OnNode(session.node, id));
+bool ConsulModel::IsSessionValid(const real::Session& session) const {
+  const auto is_healthy = [&](const std::string& id) {
+    const auto check = state_.checks.find(real::NodeScopedKey(session.node, id));
     return check != state_.checks.end() && check->second.status != real::kCritical;
   };
-  return state_.nodes.contains(session.node) && std::ranges::all_of(session.node_checks, good);
+  return state_.nodes.contains(session.node) && std::ranges::all_of(session.node_checks, is_healthy);
 }
 
-void ConsulModel::End(const std::string& id) {
+void ConsulModel::InvalidateSession(const std::string& id) {
   const real::Session session = state_.sessions[id];
   for (auto& [key, entry] : std::map(state_.keys)) {
     if (std::exchange(entry.session, "") != id) continue;
     state_.delayed_until_ns[key] = now_ns_ + session.lock_delay_ns;
-    Write(session.deletes ? Verb::kDelete : Verb::kSet, state_.keys, entry);
+    Write(session.deletes_keys ? Verb::kDelete : Verb::kSet, state_.keys, entry);
   }
-  state_.ends_ns.erase(id);
+  state_.expiry_ns.erase(id);
   Write(Verb::kDelete, state_.sessions, session);
 }
 
@@ -158,40 +158,40 @@ void ConsulModel::DropOrphans() {
   std::erase_if(state_.checks, [this](const auto& row) {
     const real::Check& check = row.second;
     return check.service_id.empty() ? !state_.nodes.contains(check.node)
-                                    : !state_.services.contains(real::OnNode(check.node, check.service_id));
+                                    : !state_.services.contains(real::NodeScopedKey(check.node, check.service_id));
   });
   for (const auto& [id, session] : std::map(state_.sessions)) {
-    if (!MayLive(session)) End(id);
+    if (!IsSessionValid(session)) InvalidateSession(id);
   }
 }
 
-std::string ConsulModel::Evaluate(const Question& question) const {
-  if (question.of == Question::Of::kService) return InstancesOf(question.name);
-  std::string words;
-  if (question.of == Question::Of::kSessions) {
-    for (const auto& [id, session] : state_.sessions) words += WordOf(id, session.modify_index);
-    return words;
+std::string ConsulModel::Evaluate(const ModelQuery& query) const {
+  if (query.kind == ModelQuery::Kind::kService) return FormatInstances(query.name);
+  std::string result;
+  if (query.kind == ModelQuery::Kind::kSessions) {
+    for (const auto& [id, session] : state_.sessions) result += FormatRecord(id, session.modify_index);
+    return result;
   }
   for (const auto& [key, entry] : state_.keys) {
-    if (question.of == Question::Of::kKey ? key == question.name : key.starts_with(question.name))
-      words += WordOf(entry);
+    if (query.kind == ModelQuery::Kind::kKey ? key == query.name : key.starts_with(query.name))
+      result += FormatRecord(entry);
   }
-  return words;
+  return result;
 }
 
-std::string ConsulModel::InstancesOf(const std::string& name) const {
-  std::string words;
-  for (const auto& [place, service] : state_.services) {
+std::string ConsulModel::FormatInstances(const std::string& name) const {
+  std::string result;
+  for (const auto& [service_key, service] : state_.services) {
     if (service.name != name) continue;
-    words += WordOf(service.node, state_.nodes.at(service.node).modify_index);
-    words += WordOf(service.id, service.modify_index);
+    result += FormatRecord(service.node, state_.nodes.at(service.node).modify_index);
+    result += FormatRecord(service.id, service.modify_index);
     for (const std::string& owner : {std::string(), service.id}) {
       for (const auto& [key, check] : state_.checks) {
-        if (check.node == service.node && check.service_id == owner) words += WordOf(check.status, check.modify_index);
+        if (check.node == service.node && check.service_id == owner) result += FormatRecord(check.status, check.modify_index);
       }
     }
   }
-  return words;
+  return result;
 }
 
 }  // namespace quorate::sim::consul

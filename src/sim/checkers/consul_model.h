@@ -16,17 +16,17 @@ namespace quorate::sim::consul {
 
 using coord::consul::Index;
 
-struct Question {
-  enum class Of : std::uint8_t { kKey, kPrefix, kService, kSessions } of;
+struct ModelQuery {
+  enum class Kind : std::uint8_t { kKey, kPrefix, kService, kSessions } kind;
   std::string name;
 
   std::string target() const;  // ends where a parameter may follow
 };
-const std::vector<Question>& Questions();
+const std::vector<ModelQuery>& ModelQueries();
 
 // An answer is told as the words of its records.
-std::string WordOf(const std::string& what, Index modified);
-std::string WordOf(const coord::consul::Entry& entry);
+std::string FormatRecord(const std::string& label, Index modify_index);
+std::string FormatRecord(const coord::consul::Entry& entry);
 std::string Digest(const coord::ConsulChanged& changed);
 
 class ConsulModel {
@@ -37,8 +37,8 @@ class ConsulModel {
   coord::ConsulChanged Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns);
 
   Index changed_at() const { return state_.changed_at; }
-  const ResultHistory& ResultsOf(const Question& question) const { return results_.at(question.target()); }
-  Index IndexAt(const Question& question, Index revision) const;
+  const ResultHistory& ResultsOf(const ModelQuery& query) const { return results_.at(query.target()); }
+  Index IndexAt(const ModelQuery& query, Index revision) const;
   bool HasSession(const std::string& id) const { return state_.sessions.contains(id); }
   bool HasSessions() const { return !state_.sessions.empty(); }
 
@@ -50,7 +50,7 @@ class ConsulModel {
     std::map<std::string, coord::consul::Node> nodes;
     std::map<std::string, coord::consul::Service> services;
     std::map<std::string, coord::consul::Check> checks;
-    std::map<std::string, std::uint64_t> ends_ns, delayed_until_ns;  // by session, by key
+    std::map<std::string, std::uint64_t> expiry_ns, delayed_until_ns;  // by session, by key
     Index changed_at = 0;
   };
 
@@ -61,11 +61,11 @@ class ConsulModel {
   bool Run(Verb verb, coord::consul::Check check);
   template <class Record>
   bool Write(Verb verb, std::map<std::string, Record>& table, Record record);
-  bool MayLive(const coord::consul::Session& session) const;
-  void End(const std::string& id);
+  bool IsSessionValid(const coord::consul::Session& session) const;
+  void InvalidateSession(const std::string& id);
   void DropOrphans();
-  std::string Evaluate(const Question& question) const;
-  std::string InstancesOf(const std::string& name) const;
+  std::string Evaluate(const ModelQuery& query) const;
+  std::string FormatInstances(const std::string& name) const;
 
   State state_;
   std::map<std::string, ResultHistory> results_;

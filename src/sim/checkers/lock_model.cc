@@ -14,43 +14,43 @@ using coord::Ticket;
 using coord::TicketState;
 
 Result<TicketState> LockModel::Run(const coord::AcquireLock& acquire) {
-  if (const Ticket* first = Find({acquire.lock, acquire.session, 0, acquire.call})) return TicketState{{}, {*first}};
-  const bool own = acquire.ttl_ms != 0;
-  if (!own && !model_.leases_.contains(acquire.session)) return Status::NotFound("");
+  if (const Ticket* existing = Find({acquire.lock, acquire.session, 0, acquire.call})) return TicketState{{}, {*existing}};
+  const bool own_session = acquire.ttl_ms != 0;
+  if (!own_session && !model_.leases_.contains(acquire.session)) return Status::NotFound("");
   if (acquire.call != 0 && !calls_.insert({acquire.session, acquire.call}).second) return Status::NotFound("");
   Ticket ticket;
   ticket.id = static_cast<coord::TicketId>(model_.revision_ + 1);
   ticket.lock = acquire.lock;
   ticket.session = acquire.session;
-  ticket.own_session = own;
+  ticket.owns_session = own_session;
   ticket.call = acquire.call;
   ticket.mode = acquire.mode;
   ticket.places = acquire.places;
   if (acquire.wait_ms != 0) ticket.wait_until_ns = model_.time_ns_ + acquire.wait_ms * kMillisecond;
-  if (acquire.no_wait && !IsNext(ticket)) return TicketState{{StatusCode::kAlreadyExists, ""}, {}};
+  if (acquire.no_wait && !IsGrantable(ticket)) return TicketState{{StatusCode::kAlreadyExists, ""}, {}};
   const SessionId session(static_cast<std::uint64_t>(acquire.session));
-  if (own) RETURN_IF_ERROR(model_.Run(coord::OpenSessionRequest{session, acquire.ttl_ms}).status);
+  if (own_session) RETURN_IF_ERROR(model_.Run(coord::OpenSessionRequest{session, acquire.ttl_ms}).status);
   ++model_.revision_;
-  if (IsNext(ticket)) Grant(&ticket, ++model_.revision_);
+  if (IsGrantable(ticket)) Grant(&ticket, ++model_.revision_);
   tickets_[ticket.id] = ticket;
   return TicketState{{}, {ticket}};
 }
 
 Result<TicketState> LockModel::Run(const coord::RenewLock& renew) {
-  const Ticket* ticket = Find(renew.of);
+  const Ticket* ticket = Find(renew.ref);
   if (ticket == nullptr) return Status::NotFound("");
   model_.Prolong(ticket->session);
   return TicketState{{}, {*ticket}};
 }
 
 Result<LocksChanged> LockModel::Run(const coord::ReleaseLock& release) {
-  const Ticket* ticket = Find(release.of);
+  const Ticket* ticket = Find(release.ref);
   if (ticket == nullptr) {
-    calls_.insert({release.of.session, release.of.call});
+    calls_.insert({release.ref.session, release.ref.call});
     return LocksChanged{0};
   }
-  if (ticket->session != release.of.session) return Status(StatusCode::kPermissionDenied, "");
-  End(ticket->id);
+  if (ticket->session != release.ref.session) return Status(StatusCode::kPermissionDenied, "");
+  EndTicket(ticket->id);
   return LocksChanged{1};
 }
 
@@ -58,7 +58,7 @@ Result<LocksChanged> LockModel::Run(const coord::BreakLock& request) {
   LocksChanged changed;
   for (const auto& [id, ticket] : std::map(tickets_)) {
     if (ticket.lock != request.lock || (request.ticket == 0 ? ticket.token == 0 : request.ticket != id)) continue;
-    End(id);
+    EndTicket(id);
     broken_.insert(id);
     ++changed.count;
   }
@@ -72,67 +72,67 @@ Result<LocksChanged> LockModel::Run(const coord::RemoveGuard& remove) {
   return LocksChanged{guards_.erase({remove.lock, remove.prefix})};
 }
 
-Result<LocksChanged> LockModel::Run(const coord::EndWaits&) {
+Result<LocksChanged> LockModel::Run(const coord::ExpireLockWaits&) {
   const std::size_t before = tickets_.size();
   for (const auto& [id, ticket] : std::map(tickets_)) {
-    if (HasWaitedEnough(ticket)) End(id);
+    if (WaitExpired(ticket)) EndTicket(id);
   }
   return LocksChanged{before - tickets_.size()};
 }
 
-Result<LocksChanged> LockModel::Run(const coord::EndDeadlock& end) {
+Result<LocksChanged> LockModel::Run(const coord::ResolveDeadlock& end) {
   for (std::size_t at = 0; at < end.cycle.size(); ++at) {
     if (!tickets_.contains(end.cycle[at]) || (at % 2 == 0 && TokenOf(end.cycle[at]) != 0)) return LocksChanged{0};
   }
-  End(end.cycle.front());
+  EndTicket(end.cycle.front());
   return LocksChanged{1};
 }
 
 void LockModel::AfterCommand() {
-  std::erase_if(tickets_, [this](const auto& one) { return !model_.leases_.contains(one.second.session); });
+  std::erase_if(tickets_, [this](const auto& entry) { return !model_.leases_.contains(entry.second.session); });
   std::erase_if(calls_, [this](const auto& call) { return !model_.leases_.contains(call.first); });
   std::set<std::pair<std::string, coord::TicketId>> waiters;
   for (const auto& [id, ticket] : tickets_) {
     if (ticket.token == 0) waiters.insert({ticket.lock, id});
   }
-  std::string granted;  // the lock that was last
+  std::string last_granted_lock;  // the lock that was last
   for (const auto& [lock, id] : waiters) {
     Ticket& waiter = tickets_.at(id);
-    if (!IsNext(waiter)) continue;
-    if (HasWaitedEnough(waiter) || model_.leases_.at(waiter.session).deadline_ns <= model_.time_ns_) {
-      End(id);
+    if (!IsGrantable(waiter)) continue;
+    if (WaitExpired(waiter) || model_.leases_.at(waiter.session).deadline_ns <= model_.time_ns_) {
+      EndTicket(id);
       continue;
     }
-    if (std::exchange(granted, lock) != lock || waiter.mode != LockMode::kShared) ++model_.revision_;
+    if (std::exchange(last_granted_lock, lock) != lock || waiter.mode != LockMode::kShared) ++model_.revision_;
     Grant(&waiter, model_.revision_);
   }
 }
 
-bool LockModel::IsNext(const Ticket& waiter) const {
-  std::uint32_t before = 0;
+bool LockModel::IsGrantable(const Ticket& waiter) const {
+  std::uint32_t holders = 0;
   for (const auto& [id, other] : tickets_) {
     if (other.lock != waiter.lock || id >= waiter.id) continue;
     if (other.token == 0 || other.mode != waiter.mode) return false;
-    ++before;
+    ++holders;
   }
-  return waiter.mode == LockMode::kShared || before < (waiter.mode == LockMode::kExclusive ? 1 : waiter.places);
+  return waiter.mode == LockMode::kShared || holders < (waiter.mode == LockMode::kExclusive ? 1 : waiter.places);
 }
 
-bool LockModel::HasWaitedEnough(const Ticket& ticket) const {
+bool LockModel::WaitExpired(const Ticket& ticket) const {
   return ticket.token == 0 && ticket.wait_until_ns != 0 && ticket.wait_until_ns <= model_.time_ns_;
 }
 
 void LockModel::Grant(Ticket* ticket, Revision token) {
   ticket->token = tokens_[ticket->id] = token;
-  if (ticket->own_session) model_.Prolong(ticket->session);
+  if (ticket->owns_session) model_.Prolong(ticket->session);
 }
 
-void LockModel::End(coord::TicketId id) {
+void LockModel::EndTicket(coord::TicketId id) {
   const Ticket ended = tickets_.extract(id).mapped();
-  if (ended.own_session && model_.leases_.at(ended.session).keys.empty()) model_.leases_.erase(ended.session);
+  if (ended.owns_session && model_.leases_.at(ended.session).keys.empty()) model_.leases_.erase(ended.session);
 }
 
-const Ticket* LockModel::Find(const coord::TicketName& name) const {
+const Ticket* LockModel::Find(const coord::TicketRef& name) const {
   for (const auto& [id, ticket] : tickets_) {
     const bool by_call =
         name.ticket == 0 && name.call != 0 && ticket.session == name.session && ticket.call == name.call;

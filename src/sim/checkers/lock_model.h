@@ -27,8 +27,8 @@ class LockModel {
   Result<coord::LocksChanged> Run(const coord::BreakLock& request);
   Result<coord::LocksChanged> Run(const coord::AddGuard& add);
   Result<coord::LocksChanged> Run(const coord::RemoveGuard& remove);
-  Result<coord::LocksChanged> Run(const coord::EndWaits&);
-  Result<coord::LocksChanged> Run(const coord::EndDeadlock& end);
+  Result<coord::LocksChanged> Run(const coord::ExpireLockWaits&);
+  Result<coord::LocksChanged> Run(const coord::ResolveDeadlock& end);
   // After each command: tickets end with their sessions, and what is free is granted.
   void AfterCommand();
 
@@ -41,11 +41,11 @@ class LockModel {
   bool WasBroken(coord::TicketId ticket) const { return broken_.contains(ticket); }
 
  private:
-  const coord::Ticket* Find(const coord::TicketName& name) const;
-  bool IsNext(const coord::Ticket& waiter) const;
-  bool HasWaitedEnough(const coord::Ticket& ticket) const;
+  const coord::Ticket* Find(const coord::TicketRef& name) const;
+  bool IsGrantable(const coord::Ticket& waiter) const;
+  bool WaitExpired(const coord::Ticket& ticket) const;
   void Grant(coord::Ticket* ticket, Revision token);
-  void End(coord::TicketId id);
+  void EndTicket(coord::TicketId id);
 
   Model& model_;
   std::map<coord::TicketId, coord::Ticket> tickets_;

@@ -120,7 +120,7 @@ Model::Model()
 Model::~Model() = default;
 
 template <class Body>
-  requires(coord::ZnodeKinds::kHas<Body>)
+  requires(coord::ZnodeKinds::kContains<Body>)
 coord::CommandOutcome Model::Run(const Body& body) {
   const auto response = znodes_->Run(body);
   return response.ok() ? Good(*response) : Refused(response.status().code());
@@ -153,7 +153,7 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
   shown_.clear();
   coord::CommandOutcome outcome;
   outcome.status = TakeTurn(command.envelope);
-  if (closed_ && coord::RulesOf(command.body).caller != coord::Caller::kServer)
+  if (closed_ && coord::RulesOf(command.body).auth_rule != coord::AuthRule::kInternal)
     outcome = Refused(StatusCode::kFailedPrecondition);
   if (outcome.status.ok()) {
     outcome = !short_of_room_.empty() && Grows(command.body)
@@ -574,7 +574,7 @@ struct BodyPrinter {
   void operator()(const coord::TokensResponse&) const { out << "tokens"; }
   void operator()(const coord::TicketState& state) const {
     out << "ticket " << state.ticket.id << " token " << state.ticket.token << " end "
-        << static_cast<int>(state.ended.code());
+        << static_cast<int>(state.end_status.code());
   }
   void operator()(const coord::ZnodesWritten& written) const { out << "znodes " << static_cast<int>(written.code); }
   void operator()(const coord::ZnodeSessionAttached& attached) const { out << "attached " << attached.sequence; }

@@ -92,7 +92,7 @@ class Model {
   }
 
   template <class Body>
-    requires(coord::LockKinds::kHas<Body>)
+    requires(coord::LockKinds::kContains<Body>)
   coord::CommandOutcome Run(const Body& body) {
     const auto response = locks_.Run(body);
     coord::CommandOutcome outcome;
@@ -102,11 +102,11 @@ class Model {
   }
 
   template <class Body>
-    requires(coord::ZnodeKinds::kHas<Body>)
+    requires(coord::ZnodeKinds::kContains<Body>)
   coord::CommandOutcome Run(const Body& body);
 
   template <class Body>
-    requires(coord::SpaceKinds::kHas<Body> || coord::TransactionKinds::kHas<Body>)
+    requires(coord::SpaceKinds::kContains<Body> || coord::TransactionKinds::kContains<Body>)
   coord::CommandOutcome Run(const Body&) {
     return {};  // sim/fleet judges these by what follows from them
   }

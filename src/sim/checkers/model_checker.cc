@@ -81,13 +81,13 @@ coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& comm
   }
   const auto* settle = std::get_if<coord::ApplyPartActions>(&command.body);
   if (settle == nullptr) return right;
-  const auto steps = *across::Decode<std::vector<across::Step>>(settle->steps);
-  const auto ends = *across::Decode<std::vector<across::Settled>>(std::get<coord::PartReply>(outcome.body).bytes);
+  const auto steps = *across::Decode<std::vector<across::PartAction>>(settle->actions);
+  const auto ends = *across::Decode<std::vector<across::PartActionResult>>(std::get<coord::PartReply>(outcome.body).bytes);
   for (std::size_t i = 0; i < steps.size(); ++i) {
     const across::Stage stage = ends.at(i).state.stage;
     if (!across::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;
     const auto request = std::move(parts_.extract(steps[i].attempt).mapped());
-    const auto& branch = stage == across::Stage::kFirst ? request->success : request->failure;
+    const auto& branch = stage == across::Stage::kCommittedSuccess ? request->success : request->failure;
     right = model_.Execute({envelope, coord::TxnRequest{{}, branch, {}}});
   }
   return right;
@@ -109,7 +109,7 @@ Verdict ModelChecker::CheckLeases(const coord::Command& command, const std::map<
   } else if (const auto* attach = std::get_if<coord::AttachZnodeSession>(&command.body)) {
     lease_renewed_[static_cast<std::int64_t>(attach->id.value)] = stamped_at_ns;
   } else if (const auto* kept = std::get_if<coord::RenewLock>(&command.body)) {
-    lease_renewed_[kept->of.session] = stamped_at_ns;
+    lease_renewed_[kept->ref.session] = stamped_at_ns;
   }
   if (!std::holds_alternative<coord::ExpireRequest>(command.body)) return std::nullopt;
   for (const auto& [id, lease] : before) {

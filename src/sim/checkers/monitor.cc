@@ -74,7 +74,7 @@ void Monitor::OnExecuted(ReplicaId member, const consensus::Entry& entry, const 
   if (!of_a_space() || !spaces().on_applied) Report(model_.OnExecuted(member, entry, *given, now_ns));
   if (entry.index <= executed_) return;
   executed_ = entry.index;
-  spaces().OnFirstExecuted(group_, machine);
+  spaces().OnFirstApplied(group_, machine);
 }
 
 void Monitor::OnRecovered(ReplicaId member, const consensus::Core& core) {

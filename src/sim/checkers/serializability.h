@@ -18,11 +18,11 @@ namespace quorate::sim {
 using Lists = std::map<std::string, std::vector<std::uint64_t>>;  // by name; an element is appended to one once
 
 struct ListTransaction {
-  enum class Fate : std::uint8_t { kCommitted, kRefused, kUnknown };
+  enum class Outcome : std::uint8_t { kCommitted, kRefused, kUnknown };
   Lists appends = {};
   Lists reads = {};  // before its own appends; they count if it is committed
   std::uint64_t called_ns = 0, answered_ns = UINT64_MAX;
-  Fate fate = Fate::kCommitted;
+  Outcome outcome = Outcome::kCommitted;
 };
 
 // The weakest anomaly: its name, a colon, and the transactions. Empty: there is none.

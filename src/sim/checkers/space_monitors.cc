@@ -12,30 +12,30 @@ namespace quorate::sim {
 void SpaceMonitors::OnTable(const coord::SpaceTable& table) {
   for (const auto& [group, row] : table.all()) {
     if (!spaces_.contains(group)) {
-      auto monitor = std::make_unique<Monitor>(trace_, row.protocol, consensus::Membership{row.first, {}, {}}, 0);
-      monitor->ReportTo(first_group_, group,
+      auto monitor = std::make_unique<Monitor>(trace_, row.protocol, consensus::Membership{row.initial_voters, {}, {}}, 0);
+      monitor->ReportTo(system_group_, group,
                         row.name + " (" + std::string(consensus::ProtocolName(row.protocol)) + ")");
-      spaces_[group] = {row, std::move(monitor), true, row.first.size()};
+      spaces_[group] = {row, std::move(monitor), true, row.initial_voters.size()};
     }
-    Watched& space = spaces_.at(group);
-    const bool elsewhere = row.wanted != space.row.wanted && row.phase != coord::Space::Phase::kForced;
-    if (!space.listed || row.generation < space.row.generation + (elsewhere ? 1 : 0)) {
+    MonitoredSpace& space = spaces_.at(group);
+    const bool moved = row.desired != space.row.desired && row.phase != coord::Space::Phase::kForceDeleting;
+    if (!space.listed || row.generation < space.row.generation + (moved ? 1 : 0)) {
       space.monitor->Report("placement", "the table goes back to generation " + std::to_string(row.generation));
     }
     space.row = row;
-    space.fewest = std::min<std::size_t>(space.fewest, row.replica_count);
+    space.min_replicas = std::min<std::size_t>(space.min_replicas, row.replica_count);
   }
   for (auto& [group, space] : spaces_) space.listed = table.Find(group) != nullptr;
 }
 
-void SpaceMonitors::OnFirstExecuted(GroupId group, const coord::Machine& machine) {
+void SpaceMonitors::OnFirstApplied(GroupId group, const coord::Machine& machine) {
   if (group == coord::kSystemGroup) return OnTable(machine.spaces());
-  Watched& space = spaces_.at(group);
+  MonitoredSpace& space = spaces_.at(group);
   const std::uint64_t generation = machine.spaces().desired_config().generation;
-  if (generation < std::exchange(space.followed, generation)) {
+  if (generation < std::exchange(space.config_generation, generation)) {
     space.monitor->Report("placement", "its charter goes back to generation " + std::to_string(generation));
   }
-  if (const std::size_t voters = space.monitor->members().voters.size(); voters < space.fewest) {
+  if (const std::size_t voters = space.monitor->members().voters.size(); voters < space.min_replicas) {
     space.monitor->Report("placement", "it has " + std::to_string(voters) + " voters, fewer than it ever asked for");
   }
   const std::vector<ReplicaId> before = std::exchange(space.voters, space.monitor->members().voters);
@@ -49,24 +49,24 @@ void SpaceMonitors::OnFirstExecuted(GroupId group, const coord::Machine& machine
 
 bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
   if (replica::GroupOfPeerMessage(frame.view()) == coord::kSystemGroup) return false;
-  const std::string head = fleet::Router::Frame(fleet::Channel::kReplicas).str();
-  if (!frame.view().starts_with(head)) return true;
+  const std::string prefix = fleet::PeerRouter::NewFrame(fleet::Channel::kReplicas).str();
+  if (!frame.view().starts_with(prefix)) return true;
   const fleet::ReplicaFrame sent =
-      fleet::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(head.size()))).value();
-  const replica::PeerMessage message = replica::DecodePeerMessage(sent.group, sent.inner).value();
-  Of(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kSystemGroup, message));
+      fleet::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(prefix.size()))).value();
+  const replica::PeerMessage message = replica::DecodePeerMessage(sent.group, sent.payload).value();
+  MonitorFor(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kSystemGroup, message));
   return true;
 }
 
-void SpaceMonitors::OnBegins(GroupId group, ReplicaId replica) {
-  if (!spaces_.at(group).ended.contains(replica)) return;
-  Of(group).Report("placement", "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
+void SpaceMonitors::OnReplicaStarted(GroupId group, ReplicaId replica) {
+  if (!spaces_.at(group).dropped.contains(replica)) return;
+  MonitorFor(group).Report("placement", "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
 }
 
-void SpaceMonitors::OnEnded(GroupId group, ReplicaId replica) {
-  Watched& space = spaces_.at(group);
-  space.ended.insert(replica);
-  if (!space.serves() || !consensus::IsVoter(space.monitor->members(), replica)) return;
+void SpaceMonitors::OnReplicaDropped(GroupId group, ReplicaId replica) {
+  MonitoredSpace& space = spaces_.at(group);
+  space.dropped.insert(replica);
+  if (!space.serving() || !consensus::IsVoter(space.monitor->members(), replica)) return;
   space.monitor->Report("placement", "copy " + std::to_string(replica.value) + " is dropped while it votes");
 }
 

@@ -19,39 +19,39 @@ namespace quorate::sim {
 
 class SpaceMonitors {
  public:
-  struct Watched {
+  struct MonitoredSpace {
     coord::Space row;  // the newest
     std::unique_ptr<Monitor> monitor;
     bool listed = true;  // in the table
-    std::size_t fewest = 0;
-    std::uint64_t followed = 0;
-    std::set<ReplicaId> ended = {}, loaded = {};
+    std::size_t min_replicas = 0;
+    std::uint64_t config_generation = 0;
+    std::set<ReplicaId> dropped = {}, loaded = {};
     std::vector<ReplicaId> voters = {};  // as of the last entry
-    bool serves() const { return listed && row.phase == coord::Space::Phase::kServing; }
+    bool serving() const { return listed && row.phase == coord::Space::Phase::kServing; }
   };
 
-  SpaceMonitors(TraceHash& trace, Monitor& first_group) : trace_(trace), first_group_(first_group) {}
+  SpaceMonitors(TraceHash& trace, Monitor& system_group) : trace_(trace), system_group_(system_group) {}
 
   // Where there is one, it sees what all groups apply, and sim/model sees the system group only.
   std::function<void(GroupId, ReplicaId replica, const consensus::Entry&, const coord::Machine&,
                      const coord::CommandOutcome&)>
       on_applied;
 
-  const std::map<GroupId, Watched>& all() const { return spaces_; }
-  Monitor& Of(GroupId group) { return group == coord::kSystemGroup ? first_group_ : *spaces_.at(group).monitor; }
+  const std::map<GroupId, MonitoredSpace>& all() const { return spaces_; }
+  Monitor& MonitorFor(GroupId group) { return group == coord::kSystemGroup ? system_group_ : *spaces_.at(group).monitor; }
 
-  void OnFirstExecuted(GroupId group, const coord::Machine& machine);  // an entry, by any member
+  void OnFirstApplied(GroupId group, const coord::Machine& machine);  // an entry, by any member
   bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);       // false: it is group 1's
-  void OnBegins(GroupId group, ReplicaId replica);
-  void OnLoaded(GroupId group, ReplicaId replica) { spaces_.at(group).loaded.insert(replica); }  // it has a state
-  void OnEnded(GroupId group, ReplicaId replica);
+  void OnReplicaStarted(GroupId group, ReplicaId replica);
+  void OnReplicaLoaded(GroupId group, ReplicaId replica) { spaces_.at(group).loaded.insert(replica); }  // it has a state
+  void OnReplicaDropped(GroupId group, ReplicaId replica);
 
  private:
   void OnTable(const coord::SpaceTable& table);
 
   TraceHash& trace_;
-  Monitor& first_group_;
-  std::map<GroupId, Watched> spaces_;
+  Monitor& system_group_;
+  std::map<GroupId, MonitoredSpace> spaces_;
 };
 
 }  // namespace quorate::sim

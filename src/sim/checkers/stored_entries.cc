@@ -24,16 +24,16 @@ class ObservedLog final : public wal::Log {
   std::uint64_t position() const override { return log_->position(); }
   consensus::Recovered TakeRecovered(GroupId group) override {
     consensus::Recovered recovered = log_->TakeRecovered(group);
-    monitors_.Of(group).stored().OnRecovered(ids_.at(group), recovered);
+    monitors_.MonitorFor(group).stored().OnRecovered(ids_.at(group), recovered);
     return recovered;
   }
   void Begin(GroupId group, Bytes spec, std::function<void()> done) override {
-    monitors_.OnBegins(group, ids_[group] = fleet::DecodeReplicaSpec(spec).value().self);
+    monitors_.OnReplicaStarted(group, ids_[group] = fleet::DecodeReplicaSpec(spec).value().self);
     log_->Begin(group, std::move(spec), std::move(done));
   }
   void End(GroupId group, std::function<void()> done) override {
     log_->End(group, [this, group, done = std::move(done)] {
-      monitors_.OnEnded(group, ids_.at(group));
+      monitors_.OnReplicaDropped(group, ids_.at(group));
       done();
     });
   }
@@ -43,7 +43,7 @@ class ObservedLog final : public wal::Log {
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     std::vector<consensus::LogOp> ops = batch.ops;
     log_->Submit(group, std::move(batch), [this, group, ops = std::move(ops), done = std::move(done)] {
-      monitors_.Of(group).stored().OnDurable(ids_.at(group), ops);
+      monitors_.MonitorFor(group).stored().OnDurable(ids_.at(group), ops);
       done();
     });
   }

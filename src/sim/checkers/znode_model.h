@@ -26,7 +26,7 @@ class ZnodeModel {
     std::string data;
     coord::ZnodeStat stat;
     std::set<std::string> children;
-    std::uint64_t children_ever = 0;
+    std::uint64_t children_created = 0;
     coord::Lifetime lifetime = coord::Lifetime::kPersistent;
     std::uint64_t ttl_ms = 0, written_ms = 0;
   };
@@ -58,12 +58,12 @@ class ZnodeModel {
   coord::ZnodeCode Perform(const coord::ZnodeOp& op, coord::ZnodeResult* result);
   coord::ZnodeCode Create(const coord::ZnodeOp& op, coord::ZnodeResult* result);
   void Remove(const std::string& path);
-  void Fill(Node* node, const std::string& data) const;
-  void CountChild(const std::string& path, bool comes);
-  void EndIfGone(SessionId session);
+  void SetData(Node* node, const std::string& data) const;
+  void UpdateParent(const std::string& path, bool added);
+  void RemoveEphemeralsIfEnded(SessionId session);
   // What the open command does stands under the next zxid.
-  Revision next() const { return model_.revision() + 1; }
-  Node& Change(const std::string& path);
+  Revision next_zxid() const { return model_.revision() + 1; }
+  Node& MutableNode(const std::string& path);
   void Commit();
   void Undo();
 

@@ -4,43 +4,43 @@
 
 namespace quorate::sim {
 
-void RollbackDetector::Begin(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position) {
-  One& one = members_[member];
-  one.memory = env::PeerMemory(one.persisted, [&one](const env::KnownPeers& known) { one.persisted = known; });
-  one.info = info;
-  one.info.start = ++starts_;
-  one.position = std::move(position);
+void RollbackDetector::OnStart(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position) {
+  MemberState& state = members_[member];
+  state.tracker = env::IncarnationTracker(state.persisted, [&state](const env::KnownPeers& known) { state.persisted = known; });
+  state.info = info;
+  state.info.nonce = ++starts_;
+  state.position = std::move(position);
 }
 
-void RollbackDetector::End(ReplicaId member) {
+void RollbackDetector::OnStop(ReplicaId member) {
   members_[member].position = nullptr;
 }
 
 bool RollbackDetector::MayLink(ReplicaId a, ReplicaId b) {
-  const bool one = Accepts(a, b);
-  const bool other = Accepts(b, a);
-  return one && other;
+  const bool a_accepts = Accepts(a, b);
+  const bool b_accepts = Accepts(b, a);
+  return a_accepts && b_accepts;
 }
 
 // Both live, so a call from a life before the known one is not late.
-bool RollbackDetector::Accepts(ReplicaId at, ReplicaId peer) {
-  if (CheckIncarnation(members_[at].memory.of(peer), members_[peer].info) == env::PeerVerdict::kWelcome) return true;
-  Accuse(at, peer);
+bool RollbackDetector::Accepts(ReplicaId observer, ReplicaId peer) {
+  if (CheckIncarnation(members_[observer].tracker.Get(peer), members_[peer].info) == env::PeerVerdict::kAccepted) return true;
+  MarkRolledBack(observer, peer);
   return false;
 }
 
-void RollbackDetector::Accuse(ReplicaId at, ReplicaId peer) {
-  members_[at].memory.Condemn(peer);
-  refused_(peer);
+void RollbackDetector::MarkRolledBack(ReplicaId observer, ReplicaId peer) {
+  members_[observer].tracker.MarkRolledBack(peer);
+  on_rejected_(peer);
 }
 
-void RollbackDetector::Linked(ReplicaId at, ReplicaId peer) {
-  One& one = members_[at];
-  one.memory.Met(peer, members_[peer].info);
-  env::KnownPeers known = members_[peer].memory.all();
-  known.erase(at);
-  one.memory.Learn(known);
-  welcomed_(peer);
+void RollbackDetector::OnLinked(ReplicaId observer, ReplicaId peer) {
+  MemberState& state = members_[observer];
+  state.tracker.OnConnected(peer, members_[peer].info);
+  env::KnownPeers known = members_[peer].tracker.all();
+  known.erase(observer);
+  state.tracker.Merge(known);
+  on_accepted_(peer);
 }
 
 std::uint64_t RollbackDetector::PositionOf(ReplicaId member) const {
@@ -48,21 +48,21 @@ std::uint64_t RollbackDetector::PositionOf(ReplicaId member) const {
   return found == members_.end() || !found->second.position ? 0 : found->second.position();
 }
 
-void RollbackDetector::OnPosition(ReplicaId at, ReplicaId peer, std::uint64_t position) {
-  members_[at].memory.OnPosition(peer, position);
+void RollbackDetector::OnPosition(ReplicaId observer, ReplicaId peer, std::uint64_t position) {
+  members_[observer].tracker.OnPosition(peer, position);
 }
 
 void RollbackDetector::PersistAll() {
-  for (auto& [id, one] : members_) {
-    if (one.position) one.memory.PersistIfChanged();
+  for (auto& [id, state] : members_) {
+    if (state.position) state.tracker.PersistIfChanged();
   }
 }
 
-bool RollbackDetector::Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const {
-  const auto one = members_.find(at);
-  if (one == members_.end()) return false;
-  const auto known = one->second.persisted.find(member);
-  return known != one->second.persisted.end() && known->second.position > position;
+bool RollbackDetector::HasRecordedBeyond(ReplicaId observer, ReplicaId member, std::uint64_t position) const {
+  const auto state = members_.find(observer);
+  if (state == members_.end()) return false;
+  const auto known = state->second.persisted.find(member);
+  return known != state->second.persisted.end() && known->second.position > position;
 }
 
 }  // namespace quorate::sim

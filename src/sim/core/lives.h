@@ -18,38 +18,38 @@ class RollbackDetector {
  public:
   // `refused`: a running member was told that it was set back. `welcomed`: another one has a link with it. Called from
   // the network's tasks.
-  RollbackDetector(std::function<void(ReplicaId)> refused, std::function<void(ReplicaId)> welcomed)
-      : refused_(std::move(refused)), welcomed_(std::move(welcomed)) {}
+  RollbackDetector(std::function<void(ReplicaId)> on_rejected, std::function<void(ReplicaId)> on_accepted)
+      : on_rejected_(std::move(on_rejected)), on_accepted_(std::move(on_accepted)) {}
 
   // A process of the member begins; `position` until End.
-  void Begin(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position);
-  void End(ReplicaId member);
+  void OnStart(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position);
+  void OnStop(ReplicaId member);
 
   // Whether the two, both running, have nothing against each other.
   bool MayLink(ReplicaId a, ReplicaId b);
-  void Linked(ReplicaId at, ReplicaId peer);
+  void OnLinked(ReplicaId observer, ReplicaId peer);
   // Its core says that `peer` has lost what was durable.
-  void Accuse(ReplicaId at, ReplicaId peer);
+  void MarkRolledBack(ReplicaId observer, ReplicaId peer);
   std::uint64_t PositionOf(ReplicaId member) const;
-  void OnPosition(ReplicaId at, ReplicaId peer, std::uint64_t position);
+  void OnPosition(ReplicaId observer, ReplicaId peer, std::uint64_t position);
   // What all have been told is noted.
   void PersistAll();
   // `at` has noted, for good, that the member is further than `position`.
-  bool Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const;
+  bool HasRecordedBeyond(ReplicaId observer, ReplicaId member, std::uint64_t position) const;
 
  private:
-  struct One {
+  struct MemberState {
     env::KnownPeers persisted;
-    env::PeerMemory memory;
+    env::IncarnationTracker tracker;
     env::IncarnationInfo info;
     std::function<std::uint64_t()> position;  // empty: it does not run
   };
 
-  bool Accepts(ReplicaId at, ReplicaId peer);
+  bool Accepts(ReplicaId observer, ReplicaId peer);
 
-  const std::function<void(ReplicaId)> refused_;
-  const std::function<void(ReplicaId)> welcomed_;
-  std::map<ReplicaId, One> members_;
+  const std::function<void(ReplicaId)> on_rejected_;
+  const std::function<void(ReplicaId)> on_accepted_;
+  std::map<ReplicaId, MemberState> members_;
   std::uint64_t starts_ = 0;
 };
 

@@ -8,8 +8,8 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::uint64_t kAgeMaxNs = 12 * kSecond;
-constexpr std::uint64_t kWaitNs = 20 * kSecond;
+constexpr std::uint64_t kImageAgeMaxNs = 12 * kSecond;
+constexpr std::uint64_t kRollbackTimeoutNs = 20 * kSecond;
 constexpr std::uint64_t kPollMaxNs = 400 * kMillisecond;
 
 }  // namespace
@@ -18,8 +18,8 @@ void Nemesis::SetBack() {
   Member* victim = Victim();
   if (victim == nullptr || victim->standing() != Standing::kMember) return Count(false);
   auto image = std::make_shared<const Member::Image>(victim->TakeImage());
-  After(random_.Below(kAgeMaxNs), [this, victim, image = std::move(image)] {
-    SetBackWhenKnown(*victim, image, cluster_.scheduler().now() + kWaitNs);
+  After(random_.Below(kImageAgeMaxNs), [this, victim, image = std::move(image)] {
+    SetBackWhenKnown(*victim, image, cluster_.scheduler().now() + kRollbackTimeoutNs);
   });
 }
 
@@ -28,7 +28,7 @@ void Nemesis::SetBackWhenKnown(Member& victim, std::shared_ptr<const Member::Ima
   if (stopped_ || cluster_.scheduler().now() > until_ns || victim.standing() != Standing::kMember) return;
   const std::vector<Member*> members = Present();
   const bool known = std::all_of(members.begin(), members.end(), [&](const Member* member) {
-    return member == &victim || cluster_.lives()->Knows(member->id(), victim.id(), image->position);
+    return member == &victim || cluster_.lives()->HasRecordedBeyond(member->id(), victim.id(), image->position);
   });
   if (known && Whole()) {
     cluster_.Crash(victim, Exit::kProcess, DrawSurvival());

@@ -13,14 +13,14 @@ void Nemesis::RefillDisk() {
   Member* victim = Victim();
   if (victim == nullptr) return;
   victim->LimitDisk(0);
-  std::uint64_t at = 0;
+  std::uint64_t delay_ns = 0;
   for (std::uint64_t steps = random_.Between(2, 8); steps > 0; --steps) {
-    at += random_.Below(kSecond);
-    After(at, [this, victim, free_bytes = random_.Below(kFreeBytesMax)] {
+    delay_ns += random_.Below(kSecond);
+    After(delay_ns, [this, victim, free_bytes = random_.Below(kFreeBytesMax)] {
       if (!stopped_) victim->LimitDisk(free_bytes);
     });
   }
-  After(at + random_.Below(kSecond), [victim] { victim->UnlimitDisk(); });
+  After(delay_ns + random_.Below(kSecond), [victim] { victim->UnlimitDisk(); });
 }
 
 // A member that nobody hears, and that hears nobody; then one direction after the other is good again.
@@ -37,14 +37,14 @@ void Nemesis::MendLinks() {
 void Nemesis::EaseFlush() {
   Member* victim = Victim();
   if (victim == nullptr) return;
-  std::uint64_t at = 0;
-  for (std::uint64_t slow = random_.Between(kSecond, 3 * kSecond); slow > kMillisecond; slow /= 3) {
-    After(at, [this, victim, slow] {
-      if (!stopped_) victim->set_slow_flush(slow);
+  std::uint64_t delay_ns = 0;
+  for (std::uint64_t flush_delay_ns = random_.Between(kSecond, 3 * kSecond); flush_delay_ns > kMillisecond; flush_delay_ns /= 3) {
+    After(delay_ns, [this, victim, flush_delay_ns] {
+      if (!stopped_) victim->set_slow_flush(flush_delay_ns);
     });
-    at += random_.Below(kSecond);
+    delay_ns += random_.Below(kSecond);
   }
-  After(at, [victim] { victim->set_slow_flush(0); });
+  After(delay_ns, [victim] { victim->set_slow_flush(0); });
 }
 
 }  // namespace quorate::sim

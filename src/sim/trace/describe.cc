@@ -114,8 +114,8 @@ Described DescribeFrame(consensus::Protocol protocol, const Bytes& frame) {
   using fleet::Channel;
   for (const auto& [channel, name] :
        {std::pair(Channel::kHeartbeat, "Heartbeat of a node"), std::pair(Channel::kReplicas, "Consensus of a space"),
-        std::pair(Channel::kStatus, "Census"), std::pair(Channel::kRemote, "Call to a space")}) {
-    if (frame.view().starts_with(fleet::Router::Frame(channel).str())) return {name, "", Text(frame.size(), " bytes")};
+        std::pair(Channel::kStatus, "Census"), std::pair(Channel::kForwarding, "Call to a space")}) {
+    if (frame.view().starts_with(fleet::PeerRouter::NewFrame(channel).str())) return {name, "", Text(frame.size(), " bytes")};
   }
   constexpr GroupId kGroup{1};  // GroupOptions' default
   const std::optional<replica::PeerMessage> message = replica::DecodePeerMessage(kGroup, frame);

@@ -33,7 +33,7 @@ class LockClients {
     coord::TicketId ticket = 0;
     Revision token = 0;
     std::uint64_t safe_until_ns = 0;  // by the last renewal that was answered
-    bool over = false;                // given up, or told to have ended
+    bool ended = false;                // given up, or told to have ended
   };
   struct Client {
     std::int64_t lease = 0;  // 0: has none
@@ -42,16 +42,16 @@ class LockClients {
   };
   using ResponseCallback = std::function<void(Member& member, const coord::CommandOutcome& outcome)>;
 
-  void Turn(Client& client);
-  void Act(Client& client);
-  void OpenLease(Client& client);
-  void EndLease(Client& client);
+  void ScheduleNextStep(Client& client);
+  void DoRandomAction(Client& client);
+  void GrantLease(Client& client);
+  void RevokeLease(Client& client);
   void Acquire(Client& client);
   void SendAcquire(const std::shared_ptr<Claim>& claim);
   void Renew(const std::shared_ptr<Claim>& claim);
   void Release(Claim& claim);
   void Write(const Claim& claim);
-  void Operate();
+  void RunAdminCommand();
   void OnTicketState(Claim& claim, const coord::TicketState& state);
   void CheckExclusion(const Claim& claim);
   // To any member; what has no outcome is not answered.

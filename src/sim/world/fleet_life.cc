@@ -10,88 +10,88 @@
 
 namespace quorate::sim {
 
-SpaceRuntime::SpaceRuntime(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+SpaceRuntime::SpaceRuntime(const Context& context, const host::HostOptions& system_options, const StorageOptions& storage,
                      store::MemoryEngineHooks hooks)
-    : parts_(parts),
-      store_(parts.storages, parts.node.executor, std::move(hooks)),
-      manager_(Options(like, storage), parts.node, store_, parts.random, parts.first_group) {
-  manager_.replicas().Observe(this);
-  std::vector<env::Executor*> reactors(parts.reactors);
-  for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(parts.node.executor, parts.random.Next());
+    : context_(context),
+      store_(context.storages, context.node.executor, std::move(hooks)),
+      manager_(MakeOptions(system_options, storage), context.node, store_, context.random, context.system_group) {
+  manager_.replicas().AddObserver(this);
+  std::vector<env::Executor*> reactors(context.reactors);
+  for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(context.node.executor, context.random.Next());
   backends_.SetWorkers(std::move(reactors));
 }
 
-fleet::SpaceManagerOptions SpaceRuntime::Options(const host::HostOptions& like, const StorageOptions& storage) {
-  constexpr std::uint64_t kBatchesOfBacklog = 4;
-  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(like);
+fleet::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage) {
+  constexpr std::uint64_t kBacklogBatches = 4;
+  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(system_options);
   options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
   options.machine.buffer.batch_bytes = storage.machine.buffer.batch_bytes;
   options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
-  options.backlog_bytes = kBatchesOfBacklog * storage.machine.buffer.batch_bytes;
+  options.backlog_bytes = kBacklogBatches * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
-  options.has_reactors = parts_.reactors != 0;
-  options.offload = {.node_load = 0, .space_load = 4, .share_percent = 100, .rest_ticks = 1};  // clients are few here
+  options.has_workers = context_.reactors != 0;
+  options.offload = {.node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};  // clients are few here
   options.observe = [this](const fleet::ReplicaSpec& spec, coord::Machine& machine) {
-    Monitor& monitor = parts_.monitor.spaces().Of(spec.group);
-    const store::MemoryStorage& rows = parts_.storages[spec.group];
+    Monitor& monitor = context_.monitor.spaces().MonitorFor(spec.group);
+    const store::MemoryStorage& rows = context_.storages[spec.group];
     if (open_ && machine.applied()) monitor.Report("placement", "a new copy finds the rows of a former one");
     monitor.OnState(spec.self, machine, *rows.image());
-    return ObserveMachine(spec.self, machine, monitor, parts_.scheduler, rows);
+    return ObserveMachine(spec.self, machine, monitor, context_.scheduler, rows);
   };
   return options;
 }
 
-Status SpaceRuntime::Open(bool whole) {
+Status SpaceRuntime::Open(bool disks_intact) {
   RETURN_IF_ERROR(manager_.replicas().Open());
   open_ = true;
   for (const auto& [group, replica] : manager_.replicas().all()) {
-    if (whole) CheckNothingReleasedTooEarly(*replica);
+    if (disks_intact) CheckNothingReleasedTooEarly(*replica);
   }
-  return manager_.replicas().broken().empty() ? Status() : manager_.replicas().broken().begin()->second.why;
+  return manager_.replicas().broken().empty() ? Status() : manager_.replicas().broken().begin()->second.error;
 }
 
 void SpaceRuntime::CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const {
   const GroupId group = local_replica.spec().group;
   if (local_replica.host().group().status().log_first.Prev() <= local_replica.host().machine().applied()) return;
-  if (!replica::ListSnapshots(parts_.node.disk, group).empty() ||
-      !parts_.node.disk.List(replica::kSnapshotDirectory).ok())
+  if (!replica::ListSnapshots(context_.node.disk, group).empty() ||
+      !context_.node.disk.List(replica::kSnapshotDirectory).ok())
     return;
-  parts_.monitor.spaces().Of(group).Report("recovery", "a copy has released more of its log than its rows hold");
+  context_.monitor.spaces().MonitorFor(group).Report("recovery", "a copy has released more of its log than its rows hold");
 }
 
 void SpaceRuntime::OnReplicaStarted(fleet::Replica& replica) {
-  parts_.monitor.spaces().Of(replica.spec().group).OnRecovered(replica.spec().self, replica.host().group().core());
+  context_.monitor.spaces().MonitorFor(replica.spec().group).OnRecovered(replica.spec().self, replica.host().group().core());
 }
 
 void SpaceRuntime::OnApplied(fleet::Replica& replica) {
-  parts_.monitor.spaces().OnLoaded(replica.spec().group, replica.spec().self);
+  context_.monitor.spaces().OnReplicaLoaded(replica.spec().group, replica.spec().self);
 }
 
 coord::Backend& SpaceRuntime::backend(GroupId space) {
   BackendEntry& entry = backend_entries_[space];
-  if (entry.space == nullptr) {
-    const fleet::Backends::Handle access = backends_.Reach(space);
-    entry.space = access.backend;
+  if (entry.direct == nullptr) {
+    const fleet::SpaceBackends::Handle access = backends_.OpenHandle(space);
+    entry.direct = access.backend;
     if (access.hub != nullptr)
-      entry.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, parts_.node.executor, nullptr);
+      entry.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, context_.node.executor, nullptr);
   }
-  return entry.via_worker != nullptr ? *entry.via_worker : *entry.space;
+  return entry.via_worker != nullptr ? *entry.via_worker : *entry.direct;
 }
 
 bool SpaceRuntime::installing() {
-  if (parts_.node.log.groups().size() > manager_.replicas().all().size()) return true;  // one that ends may be
-  return std::ranges::any_of(manager_.replicas().all(), [](const auto& one) {
-    return one.second->HostOfAHaltedNode().group().status().installing;
+  if (context_.node.log.groups().size() > manager_.replicas().all().size()) return true;  // one that ends may be
+  return std::ranges::any_of(manager_.replicas().all(), [](const auto& entry) {
+    return entry.second->HostUnchecked().group().status().installing;
   });
 }
 
 void SpaceRuntime::CheckInvariants() {
   for (const auto& [group, local_replica] : manager_.replicas().all()) {
-    const replica::Group& replica = local_replica->HostOfAHaltedNode().group();
-    if (replica.status().asleep) continue;
-    replica.core().CheckInvariants();
-    if (replica.messages_dropped() == 0) continue;
-    parts_.monitor.spaces().Of(group).Report("invariant", "a copy was sent what no member sends");
+    const replica::Group& replica_group = local_replica->HostUnchecked().group();
+    if (replica_group.status().asleep) continue;
+    replica_group.core().CheckInvariants();
+    if (replica_group.messages_dropped() == 0) continue;
+    context_.monitor.spaces().MonitorFor(group).Report("invariant", "a copy was sent what no member sends");
   }
 }
 

@@ -18,9 +18,9 @@ namespace quorate::sim {
 
 class SpaceRuntime final : private fleet::ReplicaSetObserver {
  public:
-  struct Parts {
+  struct Context {
     host::NodeServices node;
-    host::GroupHost& first_group;
+    host::GroupHost& system_group;
     store::MemoryStorages& storages;
     env::Random& random;
     Monitor& monitor;
@@ -28,33 +28,33 @@ class SpaceRuntime final : private fleet::ReplicaSetObserver {
     std::uint64_t reactors = 0;
   };
   // `like`: what group 1 was started with.
-  SpaceRuntime(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+  SpaceRuntime(const Context& context, const host::HostOptions& system_options, const StorageOptions& storage,
             store::MemoryEngineHooks hooks);
   ~SpaceRuntime() override { backends_.SetWorkers({}); }
 
   // `whole`: nothing on the member's disks was damaged.
-  Status Open(bool whole);
+  Status Open(bool disks_intact);
   fleet::SpaceManager& manager() { return manager_; }
-  fleet::Backends& spaces() { return backends_; }
-  fleet::Transactions& transactions() { return transactions_; }
+  fleet::SpaceBackends& backends() { return backends_; }
+  fleet::TransactionManager& transactions() { return transactions_; }
   coord::Backend& backend(GroupId space);
   bool installing();  // any copy
   void CheckInvariants();
 
  private:
-  fleet::SpaceManagerOptions Options(const host::HostOptions& like, const StorageOptions& storage);
+  fleet::SpaceManagerOptions MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage);
   void OnReplicaStarted(fleet::Replica& replica) override;
   void OnApplied(fleet::Replica& replica) override;
   void CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const;
 
-  const Parts parts_;
+  const Context context_;
   std::list<LaggingReactor> reactors_;
   store::MemoryStore store_;
   fleet::SpaceManager manager_;
-  fleet::Backends backends_{manager_};
-  fleet::Transactions transactions_{manager_, backends_};
+  fleet::SpaceBackends backends_{manager_};
+  fleet::TransactionManager transactions_{manager_, backends_};
   struct BackendEntry {
-    std::shared_ptr<coord::Backend> space;
+    std::shared_ptr<coord::Backend> direct;
     std::unique_ptr<coord::Backend> via_worker;  // null: it is asked in place
   };
   std::map<GroupId, BackendEntry> backend_entries_;

@@ -22,10 +22,10 @@ class LaggingReactor final : public env::Executor {
   void Post(std::function<void()> task) override {
     posted_.push_back(std::move(task));
     if (posted_.size() > 1) return;
-    const std::uint64_t long_ns = random_.Chance(50) ? 400 * kMillisecond : 50 * kMillisecond;
-    const std::uint64_t longest_ns = random_.Chance(20) ? long_ns : 200 * kMicrosecond;
-    main_thread_.After(random_.Below(longest_ns), [this] {
-      for (const auto& due : std::exchange(posted_, {})) due();
+    const std::uint64_t stall_ns = random_.Chance(50) ? 400 * kMillisecond : 50 * kMillisecond;
+    const std::uint64_t max_delay_ns = random_.Chance(20) ? stall_ns : 200 * kMicrosecond;
+    main_thread_.After(random_.Below(max_delay_ns), [this] {
+      for (const auto& queued_task : std::exchange(posted_, {})) queued_task();
     });
   }
   env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {

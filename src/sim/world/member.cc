@@ -52,12 +52,12 @@ struct Member::Life {
   SimClock clock;
   SimExecutor executor;
   std::unique_ptr<wal::Log> log;
-  env::PastStarts starts;
+  env::StartHistory starts;
   bool low_on_room = false;
   std::unique_ptr<env::Transport> transport;
   std::unique_ptr<store::MemoryEngine> engine;
   std::unique_ptr<host::GroupHost> host;
-  std::unique_ptr<PeerBook> book;     // null unless the table rules
+  std::unique_ptr<AddressBook> book;     // null unless the table rules
   std::unique_ptr<SpaceRuntime> spaces;  // null: there are none
   std::vector<std::shared_ptr<void>> ports;
 };
@@ -188,7 +188,7 @@ void Member::DamageKeyspace() {
   CHECK(!running());
   keyspace_.Replace({});
   // Of a space with fewer copies this one may be all that is left: that takes a backup.
-  std::erase_if(spaces_rows_, [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).fewest >= 3; });
+  std::erase_if(spaces_rows_, [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).min_replicas >= 3; });
   promised_ = LogIndex();
   damage_.keyspace = true;
 }
@@ -268,7 +268,7 @@ StartOutcome Member::Start() {
     recorder->OnStarted(scheduler_.now(), id(), life_->log->incarnation());
   }
   if (options_.lives != nullptr) {
-    options_.lives->Begin(id(), {life_->log->incarnation(), life_->log->found(), 0, life_->starts},
+    options_.lives->OnStart(id(), {life_->log->incarnation(), life_->log->found(), 0, life_->starts},
                           [log = life_->log.get()] { return log->position(); });
   }
   // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
@@ -314,7 +314,7 @@ StartOutcome Member::OpenLog() {
   // What a member has forgotten was on its disk when it was decided.
   life_->log = damage_.set_back ? *std::move(log) : ObserveLog(id(), *std::move(log), monitor_);
   if (options_.lives == nullptr) return StartOutcome::kRunning;
-  Result<env::PastStarts> starts = env::NoteStart(*disk_, {life_->log->incarnation(), life_->log->found()});
+  Result<env::StartHistory> starts = env::RecordStart(*disk_, {life_->log->incarnation(), life_->log->found()});
   if (!starts.ok()) return Refused(starts.status());
   life_->starts = *std::move(starts);
   return StartOutcome::kRunning;
@@ -368,7 +368,7 @@ replica::GroupOptions Member::GroupOptions() {
   options.liveness_ns = storage.liveness_ns;
   options.on_failure = [this](const Status&) { failed_ = true; };
   options.on_forgetful = [this](ReplicaId peer) {
-    if (options_.lives != nullptr) options_.lives->Accuse(id(), peer);
+    if (options_.lives != nullptr) options_.lives->MarkRolledBack(id(), peer);
   };
   options.refuse = [this] { return life_->low_on_room ? std::optional(replica::Fate::kNoRoom) : std::nullopt; };
   return options;
@@ -381,22 +381,22 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.group = GroupOptions();
   options.self = {id(), Numbered("n", id().value), {address()}, {}};
   options.startup_members = told_;
-  options.follows_table = options_.by_table;
+  options.follows_member_table = options_.by_table;
   options.quota_bytes = options_.storage.quota_bytes;
   options.feature_level_max = level_;
   options.sender = options_.storage.sender;
   options.receiver = options_.storage.receiver;
   const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
   Result<std::unique_ptr<host::GroupHost>> host =
-      host::GroupHost::Start(options, node.Whole(), Surroundings(), std::move(machine));
+      host::GroupHost::Start(options, node.ForSystemGroup(), Surroundings(), std::move(machine));
   if (!host.ok()) return Refused(host.status());
   life_->host = *std::move(host);
   if (options_.by_table) {
-    life_->book = std::make_unique<PeerBook>(id(), &told_, *life_->host, life_->executor, network_);
+    life_->book = std::make_unique<AddressBook>(id(), &told_, *life_->host, life_->executor, network_);
   }
   if (!options_.spaces) return StartOutcome::kRunning;
   life_->spaces = std::make_unique<SpaceRuntime>(
-      SpaceRuntime::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
+      SpaceRuntime::Context{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
       options_.storage, Hooks());
   const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
   return opened.ok() ? StartOutcome::kRunning : Refused(opened);
@@ -404,14 +404,14 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
 
 host::HostHooks Member::Surroundings() {
   host::HostHooks around;
-  around.linked = [this] { return network_.LinkedWith(id()); };
-  around.knows_level = options_.knows_level;
+  around.linked_members = [this] { return network_.LinkedWith(id()); };
+  around.max_feature_level = options_.knows_level;
   around.on_applied = around.on_caught_up = [this] {
     if (life_->book != nullptr) life_->book->OnApplied();
     if (options_.spaces) spaces().manager().OnApplied();
   };
   around.periodic_tasks = [this] { DoChores(); };
-  around.observe = [this](coord::Machine& machine) {
+  around.wrap_machine = [this](coord::Machine& machine) {
     return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_);
   };
   return around;
@@ -440,7 +440,7 @@ void Member::Crash(Exit how, env::Survival survival) {
     recorder->OnEnded(scheduler_.now(), id(), how == Exit::kProcess ? "the process is killed" : "the power is gone");
   }
   scheduler_.Kill(life_->process);
-  if (options_.lives != nullptr) options_.lives->End(id());
+  if (options_.lives != nullptr) options_.lives->OnStop(id());
   if (life_->transport != nullptr) network_.Detach(id(), how);
   disk_executor_->set_target(nullptr);
   disk_->Crash(survival);

@@ -285,7 +285,7 @@ void Network::Announce(ReplicaId at, ReplicaId peer, LinkId link) {
   Down(at, peer, inboxes_[{peer, at}].announced);
   inboxes_[{peer, at}].announced = link;
   if (Recorder* recorder = scheduler_.recorder()) recorder->OnLink(scheduler_.now(), at, peer, true);
-  if (lives_ != nullptr) lives_->Linked(at, peer);
+  if (lives_ != nullptr) lives_->OnLinked(at, peer);
   hosts_.at(at).listener->OnLinkUp(peer, link, hosts_.at(peer).incarnation);
 }
 

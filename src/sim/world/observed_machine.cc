@@ -9,21 +9,21 @@ namespace {
 
 class ObservedSink final : public replica::SnapshotSink {
  public:
-  ObservedSink(std::unique_ptr<replica::SnapshotSink> sink, std::function<void()> loaded)
-      : sink_(std::move(sink)), loaded_(std::move(loaded)) {}
+  ObservedSink(std::unique_ptr<replica::SnapshotSink> sink, std::function<void()> on_loaded)
+      : sink_(std::move(sink)), on_loaded_(std::move(on_loaded)) {}
   void Add(std::vector<replica::SnapshotRow> rows, std::function<void(Status)> done) override {
     sink_->Add(std::move(rows), std::move(done));
   }
   void Finish(std::uint64_t state_hash, std::function<void(Status)> done) override {
-    sink_->Finish(state_hash, [loaded = loaded_, done = std::move(done)](const Status& status) {
-      if (status.ok()) loaded();
+    sink_->Finish(state_hash, [on_loaded = on_loaded_, done = std::move(done)](const Status& status) {
+      if (status.ok()) on_loaded();
       done(status);
     });
   }
 
  private:
   std::unique_ptr<replica::SnapshotSink> sink_;
-  std::function<void()> loaded_;
+  std::function<void()> on_loaded_;
 };
 
 class ObservedMachine final : public replica::StateMachine {
@@ -40,7 +40,7 @@ class ObservedMachine final : public replica::StateMachine {
   }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override {
     monitor_.OnDecided(member_, entry);
-    if (Recorder* recorder = Page()) recorder->OnExecuted(scheduler_.now(), member_, entry);
+    if (Recorder* recorder = TraceRecorder()) recorder->OnExecuted(scheduler_.now(), member_, entry);
     if (prepared_ != entry.index) {
       monitor_.Report("invariant", "member " + std::to_string(member_.value) + " executes entry " +
                                        std::to_string(entry.index.value) + " before what it reads is in memory");
@@ -61,7 +61,7 @@ class ObservedMachine final : public replica::StateMachine {
   std::unique_ptr<replica::SnapshotSink> BeginInstall(LogIndex last) override {
     return std::make_unique<ObservedSink>(machine_.BeginInstall(last), [this] {
       monitor_.CountSnapshotLoaded();
-      if (Recorder* recorder = Page()) {
+      if (Recorder* recorder = TraceRecorder()) {
         recorder->OnSnapshotLoaded(scheduler_.now(), member_, machine_.applied());
       }
       monitor_.OnState(member_, machine_, *keyspace_.image());
@@ -81,7 +81,7 @@ class ObservedMachine final : public replica::StateMachine {
 
  private:
   // It has a lane for each node, and shows the entries of group 1.
-  Recorder* Page() const { return monitor_.of_a_space() ? nullptr : scheduler_.recorder(); }
+  Recorder* TraceRecorder() const { return monitor_.of_a_space() ? nullptr : scheduler_.recorder(); }
 
   ReplicaId member_;
   coord::Machine& machine_;

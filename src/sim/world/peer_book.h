@@ -18,10 +18,10 @@ namespace quorate::sim {
 // Where a member is reached, in the table and on the simulated network.
 std::string SimAddress(ReplicaId member, std::uint64_t moves);
 
-class PeerBook {
+class AddressBook {
  public:
   // `told`: the members as the data directory has them; kept up to date in place.
-  PeerBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor, Network& network);
+  AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor, Network& network);
 
   void OnApplied() { peers_.OnApplied(); }
   void Tick();  // about every 100 ms

@@ -14,53 +14,53 @@
 
 namespace quorate::fleet::remote {
 
-class Calls {
+class ForwardedCalls {
  public:
   // With an ok status, `in` has what was asked for.
-  using Callback = std::function<void(const Status& status, Wire& in, ReplicaId from)>;
+  using Callback = std::function<void(const Status& status, WireCodec& in, ReplicaId from)>;
   struct Call {
     MessageType type = MessageType::kBarrier;
     coord::RequestContext context;
     std::string body;
     Callback callback;
-    bool waits = false;   // for a ticket: however long that takes
-    ReplicaId only = {};  // whatever the route is
+    bool is_lock_wait = false;   // for a ticket: however long that takes
+    ReplicaId fixed_node = {};  // whatever the route is
   };
 
-  Calls(SpaceChannel& channel, Route& route, Share& request_quota, Share& watches)
-      : channel_(channel), route_(route), request_quota_(request_quota), watches_(watches) {}
+  ForwardedCalls(SpaceChannel& channel, SpaceRoute& route, QuotaShare& request_quota, QuotaShare& watch_quota)
+      : channel_(channel), route_(route), request_quota_(request_quota), watch_quota_(watch_quota) {}
 
   std::uint64_t Add(Call call);
   // Tells `why`, and returns the node that has the call, if one does.
-  ReplicaId End(std::uint64_t id, const Status& why);
-  void OnMessage(ReplicaId from, MessageType type, std::uint64_t id, Wire& in);
-  void OnRoute();
-  void OnLost(ReplicaId node);
+  ReplicaId Fail(std::uint64_t id, const Status& reason);
+  void OnMessage(ReplicaId from, MessageType type, std::uint64_t id, WireCodec& in);
+  void OnRouteChanged();
+  void OnNodeLost(ReplicaId node);
   void Tick();
-  void Forget();  // all, and nobody is told
-  bool empty() const { return open_.empty(); }
+  void DropAll();  // all, and nobody is told
+  bool empty() const { return pending_.empty(); }
 
  private:
-  struct Open : Call {
-    std::uint64_t due_ns = 0;
-    ReplicaId at = {};  // 0: it waits for a route
-    bool has_effect() const { return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kPiece; }
-    std::uint64_t weight() const { return waits ? 1 : kRequestBytes + body.size(); }
+  struct PendingCall : Call {
+    std::uint64_t deadline_ns = 0;
+    ReplicaId target = {};  // 0: it waits for a route
+    bool has_effect() const { return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kSnapshotChunk; }
+    std::uint64_t cost() const { return is_lock_wait ? 1 : kRequestOverheadBytes + body.size(); }
   };
 
-  Share& ShareOf(const Open& call) const { return call.waits ? watches_ : request_quota_; }
-  std::uint64_t DefaultDue() const;
-  void Send(std::uint64_t id, Open& call);
-  ReplicaId Finish(std::uint64_t id, const Status& status, Wire& in);
-  std::vector<std::uint64_t> Select(const std::function<bool(Open&)>& which);
+  QuotaShare& QuotaFor(const PendingCall& call) const { return call.is_lock_wait ? watch_quota_ : request_quota_; }
+  std::uint64_t DefaultDeadline() const;
+  void Send(std::uint64_t id, PendingCall& call);
+  ReplicaId Finish(std::uint64_t id, const Status& status, WireCodec& in);
+  std::vector<std::uint64_t> Select(const std::function<bool(PendingCall&)>& predicate);
 
   SpaceChannel& channel_;
   ForwardingContext& context_ = channel_.context();
-  Route& route_;
-  Share& request_quota_;
-  Share& watches_;
-  std::map<std::uint64_t, Open> open_;
-  std::uint64_t next_due_ns_ = UINT64_MAX;  // none is due before
+  SpaceRoute& route_;
+  QuotaShare& request_quota_;
+  QuotaShare& watch_quota_;
+  std::map<std::uint64_t, PendingCall> pending_;
+  std::uint64_t next_deadline_ns_ = UINT64_MAX;  // none is due before
 };
 
 }  // namespace quorate::fleet::remote

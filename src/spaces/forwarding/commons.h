@@ -23,24 +23,24 @@ namespace quorate::fleet::remote {
 class ForwardingServer;
 
 inline constexpr std::uint64_t kTickNs = 100'000'000;
-inline constexpr std::uint64_t kRequestBytes = 2048;  // what one weighs besides its own: so their number is bounded too
+inline constexpr std::uint64_t kRequestOverheadBytes = 2048;  // what one weighs besides its own: so their number is bounded too
 
 struct ForwardingContext {
   SpaceContext& space_context;
   ReplicaSet& replicas;
   FairMux::Receiver& receiver;
-  FairMux mux{space_context.router, Channel::kRemote, space_context.node.executor, receiver};
+  FairMux mux{space_context.router, Channel::kForwarding, space_context.node.executor, receiver};
 
-  Pool request_pool{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
+  QuotaPool request_pool{.size = 256 << 20, .guaranteed = 8 * kRequestOverheadBytes};  // by this node's clients; more is refused
   // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
-  Pool proposed{.size = 32 << 20, .least = 2 * kRequestBytes};
-  Pool watches{.size = 1 << 20, .least = 16};  // and waits for tickets
-  std::list<std::shared_ptr<ForwardingServer*>> hungry = {};
-  bool feeds = false;
+  QuotaPool proposal_pool{.size = 32 << 20, .guaranteed = 2 * kRequestOverheadBytes};
+  QuotaPool watch_pool{.size = 1 << 20, .guaranteed = 16};  // and waits for tickets
+  std::list<std::shared_ptr<ForwardingServer*>> quota_waiters = {};
+  bool grant_scheduled = false;
 
   std::atomic<std::uint64_t> last_id = 0;
   std::function<void(GroupId)> on_view = nullptr;
-  std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)> addresses = nullptr;
+  std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)> address_resolver = nullptr;
   std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);
 };
 

@@ -32,17 +32,17 @@ void SpaceChannel::Deliver(ReplicaId node, const Bytes& message) {
 }
 
 void SpaceChannel::Send(ReplicaId node, std::string message) {
-  const bool crowded = (*in_flight_bytes_ += message.size()) >= FairMux::kWindowBytes;
+  const bool congested = (*in_flight_bytes_ += message.size()) >= FairMux::kWindowBytes;
   strand_->RunOnMain([&context = context_, &strand = *strand_, in_flight_bytes = in_flight_bytes_, group = group_, node,
-                   link = LinkOf(node), crowded, message = std::move(message)]() mutable {
+                   link = LinkOf(node), congested, message = std::move(message)]() mutable {
     *in_flight_bytes -= message.size();
     if (context.space_context.router.LinkOf(node) == link) context.mux.Send(node, group, std::move(message));
-    if (strand.offloaded() && (crowded || context.mux.IsCrowded(node, group))) strand.Reclaim();
+    if (strand.offloaded() && (congested || context.mux.IsCongested(node, group))) strand.Reclaim();
   });
 }
 
-bool SpaceChannel::IsCrowded(ReplicaId node) const {
-  return *in_flight_bytes_ >= FairMux::kWindowBytes || (!strand_->offloaded() && context_.mux.IsCrowded(node, group_));
+bool SpaceChannel::IsCongested(ReplicaId node) const {
+  return *in_flight_bytes_ >= FairMux::kWindowBytes || (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
 }
 
 }  // namespace quorate::fleet::remote

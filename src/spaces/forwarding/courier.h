@@ -33,7 +33,7 @@ class SpaceChannel {
   void Deliver(ReplicaId node, const Bytes& message);  // at home: what a lane has brought
 
   bool HasCapacity(ReplicaId node) const { return strand_->offloaded() || context_.mux.HasCapacity(node, group_); }
-  bool IsCrowded(ReplicaId node) const;  // more would only wait
+  bool IsCongested(ReplicaId node) const;  // more would only wait
 
  private:
   void Send(ReplicaId node, std::string message);

@@ -24,24 +24,24 @@ class ForwardingServer {
   explicit ForwardingServer(SpaceChannel& channel) : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
   ~ForwardingServer() { *self_ = nullptr; }
 
-  void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, Wire& in);
-  void OnLost(ReplicaId node);
+  void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in);
+  void OnNodeLost(ReplicaId node);
   void OnDrained();
   void SetReplica(Replica* replica);  // null: it ends
   void OnApplied();
   void Tick();
-  void Mark();  // as Guest's
+  void UpdateWatchProgress();  // as Guest's
 
   Replica* replica() const { return replica_; }
-  bool serves() const { return replica_ != nullptr && replica_->serves(); }
+  bool is_serving() const { return replica_ != nullptr && replica_->is_serving(); }
   coord::ClusterView view() const;  // of a copy that has ended, its last
   bool idle() const;
-  bool hungry() const { return hungry_; }  // proposals wait for room, which is handed out at home
+  bool waiting_for_quota() const { return waiting_for_quota_; }  // proposals wait for room, which is handed out at home
   std::size_t held_count() const;
 
   // For who proposes to the copy without a message. False: it has to wait, here.
   bool TryAcquireQuota(std::uint64_t bytes);
-  void EndTurn(std::uint64_t bytes);
+  void ReleaseQuota(std::uint64_t bytes);
 
  private:
   struct Call {
@@ -49,13 +49,13 @@ class ForwardingServer {
     ReplicaId node;
     LinkId link;
     std::uint64_t id = 0;
-    LogIndex seen = {};
+    LogIndex min_index = {};
     coord::RequestContext context = {};
 
     void Send(std::string message) const;
     void Reply(const Status& status, const std::string& body = {}) const;
-    void Reply(const Result<coord::Answer>& read) const;
-    void NotHere() const { Send(Encode(MessageType::kNotHere, id)); }
+    void Reply(const Result<coord::Answer>& result) const;
+    void ReplyNotHere() const { Send(Encode(MessageType::kNotHere, id)); }
   };
   struct Proposal {
     Call call;
@@ -63,42 +63,42 @@ class ForwardingServer {
     std::uint64_t bytes = 0;
   };
 
-  void OnCall(const Call& call, MessageType type, Wire& in);
+  void OnCall(const Call& call, MessageType type, WireCodec& in);
   // `then` runs while the copy is there.
-  Done Then(const Call& call, std::function<void()> then);
+  Done IfServing(const Call& call, std::function<void()> on_success);
   void CatchUp(const Call& call, bool barrier, Done done);
-  void Propose(const Call& call, Wire& in);
+  void Propose(const Call& call, WireCodec& in);
   bool ProposeNext();
-  void Hunger();
-  void FeedSoon();
-  static void Feed(ForwardingContext& context);
-  void Read(const Call& call, Wire& in);
+  void WaitForProposalQuota();
+  void ScheduleQuotaGrant();
+  static void GrantQuota(ForwardingContext& context);
+  void Read(const Call& call, WireCodec& in);
   void ReadNow(const Call& call, coord::Query query);
-  void Await(const Call& call, coord::AwaitTicket query);
-  void NextPiece(const Call& call, Wire& in);
-  void BroadcastView(const coord::ClusterView& now);
-  void Dismiss();
-  bool HasOthers() const { return subscribers_.size() > subscribers_.count(context_.space_context.self); }
+  void AwaitLockTicket(const Call& call, coord::AwaitTicket query);
+  void SendNextChunk(const Call& call, WireCodec& in);
+  void BroadcastView(const coord::ClusterView& current);
+  void DisconnectSubscribers();
+  bool HasRemoteSubscribers() const { return subscribers_.size() > subscribers_.count(context_.space_context.self); }
   coord::Backend& backend() const { return replica_->host().backend(); }
 
   struct Download {
     std::unique_ptr<coord::SnapshotDownload> file;
-    std::optional<Call> reading;
+    std::optional<Call> pending_call;
   };
 
   SpaceChannel& channel_;
   ForwardingContext& context_ = channel_.context();
   Replica* replica_;
   coord::ClusterView broadcast_view_;
-  Share proposed_{context_.proposed};
-  std::list<Proposal> waiting_;
-  bool hungry_ = false;
+  QuotaShare proposal_quota_{context_.proposal_pool};
+  std::list<Proposal> queued_proposals_;
+  bool waiting_for_quota_ = false;
   std::map<ReplicaId, RemoteSubscriber> subscribers_;
   std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;  // they go on when their node has left
   const std::shared_ptr<ForwardingServer*> self_ = std::make_shared<ForwardingServer*>(this);  // held by what is under way
 };
 
-Status Unreadable();
-Status SnapshotBrokeOff();
+Status MalformedMessageError();
+Status SnapshotInterruptedError();
 
 }  // namespace quorate::fleet::remote

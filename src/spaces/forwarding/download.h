@@ -10,39 +10,39 @@
 
 namespace quorate::fleet::remote {
 
-class Download final : public coord::SnapshotDownload {
+class ForwardedDownload final : public coord::SnapshotDownload {
  public:
-  Download(std::shared_ptr<coord::Backend> of, Route& route, Calls& calls, std::uint64_t id,
+  ForwardedDownload(std::shared_ptr<coord::Backend> backend, SpaceRoute& route, ForwardedCalls& calls, std::uint64_t id,
            coord::SnapshotFormat format)
-      : of_(std::move(of)), route_(route), calls_(calls), id_(id), format_(format) {}
-  ~Download() override {
+      : backend_(std::move(backend)), route_(route), calls_(calls), id_(id), format_(format) {}
+  ~ForwardedDownload() override {
     done_ = nullptr;
-    calls_.End(call_, SnapshotBrokeOff());
-    if (node_) route_.Send(node_, Encode(MessageType::kDrop, id_));
+    calls_.Fail(call_, SnapshotInterruptedError());
+    if (node_) route_.Send(node_, Encode(MessageType::kCancel, id_));
   }
 
   std::uint64_t size_estimate_bytes() const override { return estimate_bytes_; }
   void Next(std::function<void(Result<Piece>)> done) override {
     done_ = std::move(done);
-    auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, Wire& in, ReplicaId from) {
+    auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, WireCodec& in, ReplicaId from) {
       if (!alive.expired()) OnReply(status, in, from);
     };
-    call_ = calls_.Add({MessageType::kPiece, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
+    call_ = calls_.Add({MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
   }
 
  private:
-  void OnReply(const Status& status, Wire& in, ReplicaId from) {
+  void OnReply(const Status& status, WireCodec& in, ReplicaId from) {
     if (from) node_ = from;
     const auto done = std::exchange(done_, nullptr);
     if (!done) return;
     if (!status.ok()) return done(status);
-    Piece piece;
-    in.Get(&estimate_bytes_, &piece.bytes, &piece.last) ? done(std::move(piece)) : done(Unreadable());
+    Piece chunk;
+    in.Get(&estimate_bytes_, &chunk.bytes, &chunk.last) ? done(std::move(chunk)) : done(MalformedMessageError());
   }
 
-  const std::shared_ptr<coord::Backend> of_;
-  Route& route_;
-  Calls& calls_;
+  const std::shared_ptr<coord::Backend> backend_;
+  SpaceRoute& route_;
+  ForwardedCalls& calls_;
   const std::uint64_t id_;
   std::optional<coord::SnapshotFormat> format_;  // until it is opened
   ReplicaId node_;

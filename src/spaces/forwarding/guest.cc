@@ -7,64 +7,64 @@
 
 namespace quorate::fleet::remote {
 
-BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
+StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen_revision,
                       coord::WatchSink* sink) {
-  BegunWatch begun{{}, std::max(seen, replica.host().machine().revision())};
-  if (request.start_revision == 0) request.start_revision = begun.revision + 1;
-  begun.handle = replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
-                                             [&begun](const Result<Revision>& at) { begun.status = at.status(); });
-  return begun;
+  StartedWatch started{{}, std::max(seen_revision, replica.host().machine().revision())};
+  if (request.start_revision == 0) request.start_revision = started.revision + 1;
+  started.handle = replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
+                                             [&started](const Result<Revision>& result) { started.status = result.status(); });
+  return started;
 }
 
 RemoteSubscriber::~RemoteSubscriber() {
-  while (!feeds_.empty()) Drop(feeds_.begin()->first);
-  while (!waits_.empty()) Drop(waits_.begin()->first);
+  while (!streams_.empty()) Cancel(streams_.begin()->first);
+  while (!waits_.empty()) Cancel(waits_.begin()->first);
 }
 
-void RemoteSubscriber::Drop(std::uint64_t id) {
-  if (const auto feed = feeds_.extract(id)) machine().watches().Cancel(feed.mapped().handle);
-  if (const auto wait = waits_.extract(id)) machine().locks().Stop(wait.mapped());
+void RemoteSubscriber::Cancel(std::uint64_t id) {
+  if (const auto stream = streams_.extract(id)) machine().watches().Cancel(stream.mapped().handle);
+  if (const auto wait = waits_.extract(id)) machine().locks().CancelAwait(wait.mapped());
 }
 
 // ---- watches
 
-void RemoteSubscriber::Watch(std::uint64_t id, Wire& in) {
+void RemoteSubscriber::AddWatch(std::uint64_t id, WireCodec& in) {
   coord::RequestContext context;
   coord::WatchRequest request;
-  Revision seen = 0;
-  if (!in.Get(&context, &request, &seen) || request.start_revision < 0 || seen == INT64_MAX) return;
-  const auto [feed, fresh] = feeds_.try_emplace(id, *this);
-  if (!fresh) return;
+  Revision seen_revision = 0;
+  if (!in.Get(&context, &request, &seen_revision) || request.start_revision < 0 || seen_revision == INT64_MAX) return;
+  const auto [stream, inserted] = streams_.try_emplace(id, *this);
+  if (!inserted) return;
   request.id = static_cast<std::int64_t>(id);
-  const BegunWatch begun = BeginWatch(replica_, context, std::move(request), seen, &feed->second);
-  feed->second.handle = begun.handle;
-  if (!begun.status.ok()) feeds_.erase(feed);
-  Send(Encode(MessageType::kBegun, id, begun.status, begun.revision));
+  const StartedWatch started = StartWatch(replica_, context, std::move(request), seen_revision, &stream->second);
+  stream->second.handle = started.handle;
+  if (!started.status.ok()) streams_.erase(stream);
+  Send(Encode(MessageType::kWatchStarted, id, started.status, started.revision));
 }
 
-void RemoteSubscriber::Feed::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
+void RemoteSubscriber::WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
   std::string message = Encode(MessageType::kEvents, static_cast<std::uint64_t>(id), revision, events);
   in_flight_bytes += message.size();
   subscriber.Send(std::move(message));
 }
 
-void RemoteSubscriber::Feed::OnCompacted(std::int64_t id, Revision compact_revision) {
+void RemoteSubscriber::WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
   subscriber.Send(Encode(MessageType::kCompacted, static_cast<std::uint64_t>(id), compact_revision));
-  subscriber.feeds_.erase(static_cast<std::uint64_t>(id));
+  subscriber.streams_.erase(static_cast<std::uint64_t>(id));
 }
 
-bool RemoteSubscriber::Feed::CanTake() const {
+bool RemoteSubscriber::WatchStream::CanTake() const {
   if (in_flight_bytes >= kWatchWindowBytes) return false;
-  if (!subscriber.channel_.IsCrowded(subscriber.node_)) return true;
+  if (!subscriber.channel_.IsCongested(subscriber.node_)) return true;
   subscriber.was_congested_ = true;
   return false;
 }
 
-void RemoteSubscriber::OnWatchAck(std::uint64_t id, Wire& in) {
+void RemoteSubscriber::OnWatchAck(std::uint64_t id, WireCodec& in) {
   std::uint64_t bytes = 0;
-  const auto feed = feeds_.find(id);
-  if (!in.Get(&bytes) || feed == feeds_.end()) return;
-  feed->second.in_flight_bytes -= std::min(bytes, feed->second.in_flight_bytes);
+  const auto stream = streams_.find(id);
+  if (!in.Get(&bytes) || stream == streams_.end()) return;
+  stream->second.in_flight_bytes -= std::min(bytes, stream->second.in_flight_bytes);
   replica_.host().backend().ResumeWatches();
 }
 
@@ -74,37 +74,37 @@ void RemoteSubscriber::OnDrained() {
 
 std::optional<Revision> RemoteSubscriber::Progress(const std::vector<std::uint64_t>& ids) const {
   for (const std::uint64_t id : ids) {
-    const auto feed = feeds_.find(id);
-    if (feed == feeds_.end() || !machine().watches().Synced(feed->second.handle)) return std::nullopt;
+    const auto stream = streams_.find(id);
+    if (stream == streams_.end() || !machine().watches().Synced(stream->second.handle)) return std::nullopt;
   }
   return machine().revision();
 }
 
-void RemoteSubscriber::Mark() {
-  std::vector<std::uint64_t> behind;
-  for (const auto& [id, feed] : feeds_) {
-    if (!machine().watches().Synced(feed.handle)) behind.push_back(id);
+void RemoteSubscriber::UpdateWatchProgress() {
+  std::vector<std::uint64_t> unsynced;
+  for (const auto& [id, stream] : streams_) {
+    if (!machine().watches().Synced(stream.handle)) unsynced.push_back(id);
   }
-  if (behind.size() < feeds_.size()) Send(Encode(MessageType::kReached, kNoId, machine().revision(), behind));
+  if (unsynced.size() < streams_.size()) Send(Encode(MessageType::kWatchProgress, kNoId, machine().revision(), unsynced));
 }
 
 // ---- tickets
 
-bool RemoteSubscriber::Expect(std::uint64_t id, coord::TicketId ticket) {
-  return waits_.try_emplace(id, coord::StopAwaiting{ticket, 0}).second;
+bool RemoteSubscriber::RegisterWait(std::uint64_t id, coord::TicketId ticket) {
+  return waits_.try_emplace(id, coord::CancelAwaitTicket{ticket, 0}).second;
 }
 
-void RemoteSubscriber::Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
+void RemoteSubscriber::AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
                   std::function<void(Result<coord::Answer>)> done) {
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
   query.listener = wait->second.listener = ++channel_.context().last_id;
   replica_.host().backend().Read(
       context, std::move(query),
-      [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> news) {
-        if (!alive.expired() && waits_.erase(id) != 0) done(std::move(news));
+      [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> result) {
+        if (!alive.expired() && waits_.erase(id) != 0) done(std::move(result));
       });
-  if (waits_.contains(id)) Send(Encode(MessageType::kWaits, id));
+  if (waits_.contains(id)) Send(Encode(MessageType::kLockWaitAccepted, id));
 }
 
 }  // namespace quorate::fleet::remote

@@ -18,13 +18,13 @@ namespace quorate::fleet::remote {
 
 inline constexpr std::uint64_t kWatchWindowBytes = 256 << 10;
 
-struct BegunWatch {
+struct StartedWatch {
   Status status;
   Revision revision = 0;
   coord::WatchHandle handle = 0;
 };
 // One that names no start begins behind `seen`, also where the copy has not come so far.
-BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
+StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen_revision,
                       coord::WatchSink* sink);
 
 class RemoteSubscriber {
@@ -34,22 +34,22 @@ class RemoteSubscriber {
   RemoteSubscriber(const RemoteSubscriber&) = delete;
   RemoteSubscriber& operator=(const RemoteSubscriber&) = delete;
 
-  void Watch(std::uint64_t id, Wire& in);
-  void OnWatchAck(std::uint64_t id, Wire& in);
+  void AddWatch(std::uint64_t id, WireCodec& in);
+  void OnWatchAck(std::uint64_t id, WireCodec& in);
   void OnDrained();
   std::optional<Revision> Progress(const std::vector<std::uint64_t>& ids) const;
-  void Mark();  // tells how far the watches are, those without events too
+  void UpdateWatchProgress();  // tells how far the watches are, those without events too
 
   // A wait is expected first, so that it can be dropped while the copy catches up. `done` is not called then.
-  bool Expect(std::uint64_t id, coord::TicketId ticket);  // false: it is already
-  void Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
+  bool RegisterWait(std::uint64_t id, coord::TicketId ticket);  // false: it is already
+  void AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
              std::function<void(Result<coord::Answer>)> done);
-  void Drop(std::uint64_t id);
-  std::size_t held_count() const { return feeds_.size() + waits_.size(); }
+  void Cancel(std::uint64_t id);
+  std::size_t held_count() const { return streams_.size() + waits_.size(); }
 
  private:
-  struct Feed final : coord::WatchSink {
-    explicit Feed(RemoteSubscriber& of) : subscriber(of) {}
+  struct WatchStream final : coord::WatchSink {
+    explicit WatchStream(RemoteSubscriber& owner) : subscriber(owner) {}
     void OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) override;
     void OnCompacted(std::int64_t id, Revision compact_revision) override;
     bool CanTake() const override;
@@ -65,8 +65,8 @@ class RemoteSubscriber {
   SpaceChannel& channel_;
   Replica& replica_;
   const ReplicaId node_;
-  std::map<std::uint64_t, Feed> feeds_;
-  std::map<std::uint64_t, coord::StopAwaiting> waits_;
+  std::map<std::uint64_t, WatchStream> streams_;
+  std::map<std::uint64_t, coord::CancelAwaitTicket> waits_;
   bool was_congested_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

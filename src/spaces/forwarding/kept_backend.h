@@ -24,16 +24,16 @@ class PinningBackend final : public coord::Backend {
 
   void Propose(const Context& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
-    space_->Propose(context, std::move(command), Keeping(std::move(done)));
+    space_->Propose(context, std::move(command), PinUntilCalled(std::move(done)));
   }
   void ReadBarrier(const Context& context, std::function<void(Status)> done) override {
-    space_->ReadBarrier(context, Keeping(std::move(done)));
+    space_->ReadBarrier(context, PinUntilCalled(std::move(done)));
   }
   void Read(const Context& context, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
-    space_->Read(context, std::move(query), Keeping(std::move(done)));
+    space_->Read(context, std::move(query), PinUntilCalled(std::move(done)));
   }
-  void Admit(const Context& context, coord::Right right, std::function<void(Status)> done) override {
-    space_->Admit(context, right, Keeping(std::move(done)));
+  void Admit(const Context& context, coord::Privilege right, std::function<void(Status)> done) override {
+    space_->Admit(context, right, PinUntilCalled(std::move(done)));
   }
   coord::WatchHandle Watch(const Context& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override {
@@ -43,7 +43,7 @@ class PinningBackend final : public coord::Backend {
   void CancelWatch(coord::WatchHandle watch) override { space_->CancelWatch(watch); }
   void AskProgress(std::vector<coord::WatchHandle> watches,
                    std::function<void(std::optional<Revision>)> done) override {
-    space_->AskProgress(std::move(watches), Keeping(std::move(done)));
+    space_->AskProgress(std::move(watches), PinUntilCalled(std::move(done)));
   }
   void ResumeWatches() override {
     if (pin_ != nullptr) space_->ResumeWatches();
@@ -53,7 +53,7 @@ class PinningBackend final : public coord::Backend {
     return space_->cluster();
   }
   void MoveLeader(const Context& context, ReplicaId to, std::function<void(Status)> done) override {
-    space_->MoveLeader(context, to, Keeping(std::move(done)));
+    space_->MoveLeader(context, to, PinUntilCalled(std::move(done)));
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     pin_ = strand_.Pin();
@@ -62,7 +62,7 @@ class PinningBackend final : public coord::Backend {
 
  private:
   template <class Value>
-  std::function<void(Value)> Keeping(std::function<void(Value)> done) const {
+  std::function<void(Value)> PinUntilCalled(std::function<void(Value)> done) const {
     return [pin = strand_.Pin(), done = std::move(done)](Value value) { done(std::move(value)); };
   }
 

@@ -22,39 +22,39 @@ namespace quorate::fleet::remote {
 class FairMux final : private ChannelListener {
  public:
   static constexpr std::uint64_t kWindowBytes = 2 << 20;
-  static constexpr std::uint64_t kPieceBytes = 64 << 10;
+  static constexpr std::uint64_t kChunkBytes = 64 << 10;
 
   class Receiver {
    public:
     virtual ~Receiver() = default;
     virtual void OnMessage(ReplicaId node, GroupId group, const Bytes& message) = 0;
-    virtual void OnLost(ReplicaId node) = 0;  // the link has gone, or is another one
+    virtual void OnNodeLost(ReplicaId node) = 0;  // the link has gone, or is another one
     virtual void OnSilent(ReplicaId) {}
     virtual void OnDrained(GroupId) {}
   };
 
-  FairMux(Router& router, Channel channel, env::Executor& executor, Receiver& receiver);
+  FairMux(PeerRouter& router, Channel channel, env::Executor& executor, Receiver& receiver);
   ~FairMux() override;
 
   void Send(ReplicaId node, GroupId group, std::string message);  // dropped when there is no link
-  std::uint64_t Waiting(ReplicaId node, GroupId group) const;     // bytes
-  bool IsCrowded(ReplicaId node, GroupId group) const {
-    return Waiting(node, group) >= kWindowBytes || !HasCapacity(node, group);
+  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;     // bytes
+  bool IsCongested(ReplicaId node, GroupId group) const {
+    return QueuedBytes(node, group) >= kWindowBytes || !HasCapacity(node, group);
   }
   bool HasCapacity(ReplicaId node, GroupId group) const;  // by its share of what may wait for all
 
  private:
   struct Queue {
-    explicit Queue(Pool& pool) : bytes(pool) {}
-    Share bytes;
+    explicit Queue(QuotaPool& pool) : quota(pool) {}
+    QuotaShare quota;
     std::list<std::string> messages;
-    std::size_t sent = 0;  // of the first
+    std::size_t sent_bytes = 0;  // of the first
   };
   struct Link {
     std::map<GroupId, Queue> queues;  // none is empty
-    GroupId last;                   // whose turn it was
-    std::uint64_t unconfirmed = 0, to_confirm = 0;
-    std::map<GroupId, std::string> arriving;
+    GroupId last_served;                   // whose turn it was
+    std::uint64_t unacked_bytes = 0, bytes_to_ack = 0;
+    std::map<GroupId, std::string> partial_messages;
   };
 
   void OnFrame(ReplicaId node, Bytes body) override;
@@ -62,17 +62,17 @@ class FairMux final : private ChannelListener {
   void OnLinkDown(ReplicaId node) override;
   void OnSilent(ReplicaId node) override { receiver_.OnSilent(node); }
   const Queue* Find(ReplicaId node, GroupId group) const;
-  void FlushSoon();
+  void ScheduleFlush();
   void Flush(ReplicaId node, Link& link);
-  void AddPiece(Link& link, Writer* frame);
+  void AddChunk(Link& link, Writer* frame);
 
-  Router& router_;
+  PeerRouter& router_;
   const Channel channel_;
   env::Executor& executor_;
   Receiver& receiver_;
-  Pool pool_{.size = 512 << 20, .least = kPieceBytes};
+  QuotaPool pool_{.size = 512 << 20, .guaranteed = kChunkBytes};
   std::map<ReplicaId, Link> links_;
-  bool flushes_ = false;
+  bool flush_scheduled_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -23,9 +23,9 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   void OnLinkRefused(ReplicaId) override {}
   void OnFrame(ReplicaId, LinkId, Bytes) override {}
   void OnMessage(ReplicaId, GroupId, const Bytes& message) override { sizes.push_back(message.size()); }
-  void OnLost(ReplicaId) override {}
+  void OnNodeLost(ReplicaId) override {}
 
-  std::size_t Carry() {
+  std::size_t DeliverFrames() {
     executor.RunDue();
     std::size_t bytes = 0;
     for (const Bytes& frame : std::exchange(frames, {})) {
@@ -36,8 +36,8 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   }
 
   env::ManualExecutor executor;
-  Router router{*this, 1};
-  FairMux mux{router, Channel::kRemote, executor, *this};
+  PeerRouter router{*this, 1};
+  FairMux mux{router, Channel::kForwarding, executor, *this};
   std::vector<Bytes> frames;
   std::vector<std::size_t> sizes;
 };
@@ -55,31 +55,31 @@ TEST_F(FairMuxTest, ALargeMessageHoldsUpItsOwnLaneOnly) {
   mux.Send(kPeer, GroupId(7), std::string(kLarge, 'x'));
   mux.Send(kPeer, GroupId(7), "a");
   mux.Send(kPeer, GroupId(8), "bc");
-  while (const std::size_t bytes = Carry()) EXPECT_LE(bytes, FairMux::kWindowBytes + 2 * FairMux::kPieceBytes);
+  while (const std::size_t bytes = DeliverFrames()) EXPECT_LE(bytes, FairMux::kWindowBytes + 2 * FairMux::kChunkBytes);
   EXPECT_EQ(sizes, (std::vector<std::size_t>{2, kLarge, 1}));
 }
 
 TEST_F(FairMuxTest, NothingOfALostLinkReachesTheNext) {
   mux.Send(kPeer, GroupId(7), std::string(2 * FairMux::kWindowBytes, 'x'));
-  Carry();
+  DeliverFrames();
   router.OnLinkUp(kPeer, LinkId(2), {});
   mux.Send(kPeer, GroupId(7), "a");
-  Carry();
+  DeliverFrames();
   EXPECT_EQ(sizes, std::vector<std::size_t>{1});
 }
 
 TEST(RemoteShare, FloodsLeaveRoomForTheNext) {
-  Pool pool{.size = 900};
-  Share first(pool), second(pool);
-  while (first.Has(1)) first.Acquire(1);
-  EXPECT_EQ(first.own(), 450U);
+  QuotaPool pool{.size = 900};
+  QuotaShare first(pool), second(pool);
+  while (first.CanAcquire(1)) first.Acquire(1);
+  EXPECT_EQ(first.used(), 450U);
   for (int round = 0; round < 900; ++round) {
-    first.Give(1);
-    for (Share* share : {&first, &second}) share->Acquire(share->Has(1) ? 1 : 0);
+    first.Release(1);
+    for (QuotaShare* share : {&first, &second}) share->Acquire(share->CanAcquire(1) ? 1 : 0);
   }
-  EXPECT_EQ(first.own(), 300U);
-  EXPECT_EQ(second.own(), 300U);
-  EXPECT_TRUE(Share(pool).Has(1));
+  EXPECT_EQ(first.used(), 300U);
+  EXPECT_EQ(second.used(), 300U);
+  EXPECT_TRUE(QuotaShare(pool).CanAcquire(1));
 }
 
 }  // namespace

@@ -16,16 +16,16 @@
 
 namespace quorate::fleet::remote {
 
-class Route {
+class SpaceRoute {
  public:
-  Route(SpaceChannel& channel, ForwardingServer& server, std::function<void()> changed)
-      : channel_(channel), server_(server), changed_(std::move(changed)) {}
+  SpaceRoute(SpaceChannel& channel, ForwardingServer& server, std::function<void()> on_change)
+      : channel_(channel), server_(server), on_change_(std::move(on_change)) {}
 
   ReplicaId node() const { return node_; }  // 0: there is none now
-  Replica* here() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
+  Replica* local_replica() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
-  bool steady() const { return node_ && !entering_ && !barrier_in_flight_; }
-  LogIndex seen() const;
+  bool steady() const { return node_ && !candidate_ && !barrier_in_flight_; }
+  LogIndex seen_index() const;
   Revision seen_revision() const { return seen_revision_; }
   coord::ClusterView view() const;
   void Send(ReplicaId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
@@ -34,14 +34,14 @@ class Route {
   void Refresh();
   void OnTableChanged();
   void Tick();
-  void See(ReplicaId from, const coord::ClusterView& view);
+  void RecordView(ReplicaId from, const coord::ClusterView& view);
   void OnView(ReplicaId from, const coord::ClusterView& view);
-  void Shun(ReplicaId node);  // for a while: it has refused, or does not answer
+  void Avoid(ReplicaId node);  // for a while: it has refused, or does not answer
   void OnRefused(ReplicaId node);
-  void Leave();
+  void Unsubscribe();
 
  private:
-  ReplicaId Best(const coord::Space* row) const;
+  ReplicaId ChooseNode(const coord::Space* row) const;
   void SwitchTo(ReplicaId node);
   void CheckWhetherDeleted();
 
@@ -49,15 +49,15 @@ class Route {
   ForwardingContext& context_ = channel_.context();
   const GroupId group_ = channel_.group();
   ForwardingServer& server_;
-  const std::function<void()> changed_;
-  ReplicaId node_, entering_;
-  std::set<ReplicaId> shunned_;
-  ReplicaId expected_;       // one of them, until the next tick only
+  const std::function<void()> on_change_;
+  ReplicaId node_, candidate_;
+  std::set<ReplicaId> avoided_;
+  ReplicaId retry_next_tick_;       // one of them, until the next tick only
   coord::ClusterView view_;  // as node_ said last
-  LogIndex seen_;
+  LogIndex seen_index_;
   Revision seen_revision_ = 0;
-  std::uint64_t ticks_ = 0, ticks_entering_ = 0, ticks_leaderless_ = 0;
-  bool table_knows_ = false;  // it has come so far that it names the space if there is one
+  std::uint64_t ticks_ = 0, candidate_ticks_ = 0, leaderless_ticks_ = 0;
+  bool table_is_current_ = false;  // it has come so far that it names the space if there is one
   bool barrier_in_flight_ = false;
   bool deleted_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

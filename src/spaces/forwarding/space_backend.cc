@@ -10,17 +10,17 @@ namespace quorate::fleet::remote {
 namespace {
 
 constexpr std::uint64_t kUnusedTicks = 30;
-constexpr std::uint64_t kMarkTicks = 30;
-constexpr std::uint64_t kDozeTicks = 10;
-static_assert(kMarkTicks % kDozeTicks == 0);
+constexpr std::uint64_t kProgressTicks = 30;
+constexpr std::uint64_t kQuiescedTickInterval = 10;
+static_assert(kProgressTicks % kQuiescedTickInterval == 0);
 
 template <class... Each, class Variant>
-bool IsOneOf(const Variant& one) {
-  return (std::holds_alternative<Each>(one) || ...);
+bool IsOneOf(const Variant& value) {
+  return (std::holds_alternative<Each>(value) || ...);
 }
 
 // Null: it is a space's own matter.
-const char* WhyNotThroughASpace(const coord::CommandBody& body) {
+const char* UnsupportedCommandError(const coord::CommandBody& body) {
   if (IsOneOf<coord::AddMember, coord::RemoveMember, coord::UpdateMember, coord::PromoteMember, coord::ReplaceMember>(
           body)) {
     return "quorate: members are not changed through a space: the fleet places its copies (quorate space update)";
@@ -29,19 +29,19 @@ const char* WhyNotThroughASpace(const coord::CommandBody& body) {
   return "quorate: a space's feature level follows the cluster's: finish the upgrade through the space default";
 }
 
-std::uint64_t WeightOf(const coord::Command& command) {
+std::uint64_t CostOf(const coord::Command& command) {
   const auto* put = std::get_if<coord::PutRequest>(&command.body);
-  return kRequestBytes + (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
+  return kRequestOverheadBytes + (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
 }
 
 // Answers to proposals and reads begin with the size of one that was too large to be made, or with 0.
-std::uint64_t SizeIn(const Status& status, Wire& in) {
+std::uint64_t DecodeOversizeBytes(const Status& status, WireCodec& in) {
   std::uint64_t bytes = 0;
   if (status.ok()) in(bytes);
   return bytes;
 }
 
-Result<coord::CommandOutcome> OutcomeIn(const Status& status, Wire& in, std::size_t kind) {
+Result<coord::CommandOutcome> DecodeOutcomeReply(const Status& status, WireCodec& in, std::size_t kind) {
   RETURN_IF_ERROR(status);
   coord::CommandOutcome outcome;
   outcome.kind = kind;
@@ -49,18 +49,18 @@ Result<coord::CommandOutcome> OutcomeIn(const Status& status, Wire& in, std::siz
   return outcome;
 }
 
-Result<coord::Answer> DecodeAnswerReply(const Status& status, Wire& in, std::size_t query) {
+Result<coord::Answer> DecodeAnswerReply(const Status& status, WireCodec& in, std::size_t query) {
   RETURN_IF_ERROR(status);
   coord::Answer answer = EmptyAnswerFor(query);
-  if (!in.Get(&answer)) return Unreadable();
+  if (!in.Get(&answer)) return MalformedMessageError();
   return answer;
 }
 
-Calls::Call ReadingOf(const coord::RequestContext& context, const coord::Query& query,
+ForwardedCalls::Call MakeReadCall(const coord::RequestContext& context, const coord::Query& query,
                       std::function<void(Result<coord::Answer>)> done) {
   return {MessageType::kRead, context, Encode(false, false, query),
-          [index = query.index(), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
-            in.Require(SizeIn(status, in) == 0);
+          [index = query.index(), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+            in.Require(DecodeOversizeBytes(status, in) == 0);
             done(DecodeAnswerReply(status, in, index));
           }};
 }
@@ -71,70 +71,70 @@ Calls::Call ReadingOf(const coord::RequestContext& context, const coord::Query& 
 
 void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command command,
                            std::function<void(Result<coord::CommandOutcome>)> done) {
-  if (const char* why = WhyNotThroughASpace(command.body)) {
-    return channel_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
+  if (const char* error = UnsupportedCommandError(command.body)) {
+    return channel_.Post([done = std::move(done), error] { done(Status::FailedPrecondition(error)); });
   }
-  if (Replica* replica = route_.here()) {
-    if (const std::uint64_t bytes = WeightOf(command); server_.TryAcquireQuota(bytes)) {
+  if (Replica* replica = route_.local_replica()) {
+    if (const std::uint64_t bytes = CostOf(command); server_.TryAcquireQuota(bytes)) {
       return replica->host().backend().Propose(
           context, std::move(command),
           [this, self = self_, bytes, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
             if (*self == nullptr) return;
-            server_.EndTurn(bytes);
+            server_.ReleaseQuota(bytes);
             RecordFormerReplicaView();
             done(std::move(outcome));
           });
     }
   }
   calls_.Add({MessageType::kPropose, context, Encode(false, command),
-              [kind = command.body.index(), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
-                in.Require(SizeIn(status, in) == 0);
-                done(OutcomeIn(status, in, kind));
+              [kind = command.body.index(), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+                in.Require(DecodeOversizeBytes(status, in) == 0);
+                done(DecodeOutcomeReply(status, in, kind));
               }});
 }
 
 void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                                  std::function<void(ProposedOrNot)> done) {
-  if (Replica* replica = route_.here()) {
-    const Result<std::uint64_t> bytes = edge::Weigh(replica->host().backend(), context, command.body);
+                                  std::function<void(SmallProposeResult)> done) {
+  if (Replica* replica = route_.local_replica()) {
+    const Result<std::uint64_t> bytes = edge::EstimateResponseBytes(replica->host().backend(), context, command.body);
     if (bytes.ok() && *bytes <= edge::kSmallResponseBytes) return Propose(context, std::move(command), std::move(done));
   }
   std::string encoded = Encode(true, command);
   calls_.Add({MessageType::kPropose, std::move(context), std::move(encoded),
-              [body = std::move(command.body), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
-                const std::uint64_t bytes = SizeIn(status, in);
-                if (bytes != 0) return done(edge::NotSmall<coord::CommandBody>{body, bytes});
-                done(OutcomeIn(status, in, body.index()));
+              [body = std::move(command.body), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+                const std::uint64_t bytes = DecodeOversizeBytes(status, in);
+                if (bytes != 0) return done(edge::TooLarge<coord::CommandBody>{body, bytes});
+                done(DecodeOutcomeReply(status, in, body.index()));
               }});
 }
 
 // It has answered what it was asked before the route left it.
 void SpaceBackend::RecordFormerReplicaView() {
-  if (route_.here() == nullptr) route_.See(context_.space_context.self, server_.view());
+  if (route_.local_replica() == nullptr) route_.RecordView(context_.space_context.self, server_.view());
 }
 
 // ---- reads
 
-coord::Backend* SpaceBackend::Readable() const {
-  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? server_.replica() : route_.here();
-  return replica != nullptr && replica->host().machine().applied() >= route_.seen() ? &replica->host().backend() : nullptr;
+coord::Backend* SpaceBackend::UpToDateLocalBackend() const {
+  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? server_.replica() : route_.local_replica();
+  return replica != nullptr && replica->host().machine().applied() >= route_.seen_index() ? &replica->host().backend() : nullptr;
 }
 
 void SpaceBackend::Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done) {
   calls_.Add({type, context, std::move(body),
-              [done = std::move(done)](const Status& status, Wire&, ReplicaId) { done(status); }});
+              [done = std::move(done)](const Status& status, WireCodec&, ReplicaId) { done(status); }});
 }
 
 void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) {
-  Replica* replica = route_.here();
-  if (replica == nullptr || !request_quota_.Has(kRequestBytes)) return Forward(MessageType::kBarrier, context, {}, std::move(done));
-  request_quota_.Acquire(kRequestBytes);
-  replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
+  Replica* replica = route_.local_replica();
+  if (replica == nullptr || !request_quota_.CanAcquire(kRequestOverheadBytes)) return Forward(MessageType::kBarrier, context, {}, std::move(done));
+  request_quota_.Acquire(kRequestOverheadBytes);
+  replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status barrier_status) {
     if (*self == nullptr) return;
-    request_quota_.Give(kRequestBytes);
-    if (!passed.ok() && !server_.serves()) return Forward(MessageType::kBarrier, context, {}, done);
+    request_quota_.Release(kRequestOverheadBytes);
+    if (!barrier_status.ok() && !server_.is_serving()) return Forward(MessageType::kBarrier, context, {}, done);
     RecordFormerReplicaView();
-    done(std::move(passed));
+    done(std::move(barrier_status));
   });
 }
 
@@ -144,77 +144,77 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
     return done(Status::FailedPrecondition("quorate: this concerns the whole fleet: ask through the space default"));
   }
   if (IsOneOf<coord::MembersQuery>(query)) return ListMembers(std::move(done));
-  if (IsOneOf<coord::AwaitTicket>(query)) return Await(context, query, std::move(done));
-  if (const auto* stop = std::get_if<coord::StopAwaiting>(&query)) {
-    Stop(*stop);
+  if (IsOneOf<coord::AwaitTicket>(query)) return AwaitLockTicket(context, query, std::move(done));
+  if (const auto* stop = std::get_if<coord::CancelAwaitTicket>(&query)) {
+    CancelLockWait(*stop);
     return done(coord::Answer{cluster().revision, {}});
   }
-  coord::Backend* here = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : Readable();
-  if (here != nullptr) return ReadHere(*here, context, std::move(query), std::move(done));
-  calls_.Add(ReadingOf(context, query, std::move(done)));
+  coord::Backend* local = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : UpToDateLocalBackend();
+  if (local != nullptr) return ReadLocally(*local, context, std::move(query), std::move(done));
+  calls_.Add(MakeReadCall(context, query, std::move(done)));
 }
 
-void SpaceBackend::ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
+void SpaceBackend::ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
                             std::function<void(Result<coord::Answer>)>&& done) {
-  server_.replica()->NoteRead();
-  here.Read(context, std::move(query), std::move(done));
+  server_.replica()->CountRead();
+  local.Read(context, std::move(query), std::move(done));
 }
 
 void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                               std::function<void(ReadOrNot)> done) {
-  coord::Backend* here = Readable();
-  if (here == nullptr) {
+                               std::function<void(SmallReadResult)> done) {
+  coord::Backend* local = UpToDateLocalBackend();
+  if (local == nullptr) {
     std::string encoded = Encode(!serializable, true, query);
     calls_.Add({MessageType::kRead, std::move(context), std::move(encoded),
-                [query = std::move(query), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
-                  const std::uint64_t bytes = SizeIn(status, in);
-                  if (bytes != 0) return done(edge::NotSmall<coord::Query>{query, bytes});
+                [query = std::move(query), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+                  const std::uint64_t bytes = DecodeOversizeBytes(status, in);
+                  if (bytes != 0) return done(edge::TooLarge<coord::Query>{query, bytes});
                   done(DecodeAnswerReply(status, in, query.index()));
                 }});
   } else if (!serializable) {
     ReadBarrier(context,
-                [this, context, query = std::move(query), done = std::move(done)](const Status& passed) mutable {
-                  if (!passed.ok()) return done(Result<coord::Answer>(passed));
+                [this, context, query = std::move(query), done = std::move(done)](const Status& barrier_status) mutable {
+                  if (!barrier_status.ok()) return done(Result<coord::Answer>(barrier_status));
                   ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
                 });
-  } else if (const std::uint64_t bytes = edge::Scale(query).Weigh(*here, context); bytes > edge::kSmallResponseBytes) {
-    done(edge::NotSmall<coord::Query>{std::move(query), bytes});
+  } else if (const std::uint64_t bytes = edge::ResponseSizeEstimator(query).Estimate(*local, context); bytes > edge::kSmallResponseBytes) {
+    done(edge::TooLarge<coord::Query>{std::move(query), bytes});
   } else {
-    ReadHere(*here, context, std::move(query), std::move(done));
+    ReadLocally(*local, context, std::move(query), std::move(done));
   }
 }
 
-void SpaceBackend::Admit(const coord::RequestContext& context, coord::Right right, Done done) {
-  if (coord::Backend* here = Readable()) return here->Admit(context, right, std::move(done));
+void SpaceBackend::Admit(const coord::RequestContext& context, coord::Privilege right, Done done) {
+  if (coord::Backend* local = UpToDateLocalBackend()) return local->Admit(context, right, std::move(done));
   Forward(MessageType::kAdmit, context, Encode(right), std::move(done));
 }
 
-void SpaceBackend::Await(const coord::RequestContext& context, const coord::Query& query,
+void SpaceBackend::AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
                          std::function<void(Result<coord::Answer>)> done) {
   const auto& wait = std::get<coord::AwaitTicket>(query);
-  const std::pair name(wait.ticket, wait.listener);
-  Calls::Call call = ReadingOf(context, query, [this, self = self_, name, done = std::move(done)](auto news) {
-    waits_.erase(name);
-    done(std::move(news));
+  const std::pair key(wait.ticket, wait.listener);
+  ForwardedCalls::Call call = MakeReadCall(context, query, [this, self = self_, key, done = std::move(done)](auto result) {
+    waits_.erase(key);
+    done(std::move(result));
   });
-  call.waits = true;
-  waits_[name] = calls_.Add(std::move(call));
+  call.is_lock_wait = true;
+  waits_[key] = calls_.Add(std::move(call));
 }
 
-void SpaceBackend::Stop(const coord::StopAwaiting& stop) {
+void SpaceBackend::CancelLockWait(const coord::CancelAwaitTicket& stop) {
   const auto wait = waits_.extract({stop.ticket, stop.listener});
   if (!wait) return;
-  const ReplicaId at =
-      calls_.End(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
-  if (at) route_.Send(at, Encode(MessageType::kDrop, wait.mapped()));
+  const ReplicaId target =
+      calls_.Fail(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
+  if (target) route_.Send(target, Encode(MessageType::kCancel, wait.mapped()));
 }
 
 // All nodes, since each serves the space; clients pass over learners.
 std::vector<coord::MemberInfo> SpaceBackend::Members() const {
-  std::vector<coord::MemberInfo> nodes = context_.space_context.first_group.backend().members();
+  std::vector<coord::MemberInfo> nodes = context_.space_context.system_group.backend().members();
   const coord::Space* row = context_.space_context.table().Find(group_);
   for (coord::MemberInfo& node : nodes) {
-    node.client_urls = row != nullptr && context_.addresses ? context_.addresses(*row, node) : coord::Names();
+    node.client_urls = row != nullptr && context_.address_resolver ? context_.address_resolver(*row, node) : coord::Names();
     node.learner = false;
   }
   return nodes;
@@ -229,8 +229,8 @@ void SpaceBackend::ListMembers(std::function<void(Result<coord::Answer>)> done) 
 }
 
 void SpaceBackend::ResumeWatches() {
-  if (Replica* replica = route_.here()) replica->host().backend().ResumeWatches();
-  watches_.Wake();
+  if (Replica* replica = route_.local_replica()) replica->host().backend().ResumeWatches();
+  watches_.ResumePaused();
 }
 
 void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, Done done) {
@@ -238,13 +238,13 @@ void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
 }
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coord::SnapshotFormat format) {
-  return {std::make_unique<Download>(NewReference(), route_, calls_, ++context_.last_id, format)};
+  return {std::make_unique<ForwardedDownload>(NewReference(), route_, calls_, ++context_.last_id, format)};
 }
 
 // ---- what happens
 
 std::shared_ptr<coord::Backend> SpaceBackend::NewReference() {
-  if (strand().IsWithCaller()) used_at_ = ticks_;
+  if (strand().IsOnCallingThread()) last_used_tick_ = ticks_;
   return {self_, this};
 }
 
@@ -254,63 +254,63 @@ edge::MainThreadHub& SpaceBackend::hub() {
 }
 
 void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
-  Wire in(message);
-  MessageType type = MessageType::kEnter;
+  WireCodec in(message);
+  MessageType type = MessageType::kSubscribe;
   std::uint64_t id = kNoId;
   if (!in.Get(&type, &id)) return;
   if (type < MessageType::kView) return server_.OnMessage(node, type, id, in);
-  if (type >= MessageType::kBegun) {
+  if (type >= MessageType::kWatchStarted) {
     if (node == route_.node()) watches_.OnMessage(type, id, in, message.size());
     return;
   }
   if (type == MessageType::kNotHere) route_.OnRefused(node);
   if (coord::ClusterView view; (type == MessageType::kView || type == MessageType::kReply) && in.Get(&view)) {
-    type == MessageType::kView ? route_.OnView(node, view) : route_.See(node, view);
-    Publish();
+    type == MessageType::kView ? route_.OnView(node, view) : route_.RecordView(node, view);
+    PublishView();
   }
   calls_.OnMessage(node, type, id, in);
 }
 
 void SpaceBackend::OnSilent(ReplicaId node) {
-  route_.Shun(node);
-  calls_.OnLost(node);
+  route_.Avoid(node);
+  calls_.OnNodeLost(node);
 }
 
 // Calls that waited go first, or what is asked by who hears of its watch would overtake them. Those of a deleted space
 // are told last: who is told may cancel watches.
-void SpaceBackend::OnRoute() {
-  if (!route_.deleted()) calls_.OnRoute();
-  watches_.OnRoute();
-  Publish();
-  if (route_.deleted()) calls_.OnRoute();
+void SpaceBackend::OnRouteChanged() {
+  if (!route_.deleted()) calls_.OnRouteChanged();
+  watches_.OnRouteChanged();
+  PublishView();
+  if (route_.deleted()) calls_.OnRouteChanged();
 }
 
-void SpaceBackend::Publish() {
+void SpaceBackend::PublishView() {
   if (hub_) hub_->Publish();
   if (!strand().offloaded() && context_.on_view) context_.on_view(group_);
 }
 
 void SpaceBackend::OnReplicaStopping() {
   server_.SetReplica(nullptr);
-  route_.Shun(context_.space_context.self);
+  route_.Avoid(context_.space_context.self);
 }
 
 void SpaceBackend::OnApplied() {
   if (server_.replica() == nullptr) return;
   server_.OnApplied();
-  if (server_.replica()->host().machine().compact_revision() != marked_compaction_) Mark();
-  Publish();
+  if (server_.replica()->host().machine().compact_revision() != progress_compact_revision_) UpdateWatchProgress();
+  PublishView();
 }
 
-void SpaceBackend::Mark() {
-  marked_compaction_ = server_.replica()->host().machine().compact_revision();
-  server_.Mark();
-  watches_.Mark();
+void SpaceBackend::UpdateWatchProgress() {
+  progress_compact_revision_ = server_.replica()->host().machine().compact_revision();
+  server_.UpdateWatchProgress();
+  watches_.UpdateWatchProgress();
 }
 
-bool SpaceBackend::Dozes() {
-  const Replica* replica = route_.here();
-  if ((ticks_ + 1) % kDozeTicks == 0 || replica == nullptr || replica->stirred() || !calls_.empty() || !server_.idle())
+bool SpaceBackend::TrySkipTick() {
+  const Replica* replica = route_.local_replica();
+  if ((ticks_ + 1) % kQuiescedTickInterval == 0 || replica == nullptr || replica->active() || !calls_.empty() || !server_.idle())
     return false;
   ++ticks_;
   return true;
@@ -320,14 +320,14 @@ bool SpaceBackend::Tick() {
   route_.Tick();
   server_.Tick();
   calls_.Tick();
-  watches_.Wake();  // a sink that was full by what others on its connection hold is not told when they have let go
-  if (++ticks_ % kMarkTicks == 0 && server_.replica() != nullptr) {
+  watches_.ResumePaused();  // a sink that was full by what others on its connection hold is not told when they have let go
+  if (++ticks_ % kProgressTicks == 0 && server_.replica() != nullptr) {
     const Revision revision = server_.replica()->host().machine().revision();
-    if (std::exchange(marked_, revision) != revision) Mark();
+    if (std::exchange(progress_revision_, revision) != revision) UpdateWatchProgress();
   }
-  Publish();
-  if (self_.use_count() > 1 || !calls_.empty() || !watches_.empty() || !server_.idle()) used_at_ = ticks_;
-  return ticks_ < used_at_ + kUnusedTicks;
+  PublishView();
+  if (self_.use_count() > 1 || !calls_.empty() || !watches_.empty() || !server_.idle()) last_used_tick_ = ticks_;
+  return ticks_ < last_used_tick_ + kUnusedTicks;
 }
 
 }  // namespace quorate::fleet::remote

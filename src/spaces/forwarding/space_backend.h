@@ -28,7 +28,7 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   void ReadBarrier(const coord::RequestContext& context, Done done) override;
   void Read(const coord::RequestContext& context, coord::Query query,
             std::function<void(Result<coord::Answer>)> done) override;
-  void Admit(const coord::RequestContext& context, coord::Right right, Done done) override;
+  void Admit(const coord::RequestContext& context, coord::Privilege right, Done done) override;
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override {
     return watches_.Add(context, std::move(request), sink, std::move(created));
@@ -44,9 +44,9 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   // Why it could not be opened is told by the download's first piece.
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
   void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                   std::function<void(ReadOrNot)> done) override;
+                   std::function<void(SmallReadResult)> done) override;
   void ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                      std::function<void(ProposedOrNot)> done) override;
+                      std::function<void(SmallProposeResult)> done) override;
 
   // ---- from the home thread, lent or not
   std::shared_ptr<coord::Backend> NewReference();
@@ -58,40 +58,40 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   void OnSilent(ReplicaId node);
   void OnApplied();
   void OnReplicaStopping();
-  bool Dozes();  // through this tick: its copy here sleeps, and nothing is under way
+  bool TrySkipTick();  // through this tick: its copy here sleeps, and nothing is under way
   bool Tick();   // false: nobody has used it for a while
   ForwardingServer& server() { return server_; }
-  Route& route() { return route_; }
-  Calls& calls() { return calls_; }
+  SpaceRoute& route() { return route_; }
+  ForwardedCalls& calls() { return calls_; }
 
  private:
-  coord::Backend* Readable() const;  // the copy here, unless it is behind
-  void ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
+  coord::Backend* UpToDateLocalBackend() const;  // the copy here, unless it is behind
+  void ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
                 std::function<void(Result<coord::Answer>)>&& done);
   void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);
-  void Await(const coord::RequestContext& context, const coord::Query& query,
+  void AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
              std::function<void(Result<coord::Answer>)> done);
-  void Stop(const coord::StopAwaiting& stop);
+  void CancelLockWait(const coord::CancelAwaitTicket& stop);
   std::vector<coord::MemberInfo> Members() const;
   void ListMembers(std::function<void(Result<coord::Answer>)> done);
   void RecordFormerReplicaView();
-  void OnRoute();
-  void Publish();
-  void Mark();
+  void OnRouteChanged();
+  void PublishView();
+  void UpdateWatchProgress();
 
   ForwardingContext& context_;
   const GroupId group_;
-  Share request_quota_{context_.request_pool};
-  Share watching_{context_.watches};
+  QuotaShare request_quota_{context_.request_pool};
+  QuotaShare watch_quota_{context_.watch_pool};
   SpaceChannel channel_{context_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
   ForwardingServer server_{channel_};
-  Route route_{channel_, server_, [this] { OnRoute(); }};
-  Calls calls_{channel_, route_, request_quota_, watching_};
-  Watches watches_{context_, route_, calls_, watching_};
+  SpaceRoute route_{channel_, server_, [this] { OnRouteChanged(); }};
+  ForwardedCalls calls_{channel_, route_, request_quota_, watch_quota_};
+  SpaceWatches watches_{context_, route_, calls_, watch_quota_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
   std::optional<edge::MainThreadHub> hub_;
-  Revision marked_ = 0, marked_compaction_ = 0;
-  std::uint64_t ticks_ = 0, used_at_ = 0;
+  Revision progress_revision_ = 0, progress_compact_revision_ = 0;
+  std::uint64_t ticks_ = 0, last_used_tick_ = 0;
   const std::shared_ptr<SpaceBackend*> self_ = std::make_shared<SpaceBackend*>(this);  // held by all who use it
 };
 

@@ -18,22 +18,22 @@
 
 namespace quorate::fleet::remote {
 
-class Watches {
+class SpaceWatches {
  public:
-  Watches(ForwardingContext& context, Route& route, Calls& calls, Share& share)
-      : context_(context), route_(route), calls_(calls), share_(share) {}
-  ~Watches();
+  SpaceWatches(ForwardingContext& context, SpaceRoute& route, ForwardedCalls& calls, QuotaShare& quota)
+      : context_(context), route_(route), calls_(calls), quota_(quota) {}
+  ~SpaceWatches();
 
   // As coord::Backend's. Without a route a new watch waits for one; in a deleted space it hears nothing more.
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
   void RequestProgress(const std::vector<coord::WatchHandle>& handles, std::function<void(std::optional<Revision>)> done);
-  void Wake();  // those that rest, if they can take
+  void ResumePaused();  // those that rest, if they can take
 
-  void OnRoute();
-  void OnMessage(MessageType type, std::uint64_t id, Wire& in, std::size_t bytes);  // from the route's node
-  void Mark();                                                             // by the copy here
+  void OnRouteChanged();
+  void OnMessage(MessageType type, std::uint64_t id, WireCodec& in, std::size_t bytes);  // from the route's node
+  void UpdateWatchProgress();                                                             // by the copy here
   bool empty() const { return watches_.empty(); }
 
  private:
@@ -45,31 +45,31 @@ class Watches {
     void OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) override;
     void OnCompacted(std::int64_t id, Revision compact_revision) override;
     bool CanTake() const override { return sink->CanTake(); }
-    void Reach(Revision revision);
+    void AdvancePast(Revision revision);
 
-    Watches* all = nullptr;
+    SpaceWatches* owner = nullptr;
     coord::WatchHandle handle = 0;
     coord::WatchRequest request;
     coord::WatchSink* sink = nullptr;
     std::unique_ptr<Creation> creation;  // until a copy has let it begin
-    std::uint64_t at = 0;                // its handle at the hub here, or its id at another node; 0: nowhere
+    std::uint64_t upstream_id = 0;                // its handle at the hub here, or its id at another node; 0: nowhere
     std::uint64_t unacked_bytes = 0;       // that the other node was not told of
-    bool begun = false;                  // there
+    bool started = false;                  // there
   };
 
-  void Begin(Watch& watch);
-  void OnBegun(Watch& watch, const Status& status, Revision revision);
-  void OnEvents(Watch& watch, Wire& in, std::size_t bytes);
-  void Withdraw(Watch& watch);
+  void StartUpstream(Watch& watch);
+  void OnStarted(Watch& watch, const Status& status, Revision revision);
+  void OnEvents(Watch& watch, WireCodec& in, std::size_t bytes);
+  void StopUpstream(Watch& watch);
 
   ForwardingContext& context_;
-  Route& route_;
-  Calls& calls_;
-  Share& share_;
-  Replica* here_ = nullptr;  // whose hub has them
+  SpaceRoute& route_;
+  ForwardedCalls& calls_;
+  QuotaShare& quota_;
+  Replica* local_replica_ = nullptr;  // whose hub has them
   std::map<coord::WatchHandle, Watch> watches_;
-  std::map<std::uint64_t, Watch*> away_;  // by id
-  std::set<coord::WatchHandle> resting_;
+  std::map<std::uint64_t, Watch*> remote_watches_;  // by id
+  std::set<coord::WatchHandle> paused_;
 };
 
 }  // namespace quorate::fleet::remote

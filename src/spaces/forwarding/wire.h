@@ -21,11 +21,11 @@ namespace quorate::fleet::remote {
 // A message is this, an id that its asker has chosen, and what is named here.
 enum class MessageType : std::uint8_t {
   // ---- to a desk
-  kEnter = 1,
-  kLeave = 2,
+  kSubscribe = 1,
+  kUnsubscribe = 2,
   kWatch = 3,  // RequestContext, WatchRequest, the newest revision that the asker has seen
   kWatchAck = 4,  // bytes of a watch's events
-  kDrop = 5,   // a watch, a wait for a ticket, or a download
+  kCancel = 5,   // a watch, a wait for a ticket, or a download
   // Calls. Each begins with the index that the copy must have applied, the time that is left, and a RequestContext.
   kPropose = 16,     // only if its answer is small, Command
   kRead = 17,        // behind a barrier, only if small, Query
@@ -33,28 +33,28 @@ enum class MessageType : std::uint8_t {
   kAdmit = 19,       // Right
   kMoveLeader = 20,  // node
   kProgress = 21,    // watches
-  kPiece = 22,       // download, its format if it is to be opened
+  kSnapshotChunk = 22,       // download, its format if it is to be opened
   // ---- from a desk
   kView = 64,       // ClusterView
   kNotHere = 65,    // the asker is no guest; the call, if one is named, was not begun
   kReply = 66,     // ClusterView, Status, and if that is ok what was asked for
-  kWaits = 67,      // for its ticket, and may
-  kBegun = 68,      // Status, revision
+  kLockWaitAccepted = 67,      // for its ticket, and may
+  kWatchStarted = 68,      // Status, revision
   kEvents = 69,     // revision, events
   kCompacted = 70,  // revision
-  kReached = 71,    // revision, the watches that have not
+  kWatchProgress = 71,    // revision, the watches that have not
 };
 
 inline constexpr std::uint64_t kNoId = 0;
 
-class Wire {
+class WireCodec {
  public:
-  Wire() = default;
-  explicit Wire(const Bytes& message) : in_(message) {}  // which outlives it
+  WireCodec() = default;
+  explicit WireCodec(const Bytes& message) : in_(message) {}  // which outlives it
 
   template <class... Field>
   void operator()(Field&... fields) {
-    (Pass(*this, fields), ...);
+    (Serialize(*this, fields), ...);
   }
   template <class... Field>
   bool Get(Field*... fields) {
@@ -62,10 +62,10 @@ class Wire {
     return ok();
   }
 
-  bool reads() const { return in_.has_value(); }
-  bool ok() const { return !reads() || in_->ok(); }
+  bool decoding() const { return in_.has_value(); }
+  bool ok() const { return !decoding() || in_->ok(); }
   void Require(bool condition) {
-    if (reads() && !condition) in_->Fail();
+    if (decoding() && !condition) in_->Fail();
   }
   coord::BodyReader* in() { return &*in_; }
   Writer* out() { return &out_; }
@@ -79,46 +79,46 @@ class Wire {
 
 template <class... Field>
 std::string Encode(const Field&... fields) {
-  Wire wire;
+  WireCodec wire;
   wire(const_cast<Field&>(fields)...);  // writing changes none
   return std::move(*wire.out()).Take();
 }
 
 template <class Field>
   requires(std::is_scalar_v<Field> || std::is_same_v<Field, std::string>)
-void Pass(Wire& wire, Field& field) {
-  wire.reads() ? coord::DecodeField(wire.in(), &field) : coord::EncodeField(field, wire.out());
+void Serialize(WireCodec& wire, Field& field) {
+  wire.decoding() ? coord::DecodeField(wire.in(), &field) : coord::EncodeField(field, wire.out());
 }
 template <class Tag>
-void Pass(Wire& wire, Id<Tag>& id) {
+void Serialize(WireCodec& wire, Id<Tag>& id) {
   wire(id.value);
 }
 template <class Field>
-void Pass(Wire& wire, std::optional<Field>& field) {
-  bool there = field.has_value();
-  wire(there);
-  if (there) wire(field ? *field : field.emplace());
+void Serialize(WireCodec& wire, std::optional<Field>& field) {
+  bool has_value = field.has_value();
+  wire(has_value);
+  if (has_value) wire(field ? *field : field.emplace());
 }
 // Grows one by one, so that a false count costs no more memory than the bytes that back it.
 template <class Field>
-void Pass(Wire& wire, std::vector<Field>& fields) {
+void Serialize(WireCodec& wire, std::vector<Field>& fields) {
   std::uint64_t count = fields.size();
   wire(count);
-  for (std::uint64_t i = 0; i < count && wire.ok(); ++i) wire(wire.reads() ? fields.emplace_back() : fields[i]);
+  for (std::uint64_t i = 0; i < count && wire.ok(); ++i) wire(wire.decoding() ? fields.emplace_back() : fields[i]);
 }
 
-void Pass(Wire& wire, Bytes& bytes);
-void Pass(Wire& wire, Status& status);
-void Pass(Wire& wire, coord::RequestContext& context);  // but for its deadline, which is of one node's clock
-void Pass(Wire& wire, coord::ClusterView& view);        // but for who has it
-void Pass(Wire& wire, coord::Command& command);
-void Pass(Wire& wire, coord::CommandOutcome& outcome);  // REQUIRES its kind, also when it is read
-void Pass(Wire& wire, coord::Query& query);
-void Pass(Wire& wire, coord::Answer& answer);  // into a BlankAnswer
-void Pass(Wire& wire, coord::WatchRequest& request);
-void Pass(Wire& wire, coord::WatchEvent& event);
+void Serialize(WireCodec& wire, Bytes& bytes);
+void Serialize(WireCodec& wire, Status& status);
+void Serialize(WireCodec& wire, coord::RequestContext& context);  // but for its deadline, which is of one node's clock
+void Serialize(WireCodec& wire, coord::ClusterView& view);        // but for who has it
+void Serialize(WireCodec& wire, coord::Command& command);
+void Serialize(WireCodec& wire, coord::CommandOutcome& outcome);  // REQUIRES its kind, also when it is read
+void Serialize(WireCodec& wire, coord::Query& query);
+void Serialize(WireCodec& wire, coord::Answer& answer);  // into a BlankAnswer
+void Serialize(WireCodec& wire, coord::WatchRequest& request);
+void Serialize(WireCodec& wire, coord::WatchEvent& event);
 
 // With the type of body that the query of this index is answered with.
-coord::Answer EmptyAnswerFor(std::size_t query);
+coord::Answer EmptyAnswerFor(std::size_t query_index);
 
 }  // namespace quorate::fleet::remote

@@ -11,19 +11,19 @@ namespace {
 // It is written so and read so; no beginning of it is taken for the whole, and no changed byte does harm.
 template <class Value>
 void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank = {}) {
-  const auto again = [&blank](const std::string& bytes) {
+  const auto round_trip = [&blank](const std::string& bytes) {
     const Bytes message(bytes);
-    Value read = blank;
-    return Wire(message).Get(&read) ? Hex(Encode(read)) : "refused";
+    Value decoded = blank;
+    return WireCodec(message).Get(&decoded) ? Hex(Encode(decoded)) : "refused";
   };
   const std::string bytes = Encode(value);
   EXPECT_EQ(Hex(bytes), hex);
-  EXPECT_EQ(again(bytes), hex);
-  for (std::size_t at = 0; at < bytes.size(); ++at) {
-    EXPECT_EQ(again(bytes.substr(0, at)), "refused");
-    for (int other = 0; other < 256; ++other) {
-      const std::string reencoded = again(std::string(bytes).replace(at, 1, 1, static_cast<char>(other)));
-      EXPECT_TRUE(reencoded == "refused" || again(Unhex(reencoded)) == reencoded) << reencoded;
+  EXPECT_EQ(round_trip(bytes), hex);
+  for (std::size_t offset = 0; offset < bytes.size(); ++offset) {
+    EXPECT_EQ(round_trip(bytes.substr(0, offset)), "refused");
+    for (int byte = 0; byte < 256; ++byte) {
+      const std::string reencoded = round_trip(std::string(bytes).replace(offset, 1, 1, static_cast<char>(byte)));
+      EXPECT_TRUE(reencoded == "refused" || round_trip(Unhex(reencoded)) == reencoded) << reencoded;
     }
   }
 }
@@ -60,13 +60,13 @@ TEST(RemoteWire, RefusesWhatNoBackendCouldTake) {
   for (coord::Query query :
        {coord::Query(coord::TxnQuery{{{}, {coord::PutRequest()}, {}}}), coord::Query(coord::NodeCall())}) {
     const Bytes message(Encode(query));
-    EXPECT_FALSE(Wire(message).Get(&query));
+    EXPECT_FALSE(WireCodec(message).Get(&query));
   }
   std::string nested = "00";
   for (int depth = 0; depth < 100'000; ++depth) nested += "010103";
   const Bytes message(Unhex(nested + "0000"));
   coord::Answer answer = EmptyAnswerFor(coord::Query(coord::TxnQuery()).index());
-  EXPECT_FALSE(Wire(message).Get(&answer));
+  EXPECT_FALSE(WireCodec(message).Get(&answer));
 }
 
 }  // namespace

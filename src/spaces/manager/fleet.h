@@ -20,19 +20,19 @@ class SpaceManager {
  public:
   // Then copies().Open(), then site().router.Start().
   SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
-        host::GroupHost& first_group)
+        host::GroupHost& system_group)
       : context_{options,
               options.host.self.id,
               node,
               store,
               random,
-              first_group,
-              Router(node.transport, BeatsOfSilence(options.host.group))} {}
+              system_group,
+              PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
 
   void OnApplied() { replicas_.SyncWithTable(); }  // of group 1, and when its tables are of the present
   // With group 1's chores.
   void Tick() {
-    if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.Beat();
+    if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.TickHeartbeats();
     replicas_.SyncWithTable();
     repairer_.Tick();
     budget_.Tick();
@@ -42,20 +42,20 @@ class SpaceManager {
   ReplicaSet& replicas() { return replicas_; }
   ReplicaRepairer& repairer() { return repairer_; }
   StatusCollector& status_collector() { return status_collector_; }
-  Admin& admin() { return admin_; }
+  SpaceAdmin& admin() { return admin_; }
 
  private:
-  static std::uint64_t BeatsOfSilence(const replica::GroupOptions& group) {
-    constexpr std::uint64_t kBeatNs = 100'000'000;
-    return 2 + group.core.election_ticks * group.tick_ns / kBeatNs;
+  static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
+    constexpr std::uint64_t kHeartbeatNs = 100'000'000;
+    return 2 + group.core.election_ticks * group.tick_ns / kHeartbeatNs;
   }
 
   SpaceContext context_;
   ReplicaSet replicas_{context_};
-  Budget budget_{context_, replicas_};
+  ResourceBudget budget_{context_, replicas_};
   ReplicaRepairer repairer_{context_};
   StatusCollector status_collector_{context_, replicas_};
-  Admin admin_{context_, repairer_, status_collector_};
+  SpaceAdmin admin_{context_, repairer_, status_collector_};
 };
 
 }  // namespace quorate::fleet

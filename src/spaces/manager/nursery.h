@@ -29,7 +29,7 @@ class SpaceRestorer {
   // `asked` as for Admin::Create.
   void Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done);
   // The next bytes of the file, one call at a time. After a failure, or half a minute without any, nothing is left.
-  void Add(GroupId group, std::string_view bytes, Done done);
+  void AddChunk(GroupId group, std::string_view bytes, Done done);
   void Tick();
 
  private:
@@ -37,17 +37,17 @@ class SpaceRestorer {
 
   Result<coord::Space> PrepareRestore(coord::Space requested, bool replace);
   Status ParseChunk(Restore& restore, std::string_view bytes) const;
-  void OnAdded(GroupId group, const Status& status);
-  void OnWhole(GroupId group, const Status& status);
-  void GiveUp(GroupId group, const Status& why);
-  Done Then(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&));
-  void LetServe(coord::Space space, bool old_is_led);
+  void OnStepDone(GroupId group, const Status& status);
+  void OnSnapshotInstalled(GroupId group, const Status& status);
+  void Abort(GroupId group, const Status& reason);
+  Done PostStep(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&));
+  void StartServing(coord::Space space, bool old_has_leader);
 
   SpaceManager& manager_;
   SpaceContext& context_;
   std::map<GroupId, std::shared_ptr<Restore>> restores_;
-  std::uint64_t settled_at_ = 0;  // the table's changes() when it had no planted space
-  std::size_t awaited_ = 0;
+  std::uint64_t idle_at_changes_ = 0;  // the table's changes() when it had no planted space
+  std::size_t pending_operations_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -19,43 +19,43 @@ namespace quorate::fleet::remote {
 
 class SpaceScheduler {
  public:
-  SpaceScheduler(ForwardingContext& context, std::function<SpaceBackend&(GroupId)> open) : context_(context), open_(std::move(open)) {}
+  SpaceScheduler(ForwardingContext& context, std::function<SpaceBackend&(GroupId)> open_backend) : context_(context), open_backend_(std::move(open_backend)) {}
 
-  void UseReactors(std::vector<env::Executor*> reactors);  // in the place of the former ones
-  bool lends() const { return !reactors_.empty(); }
-  void Notice(Replica& replica);  // it may be busy
+  void SetWorkers(std::vector<env::Executor*> reactors);  // in the place of the former ones
+  bool has_workers() const { return !reactors_.empty(); }
+  void Track(Replica& replica);  // it may be busy
   void Tick();
   void ReclaimAll();
   bool idle() const { return states_.empty(); }
   OffloadCounts counts() const;
 
  private:
-  struct Rate {
-    std::uint64_t Measure(std::uint64_t requests);  // each tick; a second, lately
-    std::uint64_t seen = 0, sum = 0;
+  struct RateMeter {
+    std::uint64_t Update(std::uint64_t requests);  // each tick; a second, lately
+    std::uint64_t last_count = 0, sum = 0;
   };
   struct SpaceState {
     SpaceAssignment assignment = {};
-    Rate rate;
-    bool noticed = true;
+    RateMeter rate;
+    bool recently_active = true;
     SpaceBackend* space = nullptr;  // while it is busy
     std::shared_ptr<coord::Backend> backend_ref = nullptr;
     std::size_t offloaded_to = 0;  // as far as this knows: anybody may recall it
-    std::uint64_t rest_ticks = 0;
-    bool visited = false;  // and not back yet
+    std::uint64_t cooldown_ticks = 0;
+    bool tick_in_flight = false;  // and not back yet
   };
 
-  void Measure(GroupId group, SpaceState& state);
+  void MeasureLoad(GroupId group, SpaceState& state);
   void ApplyAssignment(GroupId group, SpaceState& state);
-  void OnReturned(GroupId group, SpaceState& state);
-  void Visit(GroupId group, SpaceState& state);
+  void OnReclaimed(GroupId group, SpaceState& state);
+  void TickOnWorker(GroupId group, SpaceState& state);
   bool IsSteady(SpaceBackend& space) const;
 
   ForwardingContext& context_;
-  const std::function<SpaceBackend&(GroupId)> open_;
+  const std::function<SpaceBackend&(GroupId)> open_backend_;
   std::vector<env::Executor*> reactors_;
   std::map<GroupId, SpaceState> states_;
-  Rate first_group_;
+  RateMeter system_group_rate_;
   std::uint64_t ticks_ = 0, offload_count_ = 0;
 };
 

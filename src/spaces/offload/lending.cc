@@ -6,32 +6,32 @@
 namespace quorate::fleet {
 namespace {
 
-constexpr std::uint64_t kUnevenParts = 5;  // reactors that differ by less than one in so many are even
+constexpr std::uint64_t kImbalanceDivisor = 5;  // reactors that differ by less than one in so many are even
 
 // By reactor; home's place is not used.
-std::vector<std::uint64_t> LoadsOf(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors) {
+std::vector<std::uint64_t> LoadPerReactor(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors) {
   std::vector<std::uint64_t> loads(reactors + 1);
   for (const SpaceAssignment* assignment : assignments) loads[assignment->reactor] += assignment->load;
   return loads;
 }
 
-std::size_t Calmest(const std::vector<std::uint64_t>& loads) {
+std::size_t LeastLoaded(const std::vector<std::uint64_t>& loads) {
   return static_cast<std::size_t>(std::min_element(loads.begin() + 1, loads.end()) - loads.begin());
 }
 
 bool ShouldOffload(const SpaceAssignment& assignment, std::uint64_t total, const OffloadOptions& options) {
   const std::uint64_t slack = assignment.reactor == 0 ? 1 : 2;
-  return slack * total >= options.node_load && slack * assignment.load >= options.space_load &&
-         200 * assignment.load <= (slack + 1) * options.share_percent * total;
+  return slack * total >= options.node_load_min && slack * assignment.load >= options.space_load_min &&
+         200 * assignment.load <= (slack + 1) * options.share_percent_max * total;
 }
 
 }  // namespace
 
-void Place(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
+void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
            const OffloadOptions& options) {
   std::uint64_t total = other_load;
   for (const SpaceAssignment* assignment : assignments) total += assignment->load;
-  std::vector<SpaceAssignment*> fresh;
+  std::vector<SpaceAssignment*> unassigned;
   std::uint64_t offloaded_load = 0;
   for (SpaceAssignment* assignment : assignments) {
     if (reactors == 0 || !ShouldOffload(*assignment, total, options)) {
@@ -39,31 +39,31 @@ void Place(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other
       continue;
     }
     offloaded_load += assignment->load;
-    if (assignment->reactor == 0) fresh.push_back(assignment);
+    if (assignment->reactor == 0) unassigned.push_back(assignment);
   }
-  std::vector<std::uint64_t> loads = LoadsOf(assignments, reactors);
-  std::ranges::stable_sort(fresh, std::greater(), &SpaceAssignment::load);
-  for (SpaceAssignment* assignment : fresh) {
-    const std::size_t near = assignment->client_reactor;
-    const bool fits = near != 0 && near <= reactors && loads[near] + assignment->load / 2 <= offloaded_load / reactors;
-    assignment->reactor = fits ? near : Calmest(loads);
+  std::vector<std::uint64_t> loads = LoadPerReactor(assignments, reactors);
+  std::ranges::stable_sort(unassigned, std::greater(), &SpaceAssignment::load);
+  for (SpaceAssignment* assignment : unassigned) {
+    const std::size_t preferred = assignment->client_reactor;
+    const bool fits = preferred != 0 && preferred <= reactors && loads[preferred] + assignment->load / 2 <= offloaded_load / reactors;
+    assignment->reactor = fits ? preferred : LeastLoaded(loads);
     loads[assignment->reactor] += assignment->load;
   }
 }
 
-void Even(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options) {
+void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options) {
   if (reactors == 0) return;
-  const std::vector<std::uint64_t> loads = LoadsOf(assignments, reactors);
+  const std::vector<std::uint64_t> loads = LoadPerReactor(assignments, reactors);
   const auto busiest = static_cast<std::size_t>(std::max_element(loads.begin() + 1, loads.end()) - loads.begin());
-  const std::size_t calmest = Calmest(loads);
-  const std::uint64_t gap = loads[busiest] - loads[calmest];
-  if (gap * kUnevenParts <= std::max(loads[busiest], options.node_load)) return;
+  const std::size_t least_loaded = LeastLoaded(loads);
+  const std::uint64_t gap = loads[busiest] - loads[least_loaded];
+  if (gap * kImbalanceDivisor <= std::max(loads[busiest], options.node_load_min)) return;
   SpaceAssignment* best = nullptr;
   for (SpaceAssignment* assignment : assignments) {
     if (assignment->reactor != busiest || 3 * assignment->load > 2 * gap) continue;  // or it would soon be sent back
     if (best == nullptr || assignment->load > best->load) best = assignment;
   }
-  if (best != nullptr) best->reactor = calmest;
+  if (best != nullptr) best->reactor = least_loaded;
 }
 
 }  // namespace quorate::fleet

@@ -13,7 +13,7 @@
 namespace quorate::fleet {
 
 struct OffloadCounts {
-  std::vector<std::size_t> on_reactors;  // now
+  std::vector<std::size_t> spaces_per_reactor;  // now
   std::uint64_t offloads = 0;               // since the start
 };
 
@@ -24,9 +24,9 @@ struct SpaceAssignment {
 };
 
 // Sets each claim's reactor. `other_load` is home's besides.
-void Place(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
+void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
            const OffloadOptions& options);
 // Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
-void Even(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options);
+void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options);
 
 }  // namespace quorate::fleet

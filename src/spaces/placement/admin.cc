@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kLabelMax = 63;
 constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kDefaultReplicas = 3;
-constexpr std::uint64_t kLevelTurnNs = 200'000'000;
+constexpr std::uint64_t kFeatureLevelRetryNs = 200'000'000;
 
 Status ValidateSettings(const coord::Space& space) {
   if (space.replica_count == 0 || space.replica_count > coord::kReplicasMax) {
@@ -27,9 +27,9 @@ Status ValidateSettings(const coord::Space& space) {
   return Status::Ok();
 }
 
-Status CheckNamedNodes(const coord::Space& space, const Nodes& nodes) {
+Status ValidateNodeNames(const coord::Space& space, const Nodes& nodes) {
   for (const std::string& name : space.nodes) {
-    RETURN_IF_ERROR(NodeNamed(nodes, name).status());
+    RETURN_IF_ERROR(FindNodeByName(nodes, name).status());
     if (std::ranges::count(space.nodes, name) != 1)
       return Status::InvalidArgument("quorate: " + name + " is named twice");
   }
@@ -48,17 +48,17 @@ Status NoReplicaError(const std::string& node, const coord::Space& space) {
 
 }  // namespace
 
-Status CheckLabel(std::string_view what, std::string_view name) {
-  const bool good = !name.empty() && name.size() <= kLabelMax && name.front() != '-' && name.back() != '-' &&
+Status ValidateLabel(std::string_view kind, std::string_view name) {
+  const bool valid = !name.empty() && name.size() <= kLabelMax && name.front() != '-' && name.back() != '-' &&
                     name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
-  if (good) return Status::Ok();
-  return Status::InvalidArgument("quorate: the name of a " + std::string(what) +
+  if (valid) return Status::Ok();
+  return Status::InvalidArgument("quorate: the name of a " + std::string(kind) +
                                  " is 1 to 63 small letters, digits and dashes, with no dash at either end");
 }
 
-Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name) {
+Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name) {
   std::string names;
-  for (const NodeFacts& node : nodes) {
+  for (const NodeInfo& node : nodes) {
     if (node.name.empty()) continue;
     if (node.name == name) return node;
     names.append(names.empty() ? "" : ", ").append(node.name);
@@ -66,52 +66,52 @@ Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name) {
   return Status::NotFound("quorate: there is no node \"" + name.substr(0, kLabelMax) + "\": the nodes are " + names);
 }
 
-void Admin::OnTable(std::function<void(Done)> attempt, Done done, int attempts) {
+void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts) {
   const std::weak_ptr<const bool> alive = alive_;
-  const auto again = [this, attempt, done, attempts, alive] {
-    if (!alive.expired()) OnTable(attempt, done, attempts - 1);
+  const auto retry = [this, attempt, done, attempts, alive] {
+    if (!alive.expired()) RunWithLatestTable(attempt, done, attempts - 1);
   };
-  auto run = [this, attempt = std::move(attempt), done = std::move(done), again, attempts,
-              alive](const Status& passed) {
+  auto run = [this, attempt = std::move(attempt), done = std::move(done), retry, attempts,
+              alive](const Status& barrier_status) {
     if (alive.expired()) return;
-    if (!passed.ok()) return done(passed);
-    if (context_.first_group.machine().feature_level() >= coord::kSpacesLevel) {
-      return attempt([done, again, attempts](const Status& status) {
-        coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? again() : done(status);
+    if (!barrier_status.ok()) return done(barrier_status);
+    if (context_.system_group.machine().feature_level() >= coord::kSpacesLevel) {
+      return attempt([done, retry, attempts](const Status& status) {
+        coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? retry() : done(status);
       });
     }
     if (attempts > 1) {  // a new cluster rises within moments
-      context_.node.executor.After(kLevelTurnNs, again);
+      context_.node.executor.After(kFeatureLevelRetryNs, retry);
       return;
     }
     done(coord::errors::Make(coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
                              "quorate: this cluster does not know spaces yet: every member must run 0.5 or later, and "
                              "the upgrade be finished (quorate upgrade finish)"));
   };
-  context_.first_group.backend().ReadBarrier({}, std::move(run));
+  context_.system_group.backend().ReadBarrier({}, std::move(run));
 }
 
-Result<coord::Space> Admin::Row(const std::string& name) const {
+Result<coord::Space> SpaceAdmin::GetRow(const std::string& name) const {
   if (name == coord::kDefaultSpace) {
     return Status::InvalidArgument(
         "quorate: the space default is the cluster's own: its flags and members say what it is");
   }
-  const coord::Space* space = context_.table().Named(name);
+  const coord::Space* space = context_.table().FindByName(name);
   if (space == nullptr) return coord::errors::NoSuchSpace(name);
   return *space;
 }
 
-void Admin::OnRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
-  const auto attempt = [this, name, change = std::move(change)](const Done& ended) {
-    Result<coord::Space> space = Row(name);
-    const Status changed = space.ok() ? change(*space) : space.status();
-    changed.ok() ? context_.Put(*std::move(space), ended) : ended(changed);
+void SpaceAdmin::UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
+  const auto attempt = [this, name, change = std::move(change)](const Done& attempt_done) {
+    Result<coord::Space> space = GetRow(name);
+    const Status change_status = space.ok() ? change(*space) : space.status();
+    change_status.ok() ? context_.Put(*std::move(space), attempt_done) : attempt_done(change_status);
   };
-  OnTable(attempt, std::move(done));
+  RunWithLatestTable(attempt, std::move(done));
 }
 
-Result<coord::Space> Admin::NewRow(coord::Space requested) const {
-  RETURN_IF_ERROR(CheckLabel("space", requested.name));
+Result<coord::Space> SpaceAdmin::NewRow(coord::Space requested) const {
+  RETURN_IF_ERROR(ValidateLabel("space", requested.name));
   if (requested.name == coord::kDefaultSpace)
     return Status(StatusCode::kAlreadyExists, "quorate: space default exists already");
   const Nodes nodes = repairer_.nodes();
@@ -121,122 +121,122 @@ Result<coord::Space> Admin::NewRow(coord::Space requested) const {
     requested.replica_count = requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : requested.nodes.size();
   }
   RETURN_IF_ERROR(ValidateSettings(requested));
-  RETURN_IF_ERROR(CheckNamedNodes(requested, nodes));
+  RETURN_IF_ERROR(ValidateNodeNames(requested, nodes));
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   requested.group = GroupId(kLowestGroup + context_.random.Below(kLowestGroup));
   requested.version = 0;
   requested.created_ms = context_.node.clock.WallNs() / 1'000'000;
-  RETURN_IF_ERROR(PlaceFirst(requested, nodes));
+  RETURN_IF_ERROR(PlaceInitialReplicas(requested, nodes));
   return requested;
 }
 
-void Admin::Create(coord::Space requested, std::function<void(Result<GroupId>)> done) {
+void SpaceAdmin::Create(coord::Space requested, std::function<void(Result<GroupId>)> done) {
   const auto group = std::make_shared<GroupId>();
-  const auto attempt = [this, requested = std::move(requested), group](const Done& ended) {
+  const auto attempt = [this, requested = std::move(requested), group](const Done& attempt_done) {
     Result<coord::Space> space = NewRow(requested);
-    if (!space.ok()) return ended(space.status());
+    if (!space.ok()) return attempt_done(space.status());
     *group = space->group;
-    context_.Put(*std::move(space), ended);
+    context_.Put(*std::move(space), attempt_done);
   };
-  OnTable(attempt,
+  RunWithLatestTable(attempt,
           [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
 
-void Admin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
-  const auto checked = [this, change = std::move(change)](coord::Space& space) {
-    const auto places = [&space] { return std::tuple(space.replica_count, space.nodes, space.distinct_zones); };
-    const auto before = places();
-    const std::vector<std::string> named = space.nodes;  // some may have left since
+void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
+  const auto validated_change = [this, change = std::move(change)](coord::Space& space) {
+    const auto placement = [&space] { return std::tuple(space.replica_count, space.nodes, space.distinct_zones); };
+    const auto before = placement();
+    const std::vector<std::string> old_nodes = space.nodes;  // some may have left since
     RETURN_IF_ERROR(CheckServing(space));
     RETURN_IF_ERROR(change(space));
     const Nodes nodes = repairer_.nodes();
     RETURN_IF_ERROR(ValidateSettings(space));
-    if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
-    return places() == before ? Status() : CheckCapacity(space, nodes);
+    if (space.nodes != old_nodes) RETURN_IF_ERROR(ValidateNodeNames(space, nodes));
+    return placement() == before ? Status() : CheckCapacity(space, nodes);
   };
-  OnRow(name, checked, std::move(done));
+  UpdateRow(name, validated_change, std::move(done));
 }
 
-void Admin::Delete(const std::string& name, bool force, Done done) {
+void SpaceAdmin::Delete(const std::string& name, bool force, Done done) {
   using Phase = coord::Space::Phase;
-  const auto attempt = [this, name, force](const Done& ended) {
-    Result<coord::Space> space = Row(name);
-    if (!space.ok()) return ended(space.status());
-    if (space->phase == Phase::kRestoring) return context_.Erase(*space, ended);  // no node serves it
-    const bool serves = space->phase == Phase::kServing;
-    if (serves && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
-      return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
+  const auto attempt = [this, name, force](const Done& attempt_done) {
+    Result<coord::Space> space = GetRow(name);
+    if (!space.ok()) return attempt_done(space.status());
+    if (space->phase == Phase::kRestoring) return context_.Erase(*space, attempt_done);  // no node serves it
+    const bool serving = space->phase == Phase::kServing;
+    if (serving && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
+      return attempt_done(Status::FailedPrecondition("quorate: most copies of space " + name +
                                               " cannot be reached: only --force deletes it now"));
     }
-    if (serves) ++space->generation;
-    space->phase = force || space->phase == Phase::kForced ? Phase::kForced : Phase::kClosing;
+    if (serving) ++space->generation;
+    space->phase = force || space->phase == Phase::kForceDeleting ? Phase::kForceDeleting : Phase::kDeleting;
     space->ports.clear();
-    context_.Put(*std::move(space), ended);
+    context_.Put(*std::move(space), attempt_done);
   };
-  OnTable(attempt, std::move(done));
+  RunWithLatestTable(attempt, std::move(done));
 }
 
-void Admin::MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done) {
+void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done) {
   const auto move = [this, from, to](coord::Space& space) {
     RETURN_IF_ERROR(CheckServing(space));
     const Nodes nodes = repairer_.nodes();
-    const Result<NodeFacts> source = NodeNamed(nodes, from), target = NodeNamed(nodes, to);
+    const Result<NodeInfo> source = FindNodeByName(nodes, from), target = FindNodeByName(nodes, to);
     RETURN_IF_ERROR(source.status());
     RETURN_IF_ERROR(target.status());
-    const ReplicaId replica = coord::ReplicaOnNode(source->id, space.wanted);
+    const ReplicaId replica = coord::ReplicaOnNode(source->id, space.desired);
     if (!replica) return NoReplicaError(from, space);
-    if (!repairer_.GetsOn(space, nodes)) {
+    if (!repairer_.CanMakeProgress(space, nodes)) {
       return Status::FailedPrecondition("quorate: space " + space.name +
                                         " cannot move without the nodes that are away (quorate space describe)");
     }
-    if (space.moving() || repairer_.Moving(nodes) >= context_.table().policy().moves_at_once) {
+    if (space.moving() || repairer_.CountActiveMoves(nodes) >= context_.table().policy().moves_at_once) {
       return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
     }
-    RETURN_IF_ERROR(Fits(space, *target, replica, nodes));
+    RETURN_IF_ERROR(CheckEligible(space, *target, replica, nodes));
     fleet::MoveReplica(space, replica, target->id);
     return Status::Ok();
   };
-  OnRow(name, move, std::move(done));
+  UpdateRow(name, move, std::move(done));
 }
 
-void Admin::MoveLeader(const std::string& name, const std::string& to, Done done) {
-  const auto attempt = [this, name, to](const Done& ended) {
-    const Result<coord::Space> space = Row(name);
-    if (!space.ok()) return ended(space.status());
-    const Result<NodeFacts> node = NodeNamed(repairer_.nodes(), to);
-    if (!node.ok()) return ended(node.status());
-    if (!coord::ReplicaOnNode(node->id, space->wanted)) return ended(NoReplicaError(to, *space));
-    if (!node->reachable) return ended(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
+void SpaceAdmin::MoveLeader(const std::string& name, const std::string& to, Done done) {
+  const auto attempt = [this, name, to](const Done& attempt_done) {
+    const Result<coord::Space> space = GetRow(name);
+    if (!space.ok()) return attempt_done(space.status());
+    const Result<NodeInfo> node = FindNodeByName(repairer_.nodes(), to);
+    if (!node.ok()) return attempt_done(node.status());
+    if (!coord::ReplicaOnNode(node->id, space->desired)) return attempt_done(NoReplicaError(to, *space));
+    if (!node->reachable) return attempt_done(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
     collector_.RequestLeadershipTransfer(*space, node->id);
-    ended({});
+    attempt_done({});
   };
-  OnTable(attempt, std::move(done));
+  RunWithLatestTable(attempt, std::move(done));
 }
 
-void Admin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done) {
-  const auto attempt = [this, change = std::move(change)](const Done& ended) {
+void SpaceAdmin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done) {
+  const auto attempt = [this, change = std::move(change)](const Done& attempt_done) {
     coord::PlacementPolicy policy = context_.table().policy();
     const Nodes nodes = repairer_.nodes();
     std::erase_if(policy.draining, [&](ReplicaId node) { return FindNode(nodes, node) == nullptr; });
-    const Status changed = change(policy, nodes);
-    changed.ok() ? context_.Put(std::move(policy), ended) : ended(changed);
+    const Status change_status = change(policy, nodes);
+    change_status.ok() ? context_.Put(std::move(policy), attempt_done) : attempt_done(change_status);
   };
-  OnTable(attempt, std::move(done));
+  RunWithLatestTable(attempt, std::move(done));
 }
 
-Status Admin::CheckCapacityWithout(ReplicaId node) const {
-  Nodes others = repairer_.nodes();
-  std::erase_if(others, [node](const NodeFacts& one) { return one.id == node; });
+Status SpaceAdmin::CheckCapacityWithout(ReplicaId node) const {
+  Nodes remaining_nodes = repairer_.nodes();
+  std::erase_if(remaining_nodes, [node](const NodeInfo& candidate) { return candidate.id == node; });
   for (const auto& [group, space] : context_.table().all()) {
-    if (space.phase != coord::Space::Phase::kServing || !coord::ReplicaOnNode(node, space.wanted)) continue;
-    if (CheckCapacity(space, others).ok()) continue;
+    if (space.phase != coord::Space::Phase::kServing || !coord::ReplicaOnNode(node, space.desired)) continue;
+    if (CheckCapacity(space, remaining_nodes).ok()) continue;
     return Status::FailedPrecondition("quorate: no other node can take its copy of space " + space.name +
                                       ": add a node, or ask for other copies (quorate space update)");
   }
   return Status::Ok();
 }
 
-void Admin::Drain(ReplicaId node, bool drain, Done done) {
+void SpaceAdmin::Drain(ReplicaId node, bool drain, Done done) {
   const auto change = [this, node, drain](coord::PlacementPolicy& policy, const Nodes&) {
     std::erase(policy.draining, node);
     if (!drain) return Status::Ok();
@@ -246,10 +246,10 @@ void Admin::Drain(ReplicaId node, bool drain, Done done) {
   SetPolicy(change, std::move(done));
 }
 
-Status Admin::LetLeave(ReplicaId node) {
+Status SpaceAdmin::DrainBeforeRemoval(ReplicaId node) {
   const auto replica_count = std::ranges::count_if(
       context_.table().all(), [node](const auto& entry) { return bool(coord::ReplicaOnNode(node, entry.second.placed())); });
-  if (replica_count == 0 || !context_.Hears(node)) return Status::Ok();
+  if (replica_count == 0 || !context_.IsReachable(node)) return Status::Ok();
   RETURN_IF_ERROR(CheckCapacityWithout(node));
   if (std::ranges::count(context_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
   return Status::FailedPrecondition("quorate: the member is being emptied first (copies of spaces left: " +

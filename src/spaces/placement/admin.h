@@ -14,12 +14,12 @@
 namespace quorate::fleet {
 
 // Names of spaces and zones are labels as DNS has them: a server name in TLS begins with one.
-Status CheckLabel(std::string_view what, std::string_view name);
-Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name);
+Status ValidateLabel(std::string_view kind, std::string_view name);
+Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name);
 
-class Admin {
+class SpaceAdmin {
  public:
-  Admin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector) : context_(context), repairer_(repairer), collector_(collector) {}
+  SpaceAdmin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector) : context_(context), repairer_(repairer), collector_(collector) {}
 
   // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
   // all nodes where there are fewer.
@@ -32,16 +32,16 @@ class Admin {
   void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
   void Drain(ReplicaId node, bool drain, Done done);
   // Ok if it has no copies, or cannot be reached. Otherwise it is being emptied from now on.
-  Status LetLeave(ReplicaId node);
+  Status DrainBeforeRemoval(ReplicaId node);
 
   // Runs `attempt` on the present table, and again if it ends with Reason::kFleetChanged.
-  void OnTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
+  void RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
   // The row of a space that does not exist yet: checked, with its id and its first copies.
   Result<coord::Space> NewRow(coord::Space requested) const;
-  Result<coord::Space> Row(const std::string& name) const;
+  Result<coord::Space> GetRow(const std::string& name) const;
 
  private:
-  void OnRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
+  void UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
   Status CheckCapacityWithout(ReplicaId node) const;
 
   SpaceContext& context_;

@@ -10,98 +10,98 @@ namespace {
 // A fleet that has less is taken to have this much: the difference between next to nothing and nothing moves nobody.
 constexpr double kLoadMin = 1'000;
 constexpr double kBytesMin = 256 << 20;
-constexpr double kWorthIt = 1.25;  // of its weight, by which two nodes must differ
+constexpr double kImbalanceFactor = 1.25;  // of its weight, by which two nodes must differ
 
-struct Weighed {
+struct WeightedSpace {
   coord::Space space;
   ReplicaId leader;  // a copy
-  double as_leader = 0;
+  double leader_weight = 0;
   double replica_weight = 0;
 };
-using Burdens = std::map<coord::NodeTag, double>;
+using NodeWeights = std::map<coord::NodeTag, double>;
 
-std::vector<Weighed> Weigh(const std::map<GroupId, coord::Space>& spaces, const Reports& reports) {
-  std::vector<std::pair<const coord::Space*, const ReplicaReport*>> led;
+std::vector<WeightedSpace> ComputeWeights(const std::map<GroupId, coord::Space>& spaces, const Reports& reports) {
+  std::vector<std::pair<const coord::Space*, const ReplicaReport*>> with_leader;
   double load = 0, bytes = 0;
   for (const auto& [group, space] : spaces) {
-    const ReplicaReport* report = Foremost(reports, group);
-    if (report == nullptr || !report->leads || space.phase != coord::Space::Phase::kServing) continue;
-    led.emplace_back(&space, report);
+    const ReplicaReport* report = MostAuthoritativeReport(reports, group);
+    if (report == nullptr || !report->is_leader || space.phase != coord::Space::Phase::kServing) continue;
+    with_leader.emplace_back(&space, report);
     load += static_cast<double>(report->load);
     bytes += static_cast<double>(report->size_bytes);
   }
-  std::vector<Weighed> all;
-  for (const auto& [space, report] : led) {
-    const double as_leader =
-        1 / static_cast<double>(led.size()) + static_cast<double>(report->load) / std::max(load, kLoadMin);
-    all.push_back({*space, report->replica, as_leader,
-                   as_leader + static_cast<double>(report->size_bytes) / std::max(bytes, kBytesMin)});
+  std::vector<WeightedSpace> weighted;
+  for (const auto& [space, report] : with_leader) {
+    const double leader_weight =
+        1 / static_cast<double>(with_leader.size()) + static_cast<double>(report->load) / std::max(load, kLoadMin);
+    weighted.push_back({*space, report->replica, leader_weight,
+                   leader_weight + static_cast<double>(report->size_bytes) / std::max(bytes, kBytesMin)});
   }
-  return all;
+  return weighted;
 }
 
 // Takes `weight` from `from` to the lightest node that `may` have it, if that is worth it. Null: it stays.
-const NodeFacts* Shift(double weight, ReplicaId from, const Nodes& nodes, Burdens& burdens,
-                       const std::function<bool(const NodeFacts&)>& may) {
-  const NodeFacts* to = nullptr;
-  double below = burdens[coord::NodeTagOf(from)] - kWorthIt * weight;
-  for (const NodeFacts& node : nodes) {
-    if (burdens[coord::NodeTagOf(node.id)] >= below || !may(node)) continue;
-    below = burdens[coord::NodeTagOf(node.id)];
+const NodeInfo* ShiftWeight(double weight, ReplicaId from, const Nodes& nodes, NodeWeights& node_weights,
+                       const std::function<bool(const NodeInfo&)>& eligible) {
+  const NodeInfo* to = nullptr;
+  double threshold = node_weights[coord::NodeTagOf(from)] - kImbalanceFactor * weight;
+  for (const NodeInfo& node : nodes) {
+    if (node_weights[coord::NodeTagOf(node.id)] >= threshold || !eligible(node)) continue;
+    threshold = node_weights[coord::NodeTagOf(node.id)];
     to = &node;
   }
   if (to == nullptr) return nullptr;
-  burdens[coord::NodeTagOf(from)] -= weight;
-  burdens[coord::NodeTagOf(to->id)] += weight;
+  node_weights[coord::NodeTagOf(from)] -= weight;
+  node_weights[coord::NodeTagOf(to->id)] += weight;
   return to;
 }
 
-bool CrowdsAZone(const coord::Space& space, const NodeFacts& from, const NodeFacts& to, const Nodes& nodes) {
-  return !to.zone.empty() && to.zone != from.zone && std::ranges::any_of(nodes, [&](const NodeFacts& other) {
-    return other.zone == to.zone && coord::ReplicaOnNode(other.id, space.wanted);
+bool TargetZoneHasReplica(const coord::Space& space, const NodeInfo& from, const NodeInfo& to, const Nodes& nodes) {
+  return !to.zone.empty() && to.zone != from.zone && std::ranges::any_of(nodes, [&](const NodeInfo& other) {
+    return other.zone == to.zone && coord::ReplicaOnNode(other.id, space.desired);
   });
 }
 
-void SpreadReplicas(std::vector<Weighed>& all, const Nodes& nodes, std::vector<PlannedMove>* moves) {
-  Burdens burdens;
-  for (const Weighed& one : all) {
-    for (const ReplicaId replica : one.space.wanted) burdens[coord::NodeTagOf(replica)] += one.replica_weight;
+void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std::vector<PlannedMove>* moves) {
+  NodeWeights node_weights;
+  for (const WeightedSpace& entry : weighted) {
+    for (const ReplicaId replica : entry.space.desired) node_weights[coord::NodeTagOf(replica)] += entry.replica_weight;
   }
-  std::ranges::stable_sort(all, std::greater(), &Weighed::replica_weight);
-  for (Weighed& one : all) {
-    if (one.space.moving()) continue;
-    std::vector<ReplicaId> replicas = one.space.wanted;
-    std::ranges::stable_sort(replicas, std::greater(), [&](ReplicaId replica) { return burdens[coord::NodeTagOf(replica)]; });
+  std::ranges::stable_sort(weighted, std::greater(), &WeightedSpace::replica_weight);
+  for (WeightedSpace& entry : weighted) {
+    if (entry.space.moving()) continue;
+    std::vector<ReplicaId> replicas = entry.space.desired;
+    std::ranges::stable_sort(replicas, std::greater(), [&](ReplicaId replica) { return node_weights[coord::NodeTagOf(replica)]; });
     for (const ReplicaId replica : replicas) {
-      const NodeFacts* from = FindNode(nodes, replica);
+      const NodeInfo* from = FindNode(nodes, replica);
       if (from == nullptr) continue;
-      const NodeFacts* to = Shift(one.replica_weight, replica, nodes, burdens, [&](const NodeFacts& node) {
-        return Fits(one.space, node, replica, nodes).ok() && !CrowdsAZone(one.space, *from, node, nodes);
+      const NodeInfo* to = ShiftWeight(entry.replica_weight, replica, nodes, node_weights, [&](const NodeInfo& node) {
+        return CheckEligible(entry.space, node, replica, nodes).ok() && !TargetZoneHasReplica(entry.space, *from, node, nodes);
       });
       if (to == nullptr) continue;
-      moves->push_back({one.space.group, from->id, to->id});
-      MoveReplica(one.space, replica, to->id);
-      if (one.leader == replica) one.leader = one.space.wanted.front();  // as members::Reconfiguration tries first
+      moves->push_back({entry.space.group, from->id, to->id});
+      MoveReplica(entry.space, replica, to->id);
+      if (entry.leader == replica) entry.leader = entry.space.desired.front();  // as members::Reconfiguration tries first
     }
   }
 }
 
-void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<PlannedMove>* moves) {
-  Burdens burdens;
-  for (const Weighed& one : all) burdens[coord::NodeTagOf(one.leader)] += one.as_leader;
-  std::ranges::stable_sort(all, std::greater(), &Weighed::as_leader);
+void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std::vector<PlannedMove>* moves) {
+  NodeWeights node_weights;
+  for (const WeightedSpace& entry : weighted) node_weights[coord::NodeTagOf(entry.leader)] += entry.leader_weight;
+  std::ranges::stable_sort(weighted, std::greater(), &WeightedSpace::leader_weight);
   std::map<GroupId, PlannedMove> planned;
   for (bool moved = true; std::exchange(moved, false);) {  // one that has moved makes room for those before it
-    for (Weighed& one : all) {
-      const NodeFacts* from = FindNode(nodes, one.leader);
+    for (WeightedSpace& entry : weighted) {
+      const NodeInfo* from = FindNode(nodes, entry.leader);
       if (from == nullptr) continue;
-      const NodeFacts* to = Shift(one.as_leader, one.leader, nodes, burdens, [&](const NodeFacts& node) {
-        return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, one.space.wanted);
+      const NodeInfo* to = ShiftWeight(entry.leader_weight, entry.leader, nodes, node_weights, [&](const NodeInfo& node) {
+        return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired);
       });
       if (to == nullptr) continue;
       moved = true;
-      one.leader = coord::ReplicaOnNode(to->id, one.space.wanted);
-      planned.try_emplace(one.space.group, PlannedMove{one.space.group, from->id, {}, true}).first->second.to = to->id;
+      entry.leader = coord::ReplicaOnNode(to->id, entry.space.desired);
+      planned.try_emplace(entry.space.group, PlannedMove{entry.space.group, from->id, {}, true}).first->second.to = to->id;
     }
   }
   for (const auto& [group, move] : planned) {
@@ -113,10 +113,10 @@ void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Pl
 
 std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
                                      const Reports& reports) {
-  std::vector<Weighed> all = Weigh(spaces, reports);
+  std::vector<WeightedSpace> weighted = ComputeWeights(spaces, reports);
   std::vector<PlannedMove> moves;
-  SpreadReplicas(all, nodes, &moves);
-  SpreadLeaders(all, nodes, &moves);
+  SpreadReplicas(weighted, nodes, &moves);
+  SpreadLeaders(weighted, nodes, &moves);
   return moves;
 }
 

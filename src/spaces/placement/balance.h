@@ -16,7 +16,7 @@ namespace quorate::fleet {
 struct PlannedMove {
   GroupId group;
   ReplicaId from, to;   // nodes
-  bool leader = false;  // no copy moves
+  bool leader_only = false;  // no copy moves
 };
 
 std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,

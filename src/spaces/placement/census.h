@@ -22,22 +22,22 @@ class StatusCollector final : private ChannelListener {
   StatusCollector& operator=(const StatusCollector&) = delete;
 
   // `only` 0: of all spaces.
-  std::vector<ReplicaReport> Own(GroupId only = {}) const;
+  std::vector<ReplicaReport> LocalReports(GroupId group_filter = {}) const;
   // Without the nodes that do not answer within a second. `done` may be called from inside.
-  void Collect(GroupId only, std::function<void(Reports)> done);
+  void Collect(GroupId group_filter, std::function<void(Reports)> done);
   // Whoever leads hands over, if it can.
   void RequestLeadershipTransfer(const coord::Space& space, ReplicaId node);
 
  private:
   struct Round {
-    std::set<ReplicaId> awaited;
+    std::set<ReplicaId> pending_nodes;
     Reports reports;
     std::function<void(Reports)> done;
     env::TimerId timer = 0;
   };
   void OnFrame(ReplicaId node, Bytes body) override;
   void OnReports(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports);
-  void HandOver(GroupId group, ReplicaId node);
+  void TransferLeadership(GroupId group, ReplicaId node);
   void Finish(std::uint64_t round);
 
   SpaceContext& context_;

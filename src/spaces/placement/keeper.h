@@ -20,20 +20,20 @@ class ReplicaRepairer {
   void Tick();  // about every 100 ms
   Nodes nodes() const;
   // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.
-  std::size_t Moving(const Nodes& nodes) const;
-  bool GetsOn(const coord::Space& space, const Nodes& nodes) const;
+  std::size_t CountActiveMoves(const Nodes& nodes) const;
+  bool CanMakeProgress(const coord::Space& space, const Nodes& nodes) const;
 
  private:
   Nodes Members() const;  // without their copies
-  void Pass();
-  void PassOverRemoved(coord::Space space, const Nodes& nodes);
-  Done Await();
+  void RunRepairPass();
+  void DropRemovedNodes(coord::Space space, const Nodes& nodes);
+  Done TrackProposal();
 
   SpaceContext& context_;
   std::map<ReplicaId, std::uint64_t> last_contact_ns_;
-  Nodes passed_members_;  // what the last pass has seen
-  std::uint64_t passed_changes_ = 0;
-  std::size_t awaited_ = 0;
+  Nodes last_pass_members_;  // what the last pass has seen
+  std::uint64_t last_pass_changes_ = 0;
+  std::size_t pending_proposals_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

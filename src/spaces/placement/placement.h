@@ -16,7 +16,7 @@
 
 namespace quorate::fleet {
 
-struct NodeFacts {
+struct NodeInfo {
   ReplicaId id;
   std::string name;  // empty: it has never started
   std::string zone;
@@ -25,20 +25,20 @@ struct NodeFacts {
   bool draining = false;
   std::uint64_t replica_count = 0;  // wanted there
   bool quarantined = false;  // Its replica of the system group is, so it starts no new replica.
-  friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
+  friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
-using Nodes = std::vector<NodeFacts>;
+using Nodes = std::vector<NodeInfo>;
 
-const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // null: it is no member
+const NodeInfo* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // null: it is no member
 bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
 
 // Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
-Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes);
+Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes);
 // Whether there are nodes enough for what it asks, heard or not.
 Status CheckCapacity(const coord::Space& space, const Nodes& nodes);
 
 // Each makes the space's next generation.
-Status PlaceFirst(coord::Space& space, const Nodes& nodes);
+Status PlaceInitialReplicas(coord::Space& space, const Nodes& nodes);
 void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
 // Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
 bool FixPlacement(coord::Space& space, Nodes& nodes);

@@ -45,23 +45,23 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   LogIndex system_group_agreed() const { return system_group_agreed_; }
 
  private:
-  struct Question;
+  struct AuditRequest;
   struct AuditResponse;
 
   void OnFrame(ReplicaId node, Bytes body) override;
   void OnLinkUp(ReplicaId node) override;
   void OnLinkDown(ReplicaId node) override;
-  void OnApplied(Replica& replica) override { unsettled_.try_emplace(replica.spec().group); }
+  void OnApplied(Replica& replica) override { unverified_.try_emplace(replica.spec().group); }
   void OnReport(Replica& replica) override { OnApplied(replica); }
   void OnTableChanged() override;
   void OnReplicaStopping(Replica& replica) override;
 
   LocalHashes HashesOf(GroupId group) const;
   void ForgetRemovedReplicas();
-  bool IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const;
-  void UnsettleAll();
+  bool IsVerified(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const;
+  void MarkAllUnverified();
   void SendRequest(ReplicaId node);
-  AuditResponse BuildResponse(const Question& question) const;
+  AuditResponse BuildResponse(const AuditRequest& request) const;
   void OnResponse(ReplicaId node, AuditResponse response);
   void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes);
 
@@ -70,7 +70,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   const std::string build_;
   const OnOutvoted on_outvoted_;
   std::set<ReplicaId> peers_;                                     // The linked nodes that run an auditor.
-  std::map<GroupId, std::map<ReplicaId, PeerHashes>> unsettled_;  // The latest answer of each node.
+  std::map<GroupId, std::map<ReplicaId, PeerHashes>> unverified_;  // The latest answer of each node.
   std::map<GroupId, HashComparison> differing_;
   LogIndex system_group_agreed_;
   LogIndex system_group_audited_;

@@ -16,34 +16,34 @@
 
 namespace quorate::fleet {
 
-class Budget final : private ReplicaSetObserver {
+class ResourceBudget final : private ReplicaSetObserver {
  public:
-  Budget(SpaceContext& context, ReplicaSet& replicas);
-  ~Budget() override { replicas_.StopObserving(this); }
-  Budget(const Budget&) = delete;
-  Budget& operator=(const Budget&) = delete;
+  ResourceBudget(SpaceContext& context, ReplicaSet& replicas);
+  ~ResourceBudget() override { replicas_.RemoveObserver(this); }
+  ResourceBudget(const ResourceBudget&) = delete;
+  ResourceBudget& operator=(const ResourceBudget&) = delete;
 
   void Tick();  // about every 100 ms
 
  private:
   void OnReplicaStarted(Replica& replica) override;
-  void OnApplied(Replica&) override { written_ = true; }
-  void OnStirred(Replica& replica) override { lively_.insert(replica.spec().group); }
+  void OnApplied(Replica&) override { backlog_dirty_ = true; }
+  void OnActivity(Replica& replica) override { active_.insert(replica.spec().group); }
   void OnReport(Replica& replica) override;
   void OnReplicaStopping(Replica& replica) override;
-  void Measure();
-  void BoundBacklog();
+  void MeasureLoad();
+  void LimitBacklog();
   void DivideCache();
-  void Flush(GroupId group, bool release);
-  void OnFlushed(GroupId group, bool release);
+  void Flush(GroupId group, bool release_log);
+  void OnFlushed(GroupId group, bool release_log);
   void RunOnHost(GroupId group, std::function<void(host::GroupHost&)> task) const;
 
   SpaceContext& context_;
   ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
-  bool written_ = false;      // since the backlog was last found within its bound
-  bool divided_ = false;      // the cache, and all have slept since
-  std::set<GroupId> lively_;  // those that sleep are not looked at
+  bool backlog_dirty_ = false;      // since the backlog was last found within its bound
+  bool cache_divided_ = false;      // the cache, and all have slept since
+  std::set<GroupId> active_;  // those that sleep are not looked at
   std::set<GroupId> flushing_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -9,7 +9,7 @@
 namespace quorate::fleet {
 namespace {
 
-constexpr std::uint64_t kDropAgainNs = 1'000'000'000;
+constexpr std::uint64_t kDropRetryNs = 1'000'000'000;
 
 }  // namespace
 
@@ -29,16 +29,16 @@ ReplicaSet::~ReplicaSet() {
 }
 
 Status ReplicaSet::Open() {
-  const std::map<GroupId, Bytes> begun = context_.node.log.groups();
-  for (const auto& [group, encoded] : begun) {
+  const std::map<GroupId, Bytes> logged_groups = context_.node.log.groups();
+  for (const auto& [group, encoded] : logged_groups) {
     const std::optional<ReplicaSpec> spec = DecodeReplicaSpec(encoded);
     if (!spec || spec->group != group) {
       return Status::DataLoss("what the log says of group " + std::to_string(group.value) + " is of a newer format");
     }
-    Run(*spec);
+    StartReplica(*spec);
   }
   for (const GroupId group : context_.store.groups()) {
-    if (group != coord::kSystemGroup && !begun.contains(group)) DropRows(group);
+    if (group != coord::kSystemGroup && !logged_groups.contains(group)) DropRows(group);
   }
   return Status::Ok();
 }
@@ -48,107 +48,107 @@ Replica* ReplicaSet::Find(GroupId group) const {
   return found == running_.end() ? nullptr : found->second.get();
 }
 
-void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
+void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal reason) {
   Replica* replica = Find(group);
-  if (replica == nullptr || replica->withdrawal() >= why) return;
+  if (replica == nullptr || replica->withdrawal() >= reason) return;
   replica->strand().Reclaim();
-  replica->Withdraw(why);
+  replica->Withdraw(reason);
   for (ReplicaSetObserver* observer : observers_) observer->OnWithdrawn(*replica);
 }
 
 // ---- following the table
 
 void ReplicaSet::SyncWithTable() {
-  const Seen now{context_.table().changes(), context_.first_group.machine().feature_level(), context_.IsTableReplayed()};
-  if ((now == seen_ && !needs_sync_) || alive_ == nullptr) return;
-  const Seen before = std::exchange(seen_, now);
+  const TableState current{context_.table().change_count(), context_.system_group.machine().feature_level(), context_.IsTableReplayed()};
+  if ((current == last_table_state_ && !needs_sync_) || alive_ == nullptr) return;
+  const TableState previous = std::exchange(last_table_state_, current);
   needs_sync_ = false;
-  for (auto& [group, version] : followed_) {
+  for (auto& [group, version] : row_versions_) {
     const coord::Space* space = context_.table().Find(group);
     if (space == nullptr) continue;
-    if (std::exchange(version, space->version) != space->version || now.level != before.level) {
+    if (std::exchange(version, space->version) != space->version || current.level != previous.level) {
       Find(group)->OnRowChanged(*space);
     }
   }
-  if (now.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) ReconcileReplicas();
-  if (now == before) return;
+  if (current.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) ReconcileReplicas();
+  if (current == previous) return;
   for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
 }
 
 bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
   const coord::Space* space = context_.table().Find(spec.group);
-  if (space == nullptr || space->phase == coord::Space::Phase::kForced) return false;
-  return coord::ReplicaOnNode(context_.self, space->wanted) == spec.self ||
+  if (space == nullptr || space->phase == coord::Space::Phase::kForceDeleting) return false;
+  return coord::ReplicaOnNode(context_.self, space->desired) == spec.self ||
          (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
 }
 
 void ReplicaSet::ReconcileReplicas() {
-  std::vector<GroupId> over;
+  std::vector<GroupId> to_stop;
   for (const auto& [group, replica] : running_) {
-    if (!IsPlaced(replica->spec())) over.push_back(group);
+    if (!IsPlaced(replica->spec())) to_stop.push_back(group);
   }
   for (const auto& [group, broken] : broken_) {
     if (busy_.contains(group)) continue;
     if (!IsPlaced(broken.spec)) {
-      over.push_back(group);
-    } else if (broken.why.code() == StatusCode::kDataLoss) {
-      Renounce(broken.spec);
+      to_stop.push_back(group);
+    } else if (broken.error.code() == StatusCode::kDataLoss) {
+      RequestReplacement(broken.spec);
     }
   }
-  for (const GroupId group : over) End(group);
+  for (const GroupId group : to_stop) StopReplica(group);
 
   for (const auto& [group, space] : context_.table().all()) {
     if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
     // Also one that is leaving before it ever began: the group may need its vote to let it go.
-    const ReplicaId own = coord::ReplicaOnNode(context_.self, space.placed());
-    if (!own) continue;
-    if (space.phase == coord::Space::Phase::kForced || space.phase == coord::Space::Phase::kRestoring) {
-      SignOff(space, own);  // who planted it was an earlier life
+    const ReplicaId local_id = coord::ReplicaOnNode(context_.self, space.placed());
+    if (!local_id) continue;
+    if (space.phase == coord::Space::Phase::kForceDeleting || space.phase == coord::Space::Phase::kRestoring) {
+      RemoveFromRow(space, local_id);  // who planted it was an earlier life
     } else {
-      Begin(SpecOf(space, own));
+      CreateReplica(MakeReplicaSpec(space, local_id));
     }
   }
 }
 
-void ReplicaSet::Finished(GroupId group) {
+void ReplicaSet::ClearBusy(GroupId group) {
   busy_.erase(group);
   needs_sync_ = true;
 }
 
-void ReplicaSet::Begin(const ReplicaSpec& spec) {
+void ReplicaSet::CreateReplica(const ReplicaSpec& spec) {
   busy_.insert(spec.group);
   context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
-                         Finished(spec.group);
-                         Run(spec);
+                         ClearBusy(spec.group);
+                         StartReplica(spec);
                        }));
 }
 
-void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta state) {
+void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot) {
   if (alive_ == nullptr) return;
   consensus::WriteBatch batch;
   batch.seq = PersistSeq(1);
   batch.sync = false;  // it goes with the next record
-  batch.ops = {consensus::InstallSnapshot{std::move(state)}};
+  batch.ops = {consensus::InstallSnapshot{std::move(snapshot)}};
   context_.node.log.Submit(spec.group, std::move(batch), [] {});
-  Begin(spec);
+  CreateReplica(spec);
 }
 
-void ReplicaSet::Run(const ReplicaSpec& spec) {
-  const auto applied = [this](Replica& replica) {
-    if (!ending_.contains(replica.spec().group)) NotifyApplied(replica);
+void ReplicaSet::StartReplica(const ReplicaSpec& spec) {
+  const auto on_applied = [this](Replica& replica) {
+    if (!stopping_.contains(replica.spec().group)) NotifyApplied(replica);
   };
-  const auto stirred = [this](Replica& replica) {
-    for (ReplicaSetObserver* observer : observers_) observer->OnStirred(replica);
+  const auto on_activity = [this](Replica& replica) {
+    for (ReplicaSetObserver* observer : observers_) observer->OnActivity(replica);
   };
-  const auto damaged = [this, group = spec.group](const Status& why) {
-    context_.node.executor.Post(WhileRunning([this, group, why] {
-      if (const Replica* replica = Find(group)) Break(replica->spec(), why);
+  const auto on_damage = [this, group = spec.group](const Status& reason) {
+    context_.node.executor.Post(WhileRunning([this, group, reason] {
+      if (const Replica* replica = Find(group)) MarkBroken(replica->spec(), reason);
     }));
   };
-  Result<std::unique_ptr<Replica>> opened = Replica::Open(context_, spec, {applied, stirred, damaged});
-  if (!opened.ok()) return Break(spec, opened.status());
+  Result<std::unique_ptr<Replica>> opened = Replica::Open(context_, spec, {on_applied, on_activity, on_damage});
+  if (!opened.ok()) return MarkBroken(spec, opened.status());
   Replica& replica = *(running_[spec.group] = *std::move(opened));
-  followed_[spec.group] = 0;
+  row_versions_[spec.group] = 0;
   if (const coord::Space* space = context_.table().Find(spec.group)) replica.OnRowChanged(*space);
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStarted(replica);
 }
@@ -157,92 +157,92 @@ void ReplicaSet::NotifyApplied(Replica& replica) {
   for (ReplicaSetObserver* observer : observers_) observer->OnApplied(replica);
 }
 
-void ReplicaSet::OnReport(GroupId group, const Replica::Figures& figures) {
+void ReplicaSet::OnReport(GroupId group, const Replica::Stats& stats) {
   Replica& replica = *running_.at(group);
-  replica.OnReport(figures);
+  replica.OnReport(stats);
   for (ReplicaSetObserver* observer : observers_) observer->OnReport(replica);
 }
 
-void ReplicaSet::Break(const ReplicaSpec& spec, const Status& why) {
-  LogError("the copy of space " + spec.name + " does not open: " + why.message());
-  if (running_.contains(spec.group)) End(spec.group);
-  broken_[spec.group] = {spec, why};
+void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
+  LogError("the copy of space " + spec.name + " does not open: " + reason.message());
+  if (running_.contains(spec.group)) StopReplica(spec.group);
+  broken_[spec.group] = {spec, reason};
 }
 
 // Once the others can do without it. The space then has a copy too few, and the keeper places one.
-void ReplicaSet::Renounce(const ReplicaSpec& spec) {
+void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
   coord::Space space = *context_.table().Find(spec.group);
-  const auto others =
-      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return context_.router.Hears(voter); });
-  if (space.phase != coord::Space::Phase::kServing || 2 * others <= std::ssize(space.voters)) return;
-  if (std::erase(space.wanted, spec.self) == 0 || space.wanted.empty()) return;
+  const auto reachable_voters =
+      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return context_.router.IsReachable(voter); });
+  if (space.phase != coord::Space::Phase::kServing || 2 * reachable_voters <= std::ssize(space.voters)) return;
+  if (std::erase(space.desired, spec.self) == 0 || space.desired.empty()) return;
   space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
   ++space.generation;
   busy_.insert(spec.group);
-  context_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
+  context_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { ClearBusy(group); }));
 }
 
-void ReplicaSet::End(GroupId group) {
+void ReplicaSet::StopReplica(GroupId group) {
   busy_.insert(group);
-  if (broken_.erase(group) != 0) return Forget(group);
-  Replica& replica = *ending_.insert(running_.extract(group)).position->second;
+  if (broken_.erase(group) != 0) return RemoveFromLog(group);
+  Replica& replica = *stopping_.insert(running_.extract(group)).position->second;
   replica.strand().Reclaim();
-  followed_.erase(group);
+  row_versions_.erase(group);
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStopping(replica);
-  replica.links().Cut();
+  replica.links().DisconnectAll();
   replica.host().group().Abandon();
   const coord::Space* space = context_.table().Find(group);
-  const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForced;
+  const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForceDeleting;
   if (forced || replica.host().machine().spaces().desired_config().closed) replica.SaveFinalSnapshot([](const Status&) {});
-  Linger(group);
+  DestroyAfterLinger(group);
 }
 
-void ReplicaSet::Linger(GroupId group) {
+void ReplicaSet::DestroyAfterLinger(GroupId group) {
   context_.node.executor.After(context_.options.linger_ns, WhileRunning([this, group] {
-                              Replica& replica = *ending_.at(group);
-                              if (replica.keeping()) return Linger(group);
+                              Replica& replica = *stopping_.at(group);
+                              if (replica.saving_snapshot()) return DestroyAfterLinger(group);
                               replica.host().group().Abandon();
-                              ending_.erase(group);
-                              broken_.contains(group) ? Finished(group) : Forget(group);
+                              stopping_.erase(group);
+                              broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
                             }));
 }
 
-void ReplicaSet::Forget(GroupId group) {
+void ReplicaSet::RemoveFromLog(GroupId group) {
   context_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
 }
 
 // A later copy of the space begins only then: it must find nothing.
 void ReplicaSet::DropRows(GroupId group) {
-  if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return Finished(group);
+  if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return ClearBusy(group);
   busy_.insert(group);
   replica::RemoveSnapshots(context_.node.disk, group);
   context_.store.Drop(group, WhileRunning([this, group](const Status& status) {
-                     if (status.ok()) return Finished(group);
-                     context_.node.executor.After(kDropAgainNs, WhileRunning([this, group] { DropRows(group); }));
+                     if (status.ok()) return ClearBusy(group);
+                     context_.node.executor.After(kDropRetryNs, WhileRunning([this, group] { DropRows(group); }));
                    }));
 }
 
 // This node has nothing of it, and never will.
-void ReplicaSet::SignOff(coord::Space space, ReplicaId replica) {
+void ReplicaSet::RemoveFromRow(coord::Space space, ReplicaId replica) {
   const GroupId group = space.group;
   busy_.insert(group);
-  std::erase(space.wanted, replica);
+  std::erase(space.desired, replica);
   std::erase(space.leaving, replica);
-  const Done done = WhileRunning([this, group](const Status&) { Finished(group); });
+  const Done done = WhileRunning([this, group](const Status&) { ClearBusy(group); });
   space.placed().empty() ? context_.Erase(space, done) : context_.Put(std::move(space), done);
 }
 
 void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
   alive_.reset();
-  const auto left = std::make_shared<std::size_t>(running_.size() + 1);
-  const auto one_less = [left, done = std::move(done)](const Status&) {
-    if (--*left == 0) done();
+  const auto remaining = std::make_shared<std::size_t>(running_.size() + 1);
+  const auto on_stopped = [remaining, done = std::move(done)](const Status&) {
+    if (--*remaining == 0) done();
   };
   for (const auto& [group, replica] : running_) {
     shutdown_pins_.push_back(replica->strand().Pin());
-    replica->host().Stop(timeout_ns, one_less);
+    replica->host().Stop(timeout_ns, on_stopped);
   }
-  one_less({});
+  on_stopped({});
 }
 
 // ---- links. All copies were recalled before one changed
@@ -254,12 +254,12 @@ void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
 
 void ReplicaSet::OnLinkUp(ReplicaId node) {
   needs_sync_ = needs_sync_ || !broken_.empty();
-  for (const auto& [group, replica] : running_) replica->links().Review(node);
+  for (const auto& [group, replica] : running_) replica->links().RefreshLink(node);
 }
 
 void ReplicaSet::OnSilent(ReplicaId node) {
   if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
-  for (const auto& [group, replica] : running_) replica->OnSilent(node);
+  for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
 }
 
 }  // namespace quorate::fleet

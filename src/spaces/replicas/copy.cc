@@ -12,18 +12,18 @@
 namespace quorate::fleet {
 namespace {
 
-constexpr std::uint64_t kFreshNs = 1'000'000'000;
+constexpr std::uint64_t kClockFreshnessNs = 1'000'000'000;
 constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving average
 
 }  // namespace
 
-Result<std::unique_ptr<Replica>> Replica::Open(SpaceContext& context, ReplicaSpec spec, Sinks sinks) {
+Result<std::unique_ptr<Replica>> Replica::Open(SpaceContext& context, ReplicaSpec spec, Hooks hooks) {
   std::unique_ptr<Replica> replica(new Replica(context, std::move(spec)));
-  RETURN_IF_ERROR(replica->Start(std::move(sinks)));
+  RETURN_IF_ERROR(replica->Start(std::move(hooks)));
   return replica;
 }
 
-Status Replica::Start(Sinks sinks) {
+Status Replica::Start(Hooks hooks) {
   const host::NodeServices& node = context_.node;
   env::Executor& executor = strand_->executor();
   wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
@@ -31,38 +31,38 @@ Status Replica::Start(Sinks sinks) {
       context_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
   if (!engine.ok()) return engine.status();
   engine_ = *std::move(engine);
-  coord::MachineOptions of_machine = context_.options.machine;
-  of_machine.group = spec_.group;
-  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(of_machine), *engine_);
+  coord::MachineOptions machine_options = context_.options.machine;
+  machine_options.group = spec_.group;
+  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(machine_options), *engine_);
   if (!machine.ok()) return machine.status();
 
-  on_stirred_ = std::move(sinks.on_stirred);
+  on_activity_ = std::move(hooks.on_activity);
   host::HostHooks host_hooks;
-  host_hooks.linked = [this] { return links_.Linked(); };
-  host_hooks.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
+  host_hooks.linked_members = [this] { return links_.LinkedReplicas(); };
+  host_hooks.on_applied = [this, on_applied = std::move(hooks.on_applied)] {
     applied_at_ns_ = context_.now_ns();
-    Stir();
-    strand_->offloaded() ? on_applied_away_() : on_applied(*this);
+    MarkActive();
+    strand_->offloaded() ? on_applied_offloaded_() : on_applied(*this);
   };
   host_hooks.periodic_tasks = [this] {
-    Stir();
-    MeetMembers();
+    MarkActive();
+    LinkMembers();
     if (!strand_->offloaded()) reconciler_->Tick();
   };
   host_hooks.open_etcd_file = context_.options.open_etcd_file;
-  if (context_.options.observe) host_hooks.observe = [this](coord::Machine& own) { return context_.options.observe(spec_, own); };
+  if (context_.options.observe) host_hooks.wrap_machine = [this](coord::Machine& own_machine) { return context_.options.observe(spec_, own_machine); };
   Result<std::unique_ptr<host::GroupHost>> host =
-      host::GroupHost::Start(Options(std::move(sinks.on_damage)), {log, links_, node.disk, executor, node.clock},
+      host::GroupHost::Start(MakeHostOptions(std::move(hooks.on_damage)), {log, links_, node.disk, executor, node.clock},
                              std::move(host_hooks), *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
   reconciler_.emplace(context_, *this);
   links_.Start(&host_->group());
-  for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
+  for (const ReplicaId voter : spec_.voters) links_.AddPeer(voter);
   return Status::Ok();
 }
 
-host::HostOptions Replica::Options(Done on_damage) {
+host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   host::HostOptions options = context_.options.host;
   options.cluster = ClusterId(spec_.group.value);
   options.self = {context_.self, spec_.name, {}, {}};
@@ -73,10 +73,10 @@ host::HostOptions Replica::Options(Done on_damage) {
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = context_.random.Next();
   group.hold = [this] { return proposals_paused_.load(std::memory_order_relaxed); };
-  group.may_sleep = [this] { return !leads() || (!strand_->offloaded() && HearsAMajority() && !reconciler_->HasWork()); };
-  group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
+  group.may_sleep = [this] { return !is_leader() || (!strand_->offloaded() && IsMajorityReachable() && !reconciler_->HasWork()); };
+  group.on_failure = [this, on_damage = std::move(on_damage)](const Status& reason) {
     strand_->ReturnToMain(
-        std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : context_.options.host.group.on_failure, why));
+        std::bind_front(reason.code() == StatusCode::kDataLoss ? on_damage : context_.options.host.group.on_failure, reason));
   };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId peer) {
@@ -86,12 +86,12 @@ host::HostOptions Replica::Options(Done on_damage) {
   return options;
 }
 
-void Replica::Stir() {
-  if (!std::exchange(stirred_, true) && !strand_->offloaded()) on_stirred_(*this);
+void Replica::MarkActive() {
+  if (!std::exchange(active_, true) && !strand_->offloaded()) on_activity_(*this);
 }
 
-void Replica::MeetMembers() {
-  for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.Meet(member);
+void Replica::LinkMembers() {
+  for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.AddPeer(member);
 }
 
 void Replica::OnRowChanged(const coord::Space& space) {
@@ -99,40 +99,40 @@ void Replica::OnRowChanged(const coord::Space& space) {
   quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
   reconciler_->OnRowChanged(space);
-  for (const auto* replicas : {&space.wanted, &space.leaving}) {
-    for (const ReplicaId replica : *replicas) links_.Meet(replica);
+  for (const auto* replicas : {&space.desired, &space.leaving}) {
+    for (const ReplicaId replica : *replicas) links_.AddPeer(replica);
   }
   if (reconciler_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
 }
 
-bool Replica::HearsAMajority() const {
+bool Replica::IsMajorityReachable() const {
   const std::vector<ReplicaId>& voters = host_->group().membership().voters;
-  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return context_.Hears(voter); }) > std::ssize(voters);
+  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return context_.IsReachable(voter); }) > std::ssize(voters);
 }
 
 // A leader that still hears a majority has nothing to find out.
-void Replica::OnSilent(ReplicaId node) {
+void Replica::OnPeerSilent(ReplicaId node) {
   replica::Group& group = host_->group();
   const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
-  if (coord::NodeTagOf(leader) == coord::NodeTagOf(node) || !HearsAMajority()) group.Wake();
+  if (coord::NodeTagOf(leader) == coord::NodeTagOf(node) || !IsMajorityReachable()) group.Wake();
 }
 
-bool Replica::votes() const {
+bool Replica::is_voter() const {
   const consensus::Membership& members = host_->group().membership();
   if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
   return consensus::IsVoter(members, spec_.self);
 }
 
-bool Replica::serves() const {
-  return votes() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
+bool Replica::is_serving() const {
+  return is_voter() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
 }
 
-void Replica::Withdraw(Withdrawal why) {
-  withdrawal_ = why;
-  if (why == Withdrawal::kDiverged) host_->group().Quarantine();
+void Replica::Withdraw(Withdrawal reason) {
+  withdrawal_ = reason;
+  if (reason == Withdrawal::kDiverged) host_->group().Quarantine();
 }
 
-bool Replica::leads() const {
+bool Replica::is_leader() const {
   return host_->group().leadership().role == consensus::Role::kLeader;
 }
 
@@ -153,15 +153,15 @@ void Replica::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done
 }
 
 void Replica::WithFreshClock(Done done) {
-  if (context_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
+  if (context_.now_ns() < applied_at_ns_ + kClockFreshnessNs || !host_->machine().HasChores()) return done({});
   ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
 }
 
 void Replica::SaveFinalSnapshot(Done done) {
-  if (snapshot_saved_ || keeping_) return done(snapshot_saved_ ? Status() : Status::Unavailable("it is being saved"));
-  keeping_ = true;
+  if (snapshot_saved_ || saving_snapshot_) return done(snapshot_saved_ ? Status() : Status::Unavailable("it is being saved"));
+  saving_snapshot_ = true;
   context_.options.save_final_snapshot(*this, [this, done = std::move(done)](const Status& status) {
-    keeping_ = false;
+    saving_snapshot_ = false;
     snapshot_saved_ = status.ok();
     done(status);
   });
@@ -170,12 +170,12 @@ void Replica::SaveFinalSnapshot(Done done) {
 // ---- lending
 
 bool Replica::IsSteady() const {
-  return serves() && host_->catch_up_state().now() && !keeping_ && reconciler_->IsSettled();
+  return is_serving() && host_->catch_up_state().caught_up() && !saving_snapshot_ && reconciler_->IsConverged();
 }
 
 void Replica::Offload(env::Executor& reactor, std::function<void()> on_applied) {
-  reported_ = CollectStats();
-  on_applied_away_ = std::move(on_applied);
+  reported_stats_ = CollectStats();
+  on_applied_offloaded_ = std::move(on_applied);
   strand_->Offload(reactor);
 }
 
@@ -189,23 +189,23 @@ void Replica::RunOnHost(std::function<void(host::GroupHost&)> task) {
 
 namespace {
 
-std::uint64_t RequestsIn(const replica::GroupStatus& status) {
+std::uint64_t RequestCountFromStatus(const replica::GroupStatus& status) {
   return status.applied.value + status.read_barriers;
 }
 
 }  // namespace
 
-std::uint64_t RequestsOf(host::GroupHost& host) {
-  return RequestsIn(host.group().status());
+std::uint64_t RequestCount(host::GroupHost& host) {
+  return RequestCountFromStatus(host.group().status());
 }
 
-Replica::Figures Replica::CollectStats() const {
+Replica::Stats Replica::CollectStats() const {
   const replica::GroupStatus status = host().group().status();
   const coord::Machine& machine = host_->machine();
   return {{.group = spec_.group,
            .replica = spec_.self,
-           .leads = leads(),
-           .votes = serves(),
+           .is_leader = is_leader(),
+           .is_serving = is_serving(),
            .quiesced = status.asleep,
            .alarmed = !machine.alarms().empty(),
            .term = status.leadership.ballot.number,
@@ -214,19 +214,19 @@ Replica::Figures Replica::CollectStats() const {
            .size_bytes = machine.size_bytes(),
            .problem = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
           strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
-          host_->catch_up_state().now(),
+          host_->catch_up_state().caught_up(),
           machine.backlog_bytes(),
-          RequestsIn(status),
+          RequestCountFromStatus(status),
           reads_,
-          host_->catch_up_state().once(),
+          host_->catch_up_state().caught_up_once(),
           machine.auth().enabled(),
           host_->machine().znodes().tree().HasAcls()};
 }
 
-Replica::Figures Replica::figures() const {
-  Figures figures = strand_->offloaded() ? reported_ : CollectStats();
-  figures.load = load();
-  return figures;
+Replica::Stats Replica::stats() const {
+  Stats stats = strand_->offloaded() ? reported_stats_ : CollectStats();
+  stats.load = load();
+  return stats;
 }
 
 LocalHashes LocalHashesOf(const replica::Group& group) {
@@ -235,24 +235,24 @@ LocalHashes LocalHashesOf(const replica::Group& group) {
 }
 
 LocalHashes Replica::hashes() const {
-  return strand_->offloaded() ? reported_.hashes : LocalHashesOf(host_->group());
+  return strand_->offloaded() ? reported_stats_.hashes : LocalHashesOf(host_->group());
 }
 
 std::uint64_t Replica::backlog_bytes() const {
-  return strand_->offloaded() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
+  return strand_->offloaded() ? reported_stats_.backlog_bytes : host_->machine().backlog_bytes();
 }
 
 std::uint64_t Replica::requests() const {
-  return strand_->offloaded() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
+  return strand_->offloaded() ? reported_stats_.requests + reported_stats_.reads : RequestCount(*host_) + reads_;
 }
 
 // What it executes to catch up is no load.
-bool Replica::Measure() {
+bool Replica::MeasureLoad() {
   const std::uint64_t before = requests_;
   if (strand_->offloaded()) {
-    requests_ = reported_.requests;
-  } else if (std::exchange(stirred_, false)) {
-    requests_ = serves() && host_->catch_up_state().now() ? RequestsOf(*host_) : 0;
+    requests_ = reported_stats_.requests;
+  } else if (std::exchange(active_, false)) {
+    requests_ = is_serving() && host_->catch_up_state().caught_up() ? RequestCount(*host_) : 0;
   }
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
   return strand_->offloaded() || load_sum_ != 0;

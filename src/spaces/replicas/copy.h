@@ -29,32 +29,32 @@ class Replica {
     kDeleted,   // A peer knows that the space was deleted, and this node's table does not yet.
     kDiverged,  // See replica::Group::Quarantine.
   };
-  struct Sinks {
+  struct Hooks {
     std::function<void(Replica&)> on_applied;  // as host::Surroundings'
-    std::function<void(Replica&)> on_stirred;  // at home, when stirred() becomes true
+    std::function<void(Replica&)> on_activity;  // at home, when stirred() becomes true
     Done on_damage;                         // of this copy's own state
   };
-  struct Figures : ReplicaReport {
+  struct Stats : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool caught_up = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
-    bool caught_up_once = false, users = false, znode_acls = false;
+    bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
   };
 
   // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
-  static Result<std::unique_ptr<Replica>> Open(SpaceContext& context, ReplicaSpec spec, Sinks sinks);
+  static Result<std::unique_ptr<Replica>> Open(SpaceContext& context, ReplicaSpec spec, Hooks hooks);
 
   host::GroupHost& host() const {
-    CHECK(strand_->IsWithCaller());
+    CHECK(strand_->IsOnCallingThread());
     return *host_;
   }
-  host::GroupHost& HostOfAHaltedNode() const { return *host_; }  // for the simulator's monitors
+  host::GroupHost& HostUnchecked() const { return *host_; }  // for the simulator's monitors
   ReplicaLinks& links() { return links_; }
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
-  bool votes() const;   // as far as it knows: it is no newcomer that is still being taught
-  bool serves() const;  // and it is neither loading a snapshot nor withdrawn
-  bool leads() const;
+  bool is_voter() const;   // as far as it knows: it is no newcomer that is still being taught
+  bool is_serving() const;  // and it is neither loading a snapshot nor withdrawn
+  bool is_leader() const;
   // For clients: the cluster is the group, and members are named by their nodes.
   coord::ClusterView view() const;
   void MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done);
@@ -62,15 +62,15 @@ class Replica {
   // that was done within a second; then `done` is called from inside.
   void WithFreshClock(Done done);
   void SaveFinalSnapshot(Done done);  // FleetOptions::keep_last, unless that was done
-  bool keeping() const { return keeping_; }
-  bool stirred() const { return stirred_; }  // it was awake since the last Measure
-  void NoteRead() { ++reads_; }
-  Figures CollectStats() const;   // without its load
+  bool saving_snapshot() const { return saving_snapshot_; }
+  bool active() const { return active_; }  // it was awake since the last Measure
+  void CountRead() { ++reads_; }
+  Stats CollectStats() const;   // without its load
   bool IsSteady() const;  // it needs nothing of home but log and links
 
   // ---- at home, with the copy there
-  void OnSilent(ReplicaId node);
-  void Withdraw(Withdrawal why);
+  void OnPeerSilent(ReplicaId node);
+  void Withdraw(Withdrawal reason);
   void Offload(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
 
   // ---- at home. Of one that is lent, the figures are those of its last report
@@ -79,23 +79,23 @@ class Replica {
   void OnRowChanged(const coord::Space& space);                                 // recalls it
   void RunOnHost(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
   void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }  // its proposals wait
-  void OnReport(const Figures& figures) { reported_ = figures; }
-  Figures figures() const;
+  void OnReport(const Stats& stats) { reported_stats_ = stats; }
+  Stats stats() const;
   LocalHashes hashes() const;
   Withdrawal withdrawal() const { return withdrawal_; }
-  std::uint64_t size_bytes() const { return strand_->offloaded() ? reported_.size_bytes : host_->machine().size_bytes(); }
+  std::uint64_t size_bytes() const { return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes(); }
   std::uint64_t backlog_bytes() const;
   std::uint64_t requests() const;  // as RequestsOf, and all reads
-  bool Measure();                  // once a second; false: there is no need before it stirs
+  bool MeasureLoad();                  // once a second; false: there is no need before it stirs
   std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:
   Replica(SpaceContext& context, ReplicaSpec spec) : context_(context), spec_(std::move(spec)) {}
-  Status Start(Sinks sinks);
-  host::HostOptions Options(Done on_damage);
-  void Stir();
-  void MeetMembers();
-  bool HearsAMajority() const;
+  Status Start(Hooks hooks);
+  host::HostOptions MakeHostOptions(Done on_damage);
+  void MarkActive();
+  void LinkMembers();
+  bool IsMajorityReachable() const;
 
   SpaceContext& context_;
   const ReplicaSpec spec_;
@@ -105,22 +105,22 @@ class Replica {
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<host::GroupHost> host_;
   std::optional<Reconciler> reconciler_;
-  std::function<void(Replica&)> on_stirred_;
-  std::function<void()> on_applied_away_;
+  std::function<void(Replica&)> on_activity_;
+  std::function<void()> on_applied_offloaded_;
   std::int64_t quota_bytes_ = 0;
   std::uint64_t applied_at_ns_ = 0, reads_ = 0;
   std::uint64_t requests_ = 0;  // at the last Measure
   std::uint64_t load_sum_ = 0;
-  bool stirred_ = true;
+  bool active_ = true;
   std::atomic<bool> proposals_paused_ = false;
-  bool keeping_ = false;
+  bool saving_snapshot_ = false;
   bool snapshot_saved_ = false;
   Withdrawal withdrawal_ = Withdrawal::kNone;
-  Figures reported_;
+  Stats reported_stats_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-std::uint64_t RequestsOf(host::GroupHost& host);  // entries and read barriers, since its start
+std::uint64_t RequestCount(host::GroupHost& host);  // entries and read barriers, since its start
 LocalHashes LocalHashesOf(const replica::Group& group);
 
 }  // namespace quorate::fleet

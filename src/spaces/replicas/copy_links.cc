@@ -15,18 +15,18 @@ std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to
                    body.SliceOf(in.rest())};
 }
 
-ReplicaLinks::Known* ReplicaLinks::On(ReplicaId node_or_replica) {
-  for (Known& known : known_) {
-    if (coord::NodeTagOf(known.replica) == coord::NodeTagOf(node_or_replica)) return &known;
+ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(ReplicaId node_or_replica) {
+  for (PeerLink& peer_link : peer_links_) {
+    if (coord::NodeTagOf(peer_link.replica) == coord::NodeTagOf(node_or_replica)) return &peer_link;
   }
   return nullptr;
 }
 
 void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
   constexpr std::size_t kGenerationsBytes = 8;
-  const Known* to = On(peer);
+  const PeerLink* to = FindPeer(peer);
   if (to == nullptr || to->replica != peer || !to->link) return;
-  Writer out = Router::Frame(Channel::kReplicas, kGenerationsBytes + frame.size());
+  Writer out = PeerRouter::NewFrame(Channel::kReplicas, kGenerationsBytes + frame.size());
   out.PutVarint(coord::GenerationOf(self_));
   out.PutVarint(coord::GenerationOf(peer));
   out.PutRaw(frame.view());
@@ -35,32 +35,32 @@ void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
   });
 }
 
-void ReplicaLinks::Meet(ReplicaId replica) {
-  if (group_ == nullptr || coord::NodeTagOf(replica) == coord::NodeTagOf(self_)) return;
-  if (Known* known = On(replica)) {
-    if (known->replica >= replica) return;
-    Drop(*known);
-    known->replica = replica;
+void ReplicaLinks::AddPeer(ReplicaId replica) {
+  if (listener_ == nullptr || coord::NodeTagOf(replica) == coord::NodeTagOf(self_)) return;
+  if (PeerLink* peer_link = FindPeer(replica)) {
+    if (peer_link->replica >= replica) return;
+    Disconnect(*peer_link);
+    peer_link->replica = replica;
   } else {
-    known_.push_back({replica});
+    peer_links_.push_back({replica});
   }
-  Review(replica);
+  RefreshLink(replica);
 }
 
-void ReplicaLinks::Review(ReplicaId node) {
-  Known* known = On(node);
-  const Router::Peer* peer = router_.Find(node);
-  if (known == nullptr || peer == nullptr) return;
-  if (known->link != peer->link) {
-    Drop(*known);
-    *known = {known->replica, peer->node, peer->link};
-    if (peer->link) group_->OnLinkUp(known->replica, peer->link, peer->incarnation);
+void ReplicaLinks::RefreshLink(ReplicaId node) {
+  PeerLink* peer_link = FindPeer(node);
+  const PeerRouter::Peer* peer = router_.Find(node);
+  if (peer_link == nullptr || peer == nullptr) return;
+  if (peer_link->link != peer->link) {
+    Disconnect(*peer_link);
+    *peer_link = {peer_link->replica, peer->node, peer->link};
+    if (peer->link) listener_->OnLinkUp(peer_link->replica, peer->link, peer->incarnation);
   }
-  if (peer->refused) group_->OnLinkRefused(known->replica);
+  if (peer->refused) listener_->OnLinkRefused(peer_link->replica);
 }
 
-void ReplicaLinks::Drop(Known& known) {
-  if (known.link) group_->OnLinkDown(known.replica, std::exchange(known.link, {}));
+void ReplicaLinks::Disconnect(PeerLink& peer_link) {
+  if (peer_link.link) listener_->OnLinkDown(peer_link.replica, std::exchange(peer_link.link, {}));
 }
 
 void ReplicaLinks::Deliver(ReplicaFrame frame) {
@@ -72,22 +72,22 @@ void ReplicaLinks::Deliver(ReplicaFrame frame) {
 }
 
 void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
-  Meet(frame.from);  // it may be newer than all that this copy has heard of
-  const Known* from = On(frame.from);
+  AddPeer(frame.from);  // it may be newer than all that this copy has heard of
+  const PeerLink* from = FindPeer(frame.from);
   if (from != nullptr && from->replica == frame.from && from->link) {
-    group_->OnFrame(frame.from, from->link, std::move(frame.inner));
+    listener_->OnFrame(frame.from, from->link, std::move(frame.payload));
   }
 }
 
-void ReplicaLinks::Cut() {
-  for (Known& known : std::exchange(known_, {})) Drop(known);
-  group_ = nullptr;
+void ReplicaLinks::DisconnectAll() {
+  for (PeerLink& peer_link : std::exchange(peer_links_, {})) Disconnect(peer_link);
+  listener_ = nullptr;
 }
 
-std::set<ReplicaId> ReplicaLinks::Linked() const {
+std::set<ReplicaId> ReplicaLinks::LinkedReplicas() const {
   std::set<ReplicaId> linked;
-  for (const Known& known : known_) {
-    if (known.link) linked.insert(known.replica);
+  for (const PeerLink& peer_link : peer_links_) {
+    if (peer_link.link) linked.insert(peer_link.replica);
   }
   return linked;
 }

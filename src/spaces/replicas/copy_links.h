@@ -23,38 +23,38 @@ namespace quorate::fleet {
 struct ReplicaFrame {
   GroupId group;
   ReplicaId from, to;
-  Bytes inner;
+  Bytes payload;
 };
 std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body);
 
 class ReplicaLinks final : public env::Transport {
  public:
-  ReplicaLinks(Router& router, edge::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
+  ReplicaLinks(PeerRouter& router, edge::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
 
-  void Start(env::TransportListener* listener) override { group_ = listener; }
+  void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
 
-  void Meet(ReplicaId replica);      // the group is told of the link to it, from now on
-  void Review(ReplicaId node);    // its link has changed
+  void AddPeer(ReplicaId replica);      // the group is told of the link to it, from now on
+  void RefreshLink(ReplicaId node);    // its link has changed
   void Deliver(ReplicaFrame frame);  // at home
-  void Cut();                     // all, for good
-  std::set<ReplicaId> Linked() const;
+  void DisconnectAll();                     // all, for good
+  std::set<ReplicaId> LinkedReplicas() const;
 
  private:
-  struct Known {
+  struct PeerLink {
     ReplicaId replica;
     ReplicaId node = {};
     LinkId link = {};  // that the group was told of
   };
-  Known* On(ReplicaId node_or_replica);
-  void Drop(Known& known);
+  PeerLink* FindPeer(ReplicaId node_or_replica);
+  void Disconnect(PeerLink& peer_link);
   void DeliverOnStrand(ReplicaFrame frame);
 
-  Router& router_;
+  PeerRouter& router_;
   edge::Strand& strand_;
   const ReplicaId self_;
-  env::TransportListener* group_ = nullptr;
-  std::vector<Known> known_;
+  env::TransportListener* listener_ = nullptr;
+  std::vector<PeerLink> peer_links_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

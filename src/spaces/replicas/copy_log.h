@@ -23,20 +23,20 @@ class ReplicaLog final : public wal::Journal {
   consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }  // it opens at home
 
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
-    auto durable = [weak = strand_.weak_from_this(), done = std::move(done)]() mutable {
+    auto on_durable = [weak = strand_.weak_from_this(), done = std::move(done)]() mutable {
       if (const auto strand = weak.lock()) strand->RunOnStrand(std::move(done));
     };
-    strand_.RunOnMain([&log = log_, group, batch = std::move(batch), durable = std::move(durable)]() mutable {
-      log.Submit(group, std::move(batch), std::move(durable));
+    strand_.RunOnMain([&log = log_, group, batch = std::move(batch), on_durable = std::move(on_durable)]() mutable {
+      log.Submit(group, std::move(batch), std::move(on_durable));
     });
   }
 
-  void Load(GroupId group, consensus::LoadLog wanted, std::function<void(Entries)> done) override {
-    auto loaded = [weak = strand_.weak_from_this(), done = std::move(done)](Entries entries) {
+  void Load(GroupId group, consensus::LoadLog request, std::function<void(Entries)> done) override {
+    auto on_loaded = [weak = strand_.weak_from_this(), done = std::move(done)](Entries entries) {
       if (const auto strand = weak.lock())
         strand->RunOnStrand([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });
     };
-    strand_.RunOnMain([&log = log_, group, wanted, loaded = std::move(loaded)] { log.Load(group, wanted, loaded); });
+    strand_.RunOnMain([&log = log_, group, request, on_loaded = std::move(on_loaded)] { log.Load(group, request, on_loaded); });
   }
 
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override {

@@ -12,13 +12,13 @@ inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaSpec> =
 
 namespace quorate::fleet {
 
-ReplicaSpec SpecOf(const coord::Space& space, ReplicaId replica) {
-  ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.first};
-  if (std::ranges::binary_search(space.first, replica)) return spec;
+ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica) {
+  ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.initial_voters};
+  if (std::ranges::binary_search(space.initial_voters, replica)) return spec;
   spec.voters = space.placed();
   std::erase(spec.voters, replica);
   std::ranges::sort(spec.voters);
-  if (QUORATE_BUG(fleet_newcomer_founds_a_group)) spec.voters = space.wanted;
+  if (QUORATE_BUG(fleet_newcomer_founds_a_group)) spec.voters = space.desired;
   return spec;
 }
 

@@ -21,7 +21,7 @@ struct ReplicaSpec {
   std::vector<ReplicaId> voters;
 };
 
-ReplicaSpec SpecOf(const coord::Space& space, ReplicaId replica);
+ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica);
 Bytes EncodeReplicaSpec(const ReplicaSpec& spec);
 std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded);
 

@@ -19,12 +19,12 @@ std::vector<replica::HashPoint> PointsOf(std::uint64_t applied, std::uint64_t di
 }
 
 // The local replica has id 1. The peers get the ids from 2 on, and all up to `voters` vote.
-HashComparison CompareWith(std::vector<replica::HashPoint> own, std::uint64_t voters,
-                           const std::vector<std::vector<replica::HashPoint>>& others, bool same_build = true) {
-  LocalHashes local{std::move(own), {}};
+HashComparison CompareWith(std::vector<replica::HashPoint> local_points, std::uint64_t voters,
+                           const std::vector<std::vector<replica::HashPoint>>& peer_points, bool same_build = true) {
+  LocalHashes local{std::move(local_points), {}};
   for (std::uint64_t id = 1; id <= voters; ++id) local.voters.emplace_back(id);
   std::map<ReplicaId, PeerHashes> peers;
-  for (const auto& points : others) {
+  for (const auto& points : peer_points) {
     const ReplicaId id(peers.size() + 2);
     peers[id] = {id, same_build, points};
   }
@@ -34,32 +34,32 @@ HashComparison CompareWith(std::vector<replica::HashPoint> own, std::uint64_t vo
 TEST(HashComparisonTest, ReplicasAtDifferentIndexesShareARecentOne) {
   for (std::uint64_t ahead = 1; ahead < 700; ahead += 13) {
     const HashComparison result = CompareWith(PointsOf(5'000), 2, {PointsOf(5'000 + ahead)});
-    EXPECT_GE(result.agreed.value, 5'000 - 4 * ahead) << ahead;
-    EXPECT_TRUE(result.different.empty());
+    EXPECT_GE(result.agreed_index.value, 5'000 - 4 * ahead) << ahead;
+    EXPECT_TRUE(result.differing_nodes.empty());
   }
 }
 
 TEST(HashComparisonTest, MajorityAtDifferentIndexesOutvotesADivergedReplica) {
   const HashComparison result = CompareWith(PointsOf(900, 100), 3, {PointsOf(890), PointsOf(931)});
   EXPECT_TRUE(result.outvoted);
-  EXPECT_EQ(result.different, (std::vector{ReplicaId(2), ReplicaId(3)}));
+  EXPECT_EQ(result.differing_nodes, (std::vector{ReplicaId(2), ReplicaId(3)}));
 }
 
 TEST(HashComparisonTest, ReplicaOfTheMajorityOnlyReportsTheDifference) {
   const HashComparison result = CompareWith(PointsOf(900), 3, {PointsOf(900), PointsOf(900, 100)});
   EXPECT_FALSE(result.outvoted);
-  EXPECT_EQ(result.different, std::vector{ReplicaId(3)});
+  EXPECT_EQ(result.differing_nodes, std::vector{ReplicaId(3)});
 }
 
 TEST(HashComparisonTest, WithoutAMajorityOfAllVotersOnOneBuildNobodyIsOutvoted) {
-  const std::vector<replica::HashPoint> diverged = PointsOf(900, 100), right = PointsOf(900);
-  const auto only_reported = [](const HashComparison& result) { return !result.outvoted && !result.different.empty(); };
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {right}))) << "two voters";
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 5, {right, right}))) << "two of five are silent";
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {right, right}))) << "a learner does not count";
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {right, PointsOf(900, 100, 2)}))) << "three hashes";
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {right, right}, false))) << "another build";
-  EXPECT_TRUE(only_reported(CompareWith(diverged, 0, {right, right}))) << "the voters are changing";
+  const std::vector<replica::HashPoint> diverged = PointsOf(900, 100), correct = PointsOf(900);
+  const auto only_reported = [](const HashComparison& result) { return !result.outvoted && !result.differing_nodes.empty(); };
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {correct}))) << "two voters";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 5, {correct, correct}))) << "two of five are silent";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {correct, correct}))) << "a learner does not count";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {correct, PointsOf(900, 100, 2)}))) << "three hashes";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {correct, correct}, false))) << "another build";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 0, {correct, correct}))) << "the voters are changing";
 }
 
 }  // namespace

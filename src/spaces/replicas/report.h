@@ -13,8 +13,8 @@ namespace quorate::fleet {
 struct ReplicaReport {
   GroupId group;
   ReplicaId replica;
-  bool leads = false;
-  bool votes = false;  // It is a voter, has loaded its state, and is not withdrawn.
+  bool is_leader = false;
+  bool is_serving = false;  // It is a voter, has loaded its state, and is not withdrawn.
   bool quiesced = false;
   bool alarmed = false;
   std::uint64_t term = 0;
@@ -28,10 +28,10 @@ struct ReplicaReport {
 using Reports = std::map<GroupId, std::vector<ReplicaReport>>;
 
 // Of a space: its leader's if it has one, else that of the copy that is furthest; null: nobody has answered.
-inline const ReplicaReport* Foremost(const Reports& reports, GroupId group) {
+inline const ReplicaReport* MostAuthoritativeReport(const Reports& reports, GroupId group) {
   const auto found = reports.find(group);
   if (found == reports.end()) return nullptr;
-  const auto rank = [](const ReplicaReport& report) { return std::tuple(report.leads, report.term, report.applied); };
+  const auto rank = [](const ReplicaReport& report) { return std::tuple(report.is_leader, report.term, report.applied); };
   const ReplicaReport* best = nullptr;
   for (const ReplicaReport& report : found->second) {
     if (best == nullptr || rank(report) > rank(*best)) best = &report;

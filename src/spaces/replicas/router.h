@@ -26,7 +26,7 @@ enum class Channel : std::uint8_t {
   kHeartbeat = 1,
   kReplicas = 2,
   kStatus = 3,
-  kRemote = 4,
+  kForwarding = 4,
   kTransactions = 5,
   kBackups = 6,
   kRelay = 7,
@@ -43,7 +43,7 @@ class ChannelListener {
   virtual void OnSilent(ReplicaId) {}       // the link is there, and nothing comes
 };
 
-class Router final : public env::TransportListener {
+class PeerRouter final : public env::TransportListener {
  public:
   struct Peer {
     ReplicaId node;
@@ -51,29 +51,29 @@ class Router final : public env::TransportListener {
     Incarnation incarnation = {};
     bool refused = false;
     bool silent = false;
-    std::uint64_t beats_missed = 0;
-    std::uint64_t beats_unsent = 0;
-    bool talks = false;                      // in group 1, since the last beat
+    std::uint64_t heartbeats_missed = 0;
+    std::uint64_t ticks_since_traffic = 0;
+    bool has_system_traffic = false;                      // in group 1, since the last beat
     mutable std::uint64_t busy_notices = 0;  // on this link; accessed atomically
   };
 
   // A node is silent when this one has beaten `silent_after` times without hearing it.
-  Router(env::Transport& transport, std::uint64_t silent_after) : transport_(transport), silent_after_(silent_after) {}
+  PeerRouter(env::Transport& transport, std::uint64_t silent_after) : transport_(transport), silent_after_(silent_after) {}
 
-  void Start(env::TransportListener& first_group);          // and the transport
+  void Start(env::TransportListener& system_group);          // and the transport
   void Listen(Channel channel, ChannelListener* listener);  // null: nobody does any more
-  void BeforeChange(std::function<void()> call) { before_change_ = std::move(call); }
+  void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
-  static Writer Frame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
+  static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
   void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
-  void Beat();
+  void TickHeartbeats();
   // The frame by which a node says that it is alive but has no time for heartbeats (server/reactors/stall_monitor.h).
   // Older builds take it for a heartbeat.
   static std::string BusyNotice();
 
   const Peer* Find(ReplicaId node_or_replica) const;  // null: never met
   LinkId LinkOf(ReplicaId node_or_replica) const;     // 0: none
-  bool Hears(ReplicaId node_or_replica) const;        // linked, and not silent
+  bool IsReachable(ReplicaId node_or_replica) const;        // linked, and not silent
   // Counts the notices on the current link. Invariant 2 does not cover this number.
   std::uint64_t BusyNoticesOf(ReplicaId node_or_replica) const;
   const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }
@@ -88,7 +88,7 @@ class Router final : public env::TransportListener {
 
   env::Transport& transport_;
   const std::uint64_t silent_after_;
-  env::TransportListener* first_group_ = nullptr;
+  env::TransportListener* system_group_ = nullptr;
   std::function<void()> before_change_ = [] {};
   std::map<Channel, ChannelListener*> listeners_;
   std::map<coord::NodeTag, Peer> peers_;

@@ -10,80 +10,80 @@
 namespace quorate::fleet {
 namespace {
 
-class RouterTest : public ::testing::Test, public env::Transport {
+class PeerRouterTest : public ::testing::Test, public env::Transport {
  protected:
-  static constexpr ReplicaId kTalker{2}, kOther{3};
+  static constexpr ReplicaId kActivePeer{2}, kIdlePeer{3};
 
-  RouterTest() {
-    router_.Start(first_group_);
-    for (const ReplicaId node : {kTalker, kOther}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
+  PeerRouterTest() {
+    router_.Start(system_group_);
+    for (const ReplicaId node : {kActivePeer, kIdlePeer}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
   }
   void Start(env::TransportListener*) override {}
-  void Send(ReplicaId peer, Bytes) override { beaten_.push_back(peer); }
+  void Send(ReplicaId peer, Bytes) override { heartbeat_targets_.push_back(peer); }
 
-  std::vector<ReplicaId> Beat() {
-    router_.Beat();
-    return std::exchange(beaten_, {});
+  std::vector<ReplicaId> TickHeartbeats() {
+    router_.TickHeartbeats();
+    return std::exchange(heartbeat_targets_, {});
   }
   void ReceiveFrame(ReplicaId node, GroupId group) {
     router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
   }
 
-  replica::IdleGroup first_group_;
-  Router router_{*this, 3};
-  std::vector<ReplicaId> beaten_;
+  replica::IdleGroup system_group_;
+  PeerRouter router_{*this, 3};
+  std::vector<ReplicaId> heartbeat_targets_;
 };
 
-TEST_F(RouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
-  ReceiveFrame(kTalker, coord::kSystemGroup);
-  ReceiveFrame(kOther, GroupId());  // vitals, which nobody answers
-  EXPECT_EQ(Beat(), std::vector{kOther});
-  EXPECT_EQ(Beat(), (std::vector{kTalker, kOther}));
+TEST_F(PeerRouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
+  ReceiveFrame(kActivePeer, coord::kSystemGroup);
+  ReceiveFrame(kIdlePeer, GroupId());  // vitals, which nobody answers
+  EXPECT_EQ(TickHeartbeats(), std::vector{kIdlePeer});
+  EXPECT_EQ(TickHeartbeats(), (std::vector{kActivePeer, kIdlePeer}));
 }
 
-TEST_F(RouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
-  for (int beat = 0; beat < 3; ++beat) Beat();
-  router_.OnFrame(kTalker, LinkId(kTalker.value), Bytes(Router::BusyNotice()));
-  router_.OnFrame(kOther, LinkId(kOther.value), Bytes(Router::Frame(Channel::kHeartbeat).str()));
-  EXPECT_TRUE(router_.Hears(kTalker));
-  EXPECT_EQ(router_.BusyNoticesOf(kTalker), 1u);
-  EXPECT_EQ(router_.BusyNoticesOf(kOther), 0u);
-  router_.OnLinkDown(kTalker, LinkId(kTalker.value));
-  EXPECT_EQ(router_.BusyNoticesOf(kTalker), 0u);
+TEST_F(PeerRouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
+  for (int tick = 0; tick < 3; ++tick) TickHeartbeats();
+  router_.OnFrame(kActivePeer, LinkId(kActivePeer.value), Bytes(PeerRouter::BusyNotice()));
+  router_.OnFrame(kIdlePeer, LinkId(kIdlePeer.value), Bytes(PeerRouter::NewFrame(Channel::kHeartbeat).str()));
+  EXPECT_TRUE(router_.IsReachable(kActivePeer));
+  EXPECT_EQ(router_.BusyNoticesOf(kActivePeer), 1u);
+  EXPECT_EQ(router_.BusyNoticesOf(kIdlePeer), 0u);
+  router_.OnLinkDown(kActivePeer, LinkId(kActivePeer.value));
+  EXPECT_EQ(router_.BusyNoticesOf(kActivePeer), 0u);
 }
 
-TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
-  ReceiveFrame(kTalker, coord::kSystemGroup);
-  Beat();
-  Beat();
-  EXPECT_TRUE(router_.Hears(kTalker));
-  Beat();
-  EXPECT_FALSE(router_.Hears(kTalker));
+TEST_F(PeerRouterTest, SilenceIsCountedAlsoForWhoTalked) {
+  ReceiveFrame(kActivePeer, coord::kSystemGroup);
+  TickHeartbeats();
+  TickHeartbeats();
+  EXPECT_TRUE(router_.IsReachable(kActivePeer));
+  TickHeartbeats();
+  EXPECT_FALSE(router_.IsReachable(kActivePeer));
 }
 
-TEST_F(RouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
-  Router slow_router(*this, 5);
-  slow_router.Start(first_group_);
-  slow_router.OnLinkUp(kOther, LinkId(1), Incarnation(1));
-  for (int beat = 0; beat < 6; ++beat) slow_router.Beat();
-  EXPECT_EQ(beaten_.size(), 3u);
+TEST_F(PeerRouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
+  PeerRouter slow_router(*this, 5);
+  slow_router.Start(system_group_);
+  slow_router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
+  for (int tick = 0; tick < 6; ++tick) slow_router.TickHeartbeats();
+  EXPECT_EQ(heartbeat_targets_.size(), 3u);
 }
 
 // Spaces on other reactors read this without a lock.
-TEST_F(RouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
-  std::vector<std::pair<LinkId, bool>> warned;
-  router_.BeforeChange([&] { warned.emplace_back(router_.LinkOf(kOther), router_.Hears(kOther)); });
-  for (int beat = 0; beat < 5; ++beat) {
-    ReceiveFrame(kTalker, coord::kSystemGroup);
-    Beat();
+TEST_F(PeerRouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
+  std::vector<std::pair<LinkId, bool>> observed;
+  router_.SetBeforeChangeHook([&] { observed.emplace_back(router_.LinkOf(kIdlePeer), router_.IsReachable(kIdlePeer)); });
+  for (int tick = 0; tick < 5; ++tick) {
+    ReceiveFrame(kActivePeer, coord::kSystemGroup);
+    TickHeartbeats();
   }
-  ReceiveFrame(kOther, GroupId());
-  router_.OnLinkDown(kOther, LinkId(3));
-  router_.OnLinkRefused(kOther);
-  router_.OnLinkRefused(kOther);
-  router_.OnLinkUp(kOther, LinkId(4), Incarnation(2));
+  ReceiveFrame(kIdlePeer, GroupId());
+  router_.OnLinkDown(kIdlePeer, LinkId(3));
+  router_.OnLinkRefused(kIdlePeer);
+  router_.OnLinkRefused(kIdlePeer);
+  router_.OnLinkUp(kIdlePeer, LinkId(4), Incarnation(2));
   const LinkId first(3), none;
-  EXPECT_EQ(warned, (decltype(warned){{first, true}, {first, false}, {first, true}, {none, false}, {none, false}}));
+  EXPECT_EQ(observed, (decltype(observed){{first, true}, {first, false}, {first, true}, {none, false}, {none, false}}));
 }
 
 }  // namespace

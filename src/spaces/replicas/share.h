@@ -10,33 +10,33 @@
 
 namespace quorate::fleet::remote {
 
-struct Pool {
+struct QuotaPool {
   const std::uint64_t size;
-  const std::uint64_t least = 0;  // a space may have so much whatever the others have
+  const std::uint64_t guaranteed = 0;  // a space may have so much whatever the others have
   std::atomic<std::uint64_t> used = 0;
 };
 
-class Share {
+class QuotaShare {
  public:
-  explicit Share(Pool& pool) : pool_(pool) {}
-  ~Share() { pool_.used -= own_; }
-  Share(const Share&) = delete;
-  Share& operator=(const Share&) = delete;
+  explicit QuotaShare(QuotaPool& pool) : pool_(pool) {}
+  ~QuotaShare() { pool_.used -= used_; }
+  QuotaShare(const QuotaShare&) = delete;
+  QuotaShare& operator=(const QuotaShare&) = delete;
 
-  bool Has(std::uint64_t amount) const { return own_ + amount <= pool_.least || pool_.used + own_ < pool_.size; }
+  bool CanAcquire(std::uint64_t amount) const { return used_ + amount <= pool_.guaranteed || pool_.used + used_ < pool_.size; }
   void Acquire(std::uint64_t amount) {
-    own_ += amount;
+    used_ += amount;
     pool_.used += amount;
   }
-  void Give(std::uint64_t amount) {
-    own_ -= amount;
+  void Release(std::uint64_t amount) {
+    used_ -= amount;
     pool_.used -= amount;
   }
-  std::uint64_t own() const { return own_; }
+  std::uint64_t used() const { return used_; }
 
  private:
-  Pool& pool_;
-  std::uint64_t own_ = 0;
+  QuotaPool& pool_;
+  std::uint64_t used_ = 0;
 };
 
 }  // namespace quorate::fleet::remote

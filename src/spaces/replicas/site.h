@@ -33,7 +33,7 @@ struct SpaceManagerOptions {
   std::uint64_t cache_bytes = 128 << 20;    // of all copies together
   std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
   std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
-  bool has_reactors = false;                // to which spaces may be lent, from Backends::LendTo on
+  bool has_workers = false;                // to which spaces may be lent, from Backends::LendTo on
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
@@ -43,7 +43,7 @@ struct SpaceManagerOptions {
 };
 
 // With the bounds of one space among many, which are lower than a lone group's.
-SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group);
+SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options);
 
 struct SpaceContext {
   const SpaceManagerOptions options;
@@ -51,26 +51,26 @@ struct SpaceContext {
   const host::NodeServices node;
   store::Store& store;
   env::Random& random;
-  host::GroupHost& first_group;
-  Router router;
+  host::GroupHost& system_group;
+  PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // Census::Take
   std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
-  std::size_t strands_swept = 0;               // how many were left then
+  std::size_t strands_after_sweep = 0;               // how many were left then
   std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
   std::shared_ptr<edge::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
 
   // As this node has it, which may be behind. Not to be kept.
   const coord::SpaceTable& table() const {
-    CHECK(!edge::Strand::CallerIsAway());
-    return first_group.machine().spaces();
+    CHECK(!edge::Strand::CallerIsOffloaded());
+    return system_group.machine().spaces();
   }
   // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
   // executed again.
-  bool IsTableReplayed() const { return first_group.catch_up_state().once(); }
+  bool IsTableReplayed() const { return system_group.catch_up_state().caught_up_once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
-  bool Hears(ReplicaId node_or_replica) const {
-    return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.Hears(node_or_replica);
+  bool IsReachable(ReplicaId node_or_replica) const {
+    return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.IsReachable(node_or_replica);
   }
   ReplicaId NodeOf(ReplicaId replica) const;  // 0: this node never met it
 

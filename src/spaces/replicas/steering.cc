@@ -12,8 +12,8 @@
 namespace quorate::fleet {
 namespace {
 
-constexpr std::uint64_t kSaveAgainNs = 60'000'000'000;  // each try may fill the disk
-constexpr std::uint64_t kRestAfterFailureNs = 500'000'000;
+constexpr std::uint64_t kSaveRetryNs = 60'000'000'000;  // each try may fill the disk
+constexpr std::uint64_t kFailureBackoffNs = 500'000'000;
 
 }  // namespace
 
@@ -28,73 +28,73 @@ const coord::Space* Reconciler::space() const {
   return context_.table().Find(replica_.spec().group);
 }
 
-Reconciler::Step Reconciler::Next() const {
+Reconciler::Step Reconciler::NextStep() const {
   if (!control_.leads()) return Step::kNone;
-  if (replica_.host().machine().feature_level() < context_.first_group.machine().feature_level()) return Step::kLevel;
+  if (replica_.host().machine().feature_level() < context_.system_group.machine().feature_level()) return Step::kRaiseLevel;
   const coord::Space* row = space();
-  if (row != nullptr && row->phase == coord::Space::Phase::kForced) return Step::kNone;
-  const std::uint64_t followed = std::max<std::uint64_t>(desired_config().generation, 1);
-  if (row != nullptr && row->generation > followed) return Step::kLogDesiredConfig;
-  if (row != nullptr && row->generation < followed && QUORATE_BUG(fleet_follows_older_generation))
+  if (row != nullptr && row->phase == coord::Space::Phase::kForceDeleting) return Step::kNone;
+  const std::uint64_t logged_generation = std::max<std::uint64_t>(desired_config().generation, 1);
+  if (row != nullptr && row->generation > logged_generation) return Step::kLogDesiredConfig;
+  if (row != nullptr && row->generation < logged_generation && QUORATE_BUG(fleet_follows_older_generation))
     return Step::kLogDesiredConfig;
-  if (desired_config().closed) return row != nullptr && row->generation == followed ? Step::kEnd : Step::kNone;
+  if (desired_config().closed) return row != nullptr && row->generation == logged_generation ? Step::kDeleteSpace : Step::kNone;
   if (desired_config().generation == 0) return Step::kNone;
-  const bool to_report = row != nullptr && row->generation == followed && row->moving();
-  if (to_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReport;
-  if (!MembersAreWanted()) return Step::kMembers;
-  return to_report ? Step::kReport : Step::kNone;
+  const bool needs_report = row != nullptr && row->generation == logged_generation && row->moving();
+  if (needs_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReportVoters;
+  if (!HasDesiredMembers()) return Step::kChangeMembers;
+  return needs_report ? Step::kReportVoters : Step::kNone;
 }
 
 void Reconciler::OnRowChanged(const coord::Space& row) {
-  followed_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
-               context_.first_group.machine().feature_level()};
+  last_row_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
+               context_.system_group.machine().feature_level()};
 }
 
-bool Reconciler::IsSettled() const {
-  if (awaiting_ || !followed_.quiet || replica_.host().machine().feature_level() < followed_.level) return false;
-  if (desired_config().closed || followed_.generation != std::max<std::uint64_t>(desired_config().generation, 1)) return false;
-  return desired_config().generation == 0 || MembersAreWanted();
+bool Reconciler::IsConverged() const {
+  if (step_in_flight_ || !last_row_.stable || replica_.host().machine().feature_level() < last_row_.level) return false;
+  if (desired_config().closed || last_row_.generation != std::max<std::uint64_t>(desired_config().generation, 1)) return false;
+  return desired_config().generation == 0 || HasDesiredMembers();
 }
 
-bool Reconciler::MembersAreWanted() const {
+bool Reconciler::HasDesiredMembers() const {
   const consensus::Membership& members = control_.membership();
-  return members.voters == desired_config().wanted && members.outgoing.empty() && members.learners.empty();
+  return members.voters == desired_config().desired && members.outgoing.empty() && members.learners.empty();
 }
 
 void Reconciler::Tick() {
-  if (awaiting_ || !replica_.host().catch_up_state().now() || context_.now_ns() < rest_until_ns_) return;
-  coord::Backend& own = replica_.host().backend();
-  switch (Next()) {
+  if (step_in_flight_ || !replica_.host().catch_up_state().caught_up() || context_.now_ns() < backoff_until_ns_) return;
+  coord::Backend& backend = replica_.host().backend();
+  switch (NextStep()) {
     case Step::kNone:
       return reconfiguration_.Tick({});
-    case Step::kLevel:
-      return ProposeAsServer(own, coord::RaiseFeatureLevel{context_.first_group.machine().feature_level(), {}}, Await());
+    case Step::kRaiseLevel:
+      return ProposeAsServer(backend, coord::RaiseFeatureLevel{context_.system_group.machine().feature_level(), {}}, TrackStep());
     case Step::kLogDesiredConfig: {
-      const coord::DesiredConfig next{space()->generation, space()->wanted, space()->phase == coord::Space::Phase::kClosing};
-      return ProposeAsServer(own, coord::SetDesiredConfig{coord::RowOf(next)}, Await());
+      const coord::DesiredConfig next{space()->generation, space()->desired, space()->phase == coord::Space::Phase::kDeleting};
+      return ProposeAsServer(backend, coord::SetDesiredConfig{coord::EncodeRow(next)}, TrackStep());
     }
-    case Step::kMembers:
+    case Step::kChangeMembers:
       return ChangeMembers();
-    case Step::kReport:
-      return Report();
-    case Step::kEnd:
-      return End();
+    case Step::kReportVoters:
+      return ReportVoters();
+    case Step::kDeleteSpace:
+      return DeleteSpace();
   }
 }
 
 void Reconciler::ChangeMembers() {
-  const std::vector<ReplicaId>& wanted = desired_config().wanted;
+  const std::vector<ReplicaId>& wanted = desired_config().desired;
   const std::vector<ReplicaId>& voters = control_.membership().voters;
-  const auto reachable = [this](ReplicaId replica) { return context_.Hears(replica); };
-  const bool suffice =
+  const auto reachable = [this](ReplicaId replica) { return context_.IsReachable(replica); };
+  const bool desired_have_quorum =
       std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, reachable) > std::ssize(wanted);
-  if (to_load_.generation != desired_config().generation) to_load_ = {desired_config().generation, replica_.host().machine().applied()};
-  if (suffice && voters != wanted && !NewcomersHaveLoaded()) return;
+  if (load_target_.generation != desired_config().generation) load_target_ = {desired_config().generation, replica_.host().machine().applied()};
+  if (desired_have_quorum && voters != wanted && !NewReplicasHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
-  if (!suffice && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes)) ids.insert(voters.begin(), voters.end());
+  if (!desired_have_quorum && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes)) ids.insert(voters.begin(), voters.end());
   std::vector<coord::MemberInfo> table;
   for (const ReplicaId id : ids) {
-    replica_.links().Meet(id);
+    replica_.links().AddPeer(id);
     table.push_back({id, {}, {}, {}, !reachable(id)});
   }
   reconfiguration_.Tick(table);
@@ -103,22 +103,22 @@ void Reconciler::ChangeMembers() {
 // A replica acknowledges a snapshot when it has the file, which may take long to load. The old replicas stay until all
 // newcomers, and a majority of the wanted replicas, have loaded their state. The majority matters when a replica that
 // an earlier change has added is still loading.
-bool Reconciler::NewcomersHaveLoaded() {
-  if (to_load_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
-  const std::vector<ReplicaId>& wanted = desired_config().wanted;
-  std::vector<ReplicaId> newcomers = wanted;
+bool Reconciler::NewReplicasHaveLoaded() {
+  if (load_target_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
+  const std::vector<ReplicaId>& wanted = desired_config().desired;
+  std::vector<ReplicaId> new_replicas = wanted;
   if (const coord::Space* row = space()) {
-    std::erase_if(newcomers, [row](ReplicaId replica) { return std::ranges::binary_search(row->voters, replica); });
+    std::erase_if(new_replicas, [row](ReplicaId replica) { return std::ranges::binary_search(row->voters, replica); });
   }
   const GroupId group = replica_.spec().group;
-  context_.collect_status(group, [group, wanted, newcomers, index = to_load_.index,
-                            done = Await([this] { to_load_.reached = true; })](Reports reports) {
+  context_.collect_status(group, [group, wanted, new_replicas, index = load_target_.index,
+                            done = TrackStep([this] { load_target_.reached = true; })](Reports reports) {
     const auto has_loaded = [&](ReplicaId replica) {
-      return std::ranges::any_of(reports[group], [&](const ReplicaReport& one) {
-        return one.replica == replica && one.applied >= index && one.problem.empty();
+      return std::ranges::any_of(reports[group], [&](const ReplicaReport& report) {
+        return report.replica == replica && report.applied >= index && report.problem.empty();
       });
     };
-    const bool enough = std::ranges::all_of(newcomers, has_loaded) &&
+    const bool enough = std::ranges::all_of(new_replicas, has_loaded) &&
                         2 * std::ranges::count_if(wanted, has_loaded) > std::ssize(wanted);
     done(enough ? Status() : Status::Unavailable("a newcomer has not loaded its state"));
   });
@@ -127,40 +127,40 @@ bool Reconciler::NewcomersHaveLoaded() {
 
 // That this leader knows of the change is not enough: if it dies, the others must not need those who have left in order
 // to find out. So a majority of them has to hold an entry behind it.
-void Reconciler::Report() {
+void Reconciler::ReportVoters() {
   const std::uint64_t generation = desired_config().generation;
-  if (sealed_.generation != generation) {
-    return ProposeAsServer(replica_.host().backend(), coord::AdvanceTime{}, Await([this, generation] {
-                             sealed_ = {generation, replica_.host().machine().applied()};
+  if (marker_entry_.generation != generation) {
+    return ProposeAsServer(replica_.host().backend(), coord::AdvanceTime{}, TrackStep([this, generation] {
+                             marker_entry_ = {generation, replica_.host().machine().applied()};
                            }));
   }
-  std::size_t holders = 1;
+  std::size_t acks = 1;
   for (const auto& [id, peer] : replica_.host().group().progress()) {
-    if (peer.match >= sealed_.index && std::ranges::binary_search(desired_config().wanted, id)) ++holders;
+    if (peer.match >= marker_entry_.index && std::ranges::binary_search(desired_config().desired, id)) ++acks;
   }
-  if (2 * holders <= desired_config().wanted.size()) return;
+  if (2 * acks <= desired_config().desired.size()) return;
   coord::Space row = *space();
-  row.voters = row.wanted;
+  row.voters = row.desired;
   row.leaving.clear();
-  context_.Put(std::move(row), Await());
+  context_.Put(std::move(row), TrackStep());
 }
 
-void Reconciler::End() {
-  if (replica_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
-  rest_until_ns_ = context_.now_ns() + kSaveAgainNs;
-  replica_.SaveFinalSnapshot(Await([this] {
-    rest_until_ns_ = 0;
-    if (Next() == Step::kEnd) context_.Erase(*space(), Await());
+void Reconciler::DeleteSpace() {
+  if (replica_.host().machine().participant().is_needed_for_recovery() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
+  backoff_until_ns_ = context_.now_ns() + kSaveRetryNs;
+  replica_.SaveFinalSnapshot(TrackStep([this] {
+    backoff_until_ns_ = 0;
+    if (NextStep() == Step::kDeleteSpace) context_.Erase(*space(), TrackStep());
   }));
 }
 
-Done Reconciler::Await(std::function<void()> then) {
-  awaiting_ = true;
-  return [this, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
+Done Reconciler::TrackStep(std::function<void()> on_success) {
+  step_in_flight_ = true;
+  return [this, on_success = std::move(on_success), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
     if (alive.expired()) return;
-    awaiting_ = false;
-    if (status.ok()) return then();
-    rest_until_ns_ = std::max(rest_until_ns_, context_.now_ns() + kRestAfterFailureNs);
+    step_in_flight_ = false;
+    if (status.ok()) return on_success();
+    backoff_until_ns_ = std::max(backoff_until_ns_, context_.now_ns() + kFailureBackoffNs);
   };
 }
 

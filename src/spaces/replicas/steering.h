@@ -22,23 +22,23 @@ namespace quorate::fleet {
 class Reconciler {
  public:
   Reconciler(SpaceContext& context, Replica& replica);
-  bool HasWork() const { return Next() != Step::kNone; }
+  bool HasWork() const { return NextStep() != Step::kNone; }
   void Tick();
   void OnRowChanged(const coord::Space& row);  // it has changed, or the fleet's feature level has
-  bool IsSettled() const;                // whoever leads has no step to take, as of then
+  bool IsConverged() const;                // whoever leads has no step to take, as of then
 
  private:
-  enum class Step : std::uint8_t { kNone, kLevel, kLogDesiredConfig, kMembers, kReport, kEnd };
-  Step Next() const;
+  enum class Step : std::uint8_t { kNone, kRaiseLevel, kLogDesiredConfig, kChangeMembers, kReportVoters, kDeleteSpace };
+  Step NextStep() const;
   const coord::DesiredConfig& desired_config() const;
   const coord::Space* space() const;
-  bool MembersAreWanted() const;
+  bool HasDesiredMembers() const;
   void ChangeMembers();
-  bool NewcomersHaveLoaded();  // false: they are asked
-  void Report();
-  void End();
+  bool NewReplicasHaveLoaded();  // false: they are asked
+  void ReportVoters();
+  void DeleteSpace();
   // No other step is taken until it was called; `then` only after a success, and while this is there.
-  Done Await(std::function<void()> then = [] {});
+  Done TrackStep(std::function<void()> on_success = [] {});
 
   SpaceContext& context_;
   Replica& replica_;
@@ -47,19 +47,19 @@ class Reconciler {
   struct {
     std::uint64_t generation = 0;
     LogIndex index;
-  } sealed_;  // an entry that was proposed when the members were those of this generation
+  } marker_entry_;  // an entry that was proposed when the members were those of this generation
   struct {
     std::uint64_t generation = 0;
     LogIndex index;
     bool reached = false;
-  } to_load_;  // how far this leader was when it began to change the members for this generation
+  } load_target_;  // how far this leader was when it began to change the members for this generation
   struct {
-    bool quiet = false;
+    bool stable = false;
     std::uint64_t generation = 0;
     std::uint32_t level = 0;
-  } followed_;
-  bool awaiting_ = false;
-  std::uint64_t rest_until_ns_ = 0;
+  } last_row_;
+  bool step_in_flight_ = false;
+  std::uint64_t backoff_until_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -13,7 +13,7 @@
 
 namespace quorate::fleet::across {
 
-void CloseGate(TransactionContext& context, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done);
-void OpenGate(TransactionContext& context, const Gate& gate, Done done);
+void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done);
+void OpenGate(TransactionContext& context, const BackupGate& gate, Done done);
 
 }  // namespace quorate::fleet::across

@@ -13,14 +13,14 @@
 namespace quorate::fleet::across {
 namespace {
 
-constexpr std::uint64_t kUsualLimitNs = 7'000 * kMs;
-constexpr std::uint64_t kLongestLimitNs = 60'000 * kMs;
+constexpr std::uint64_t kDefaultTimeoutNs = 7'000 * kMs;
+constexpr std::uint64_t kTimeoutMaxNs = 60'000 * kMs;
 constexpr std::uint64_t kMarginNs = 200 * kMs;  // for the client to hear why
 constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
 
 // By names, since a restored space is another group. Not of tokens, which a client may have renewed.
-std::uint64_t DigestOfShare(const PendingTransaction::Share& share) {
-  const std::string digits = txn::DigestOf(share.space + '/' + share.encoded);
+std::uint64_t DigestOfPart(const PendingTransaction::Part& entry) {
+  const std::string digits = txn::DigestOf(entry.space + '/' + entry.encoded);
   std::uint64_t digest = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
   return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // stirred, or small changes in two parts could cancel out
@@ -28,7 +28,7 @@ std::uint64_t DigestOfShare(const PendingTransaction::Share& share) {
 
 }  // namespace
 
-Status CheckParts(const std::vector<txn::Part>& parts) {
+Status ValidateParts(const std::vector<txn::Part>& parts) {
   if (parts.empty() || parts.size() > txn::kPartsMax) {
     return Status::InvalidArgument("quorate: a transaction has 1 to " + std::to_string(txn::kPartsMax) + " spaces");
   }
@@ -39,112 +39,112 @@ Status CheckParts(const std::vector<txn::Part>& parts) {
   return {};
 }
 
-std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns) {
-  const std::uint64_t left = transaction.deadline_ns == 0
-                                 ? kUsualLimitNs
-                                 : std::clamp(transaction.deadline_ns, now_ns, now_ns + kLongestLimitNs) - now_ns;
-  return now_ns + left - std::min(kMarginNs, left / 10);
+std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64_t now_ns) {
+  const std::uint64_t remaining_ns = transaction.deadline_ns == 0
+                                 ? kDefaultTimeoutNs
+                                 : std::clamp(transaction.deadline_ns, now_ns, now_ns + kTimeoutMaxNs) - now_ns;
+  return now_ns + remaining_ns - std::min(kMarginNs, remaining_ns / 10);
 }
 
 // An earlier request with the same id may have committed.
-Status SpaceUnreachableError(const Status& silence) {
+Status SpaceUnreachableError(const Status& cause) {
   return coord::errors::Make(
       coord::Reason::kNoLeader, StatusCode::kUnavailable,
-      "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
+      "quorate: a space does not answer, and this try has changed nothing: " + cause.message());
 }
 
-PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::AnswerCallback done) {
-  auto pending = std::make_shared<PendingTransaction>(PendingTransaction{context, outbox, std::move(done), GiveUpTimeNs(transaction, context.now_ns()),
-                                             transaction.revisions, std::move(transaction.id)});
-  std::vector<txn::Part>& parts = transaction.parts;
-  if (const Status sound = CheckParts(parts); !sound.ok()) {
-    pending->Fail(sound);
+PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, TransactionManager::AnswerCallback done) {
+  auto pending = std::make_shared<PendingTransaction>(PendingTransaction{context, outbox, std::move(done), ComputeDeadlineNs(transaction, context.now_ns()),
+                                             transaction.wait_for_revisions, std::move(transaction.id)});
+  std::vector<txn::Part>& request_parts = transaction.parts;
+  if (const Status validation = ValidateParts(request_parts); !validation.ok()) {
+    pending->Fail(validation);
     return nullptr;
   }
-  std::vector<std::size_t> positions(parts.size());
-  std::iota(positions.begin(), positions.end(), 0);
-  std::ranges::sort(positions, {}, [&parts](std::size_t position) { return parts[position].group; });
-  pending->shares.reserve(parts.size());
-  for (const std::size_t position : positions) {
-    txn::Part& part = parts[position];
-    pending->writes = pending->writes || !coord::IsReadOnly(part.request);
+  std::vector<std::size_t> request_indexes(request_parts.size());
+  std::iota(request_indexes.begin(), request_indexes.end(), 0);
+  std::ranges::sort(request_indexes, {}, [&request_parts](std::size_t request_index) { return request_parts[request_index].group; });
+  pending->parts.reserve(request_parts.size());
+  for (const std::size_t request_index : request_indexes) {
+    txn::Part& part = request_parts[request_index];
+    pending->has_writes = pending->has_writes || !coord::IsReadOnly(part.request);
     pending->terms.groups.push_back(part.group);
-    Share& share = pending->shares.emplace_back(
-        Share{position,
+    Part& entry = pending->parts.emplace_back(
+        Part{request_index,
               std::move(part.space),
-              std::move(part.who),
+              std::move(part.credential),
               std::move(part.fences),
               {{}, std::make_shared<const coord::TxnRequest>(std::move(part.request)), std::move(part.unchanged)}});
     Writer encoded;
-    EncodeBody(share.part, &encoded);
-    share.encoded = std::move(encoded).Take();
-    pending->terms.digest += DigestOfShare(share);
+    EncodeBody(entry.command, &encoded);
+    entry.encoded = std::move(encoded).Take();
+    pending->terms.digest += DigestOfPart(entry);
   }
-  pending->terms.mode = parts.size() == 1                      ? CommitMode::kAlone
-                     : transaction.classic && pending->writes ? CommitMode::kClassic
-                                                            : CommitMode::kVotes;
-  pending->first_place = FirstPlaceOf(pending->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
+  pending->terms.mode = request_parts.size() == 1                      ? CommitMode::kSingleSpace
+                     : transaction.classic && pending->has_writes ? CommitMode::kClassic
+                                                            : CommitMode::kByVotes;
+  pending->first_part_index = FirstParticipantIndex(pending->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
   return pending;
 }
 
-coord::RequestContext PendingTransaction::ContextFor(std::size_t place) const {
-  return {terms.mode == CommitMode::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kRequestTimeoutNs),
-          shares[place].who};
+coord::RequestContext PendingTransaction::ContextFor(std::size_t part_index) const {
+  return {terms.mode == CommitMode::kSingleSpace ? deadline_ns : std::min(deadline_ns, context.now_ns() + kRequestTimeoutNs),
+          parts[part_index].credential};
 }
 
-void PendingTransaction::Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> callback) {
-  const Share& share = shares[place];
-  coord::Command command{{}, coord::PreparePart{Encode(with), share.part.request, share.part.unchanged}};
-  command.envelope.fences = share.fences;
+void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& attempt_terms, std::function<void(Result<Vote>)> callback) {
+  const Part& entry = parts[part_index];
+  coord::Command command{{}, coord::PreparePart{Encode(attempt_terms), entry.command.request, entry.command.unchanged}};
+  command.envelope.fences = entry.fences;
   // `told` keeps this order.
-  context.Propose(terms.groups[place], ContextFor(place), std::move(command),
-               [this, place, callback = std::move(callback)](const Result<std::string>& reply) {
-                 Result<Vote> vote = MessageIn<Vote>(reply);
+  context.Propose(terms.groups[part_index], ContextFor(part_index), std::move(command),
+               [this, part_index, callback = std::move(callback)](const Result<std::string>& reply) {
+                 Result<Vote> vote = DecodeReply<Vote>(reply);
                  if (!vote.ok()) {
-                   if (IsSilence(vote.status())) context.silent.insert(terms.groups[place]);
-                   return callback(InSpace(vote.status(), shares[place].space));
+                   if (IsUnreachable(vote.status())) context.unreachable_spaces.insert(terms.groups[part_index]);
+                   return callback(WithSpaceName(vote.status(), parts[part_index].space));
                  }
-                 if (writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
+                 if (has_writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
                  callback(std::move(vote));
                });
 }
 
-void PendingTransaction::Retry(const Status& why, std::function<void()> again) {
-  const bool passes = IsSilence(why) || coord::ReasonOf(why) == coord::Reason::kHeld;
-  if (!passes || context.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(why);
+void PendingTransaction::Retry(const Status& reason, std::function<void()> retry) {
+  const bool transient = IsUnreachable(reason) || coord::ReasonOf(reason) == coord::Reason::kHeld;
+  if (!transient || context.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(reason);
   ++context.counts.retries;
-  context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
+  context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(retry));
 }
 
 void PendingTransaction::Reply(const std::vector<Vote>& votes) {
   txn::TransactionResult answer{id, true, votes.front().repeated && !in_doubt,
-                                std::vector<txn::PartResult>(shares.size())};
+                                std::vector<txn::PartResult>(parts.size())};
   for (const Vote& vote : votes) answer.succeeded = answer.succeeded && vote.state.compares_hold;
-  for (std::size_t place = 0; place < votes.size(); ++place) {
-    const Vote& vote = votes[place];
-    const BranchResult& branch = answer.succeeded ? vote.first : vote.second;
+  for (std::size_t part_index = 0; part_index < votes.size(); ++part_index) {
+    const Vote& vote = votes[part_index];
+    const BranchResult& branch = answer.succeeded ? vote.success : vote.failure;
     if (branch.code != 0)
-      return Fail(InSpace({static_cast<StatusCode>(branch.code), branch.refusal}, shares[place].space));
+      return Fail(WithSpaceName({static_cast<StatusCode>(branch.code), branch.refusal}, parts[part_index].space));
     std::optional<std::vector<coord::ResponseOp>> responses = DecodeResponses(branch.responses, vote.revision);
-    txn::PartResult& part = answer.parts[shares[place].position];
+    txn::PartResult& part = answer.parts[parts[part_index].request_index];
     part = {vote.revision, vote.state.compares_hold, {}, !responses};
     if (responses) part.responses = *std::move(responses);
   }
-  if (terms.mode != CommitMode::kRecord)
-    ++(answer.repeated ? context.counts.repeated : writes ? context.counts.committed : context.counts.read_only);
+  if (terms.mode != CommitMode::kByLedger)
+    ++(answer.repeated ? context.counts.repeated : has_writes ? context.counts.committed : context.counts.read_only);
   std::exchange(done, nullptr)(std::move(answer));
 }
 
-void PendingTransaction::Fail(const Status& why) {
-  Status error = why;
+void PendingTransaction::Fail(const Status& reason) {
+  Status error = reason;
   if (in_doubt) {
     error = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
-                               "quorate: what became of transaction " + id + " is not known yet: " + why.message());
-  } else if (IsSilence(why)) {
-    error = SpaceUnreachableError(why);
+                               "quorate: what became of transaction " + id + " is not known yet: " + reason.message());
+  } else if (IsUnreachable(reason)) {
+    error = SpaceUnreachableError(reason);
   }
   ++(in_doubt ? context.counts.unknown : context.counts.refused);
-  context.After(0, [to = std::exchange(done, nullptr), error] { to(error); });
+  context.After(0, [callback = std::exchange(done, nullptr), error] { callback(error); });
 }
 
 }  // namespace quorate::fleet::across

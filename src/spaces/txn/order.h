@@ -14,50 +14,50 @@
 namespace quorate::fleet::across {
 
 struct PendingTransaction {
-  struct Share {
-    std::size_t position = 0;  // in the request
+  struct Part {
+    std::size_t request_index = 0;  // in the request
     std::string space;
-    coord::Credential who;
+    coord::Credential credential;
     std::vector<coord::Fence> fences;
-    coord::PreparePart part;
+    coord::PreparePart command;
     std::string encoded = {};  // the part
   };
 
   // Null: it is refused.
   static std::shared_ptr<PendingTransaction> Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
-                                     Transactions::AnswerCallback done);
+                                     TransactionManager::AnswerCallback done);
 
-  coord::RequestContext ContextFor(std::size_t place) const;
-  void Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> callback);
+  coord::RequestContext ContextFor(std::size_t part_index) const;
+  void Prepare(std::size_t part_index, const AttemptSpec& attempt_terms, std::function<void(Result<Vote>)> callback);
   // `again` after a pause, if `why` may pass and there is time. Else that is the answer.
-  void Retry(const Status& why, std::function<void()> again);
+  void Retry(const Status& reason, std::function<void()> retry);
   // By the branch that the votes choose; its refusal, if it has one.
   void Reply(const std::vector<Vote>& votes);
-  void Fail(const Status& why);
+  void Fail(const Status& reason);
 
   TransactionContext& context;
   Outbox& outbox;
-  Transactions::AnswerCallback done;
+  TransactionManager::AnswerCallback done;
   std::uint64_t deadline_ns = 0;
-  bool revisions = false;
+  bool wants_revisions = false;
   std::string id = {};
   AttemptSpec terms = {};
-  std::vector<Share> shares = {};  // as terms.groups
-  std::size_t first_place = 0;     // where a patient attempt starts
-  bool writes = false;
+  std::vector<Part> parts = {};  // as terms.groups
+  std::size_t first_part_index = 0;     // where a patient attempt starts
+  bool has_writes = false;
   bool in_doubt = false;  // it may have happened
   int retries = 0;
 };
 using PendingTransactionPtr = std::shared_ptr<PendingTransaction>;
 
 // Refuses too few or too many parts, and two parts for one space.
-Status CheckParts(const std::vector<txn::Part>& parts);
+Status ValidateParts(const std::vector<txn::Part>& parts);
 // Returns when the node gives up on a transaction: early enough that the client still learns the reason.
-std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns);
+std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64_t now_ns);
 // Returns the error for the client if a space is silent and nothing has been written.
-Status SpaceUnreachableError(const Status& silence);
+Status SpaceUnreachableError(const Status& cause);
 
 // Runs it, by as many attempts as it takes.
-void Run(const PendingTransactionPtr& pending);
+void RunTransaction(const PendingTransactionPtr& pending);
 
 }  // namespace quorate::fleet::across

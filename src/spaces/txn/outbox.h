@@ -16,11 +16,11 @@ namespace quorate::fleet::across {
 
 class Outbox {
  public:
-  using Callback = std::function<void(const Result<Settled>&)>;
+  using Callback = std::function<void(const Result<PartActionResult>&)>;
 
   explicit Outbox(TransactionContext& context) : context_(context) {}
 
-  void Send(GroupId group, Step step, bool urgent, Callback callback);
+  void Send(GroupId group, PartAction step, bool urgent, Callback callback);
   // Goes with other steps, or at a Tick. What gets lost, a resolver makes up for.
   void Forget(GroupId group, const AttemptId& attempt) { to_forget_[group].push_back(attempt); }
   void Flush();
@@ -28,17 +28,17 @@ class Outbox {
 
  private:
   struct Batch {
-    std::vector<Step> steps;
+    std::vector<PartAction> steps;
     std::vector<Callback> callbacks;  // of the first ones
   };
-  void FlushAfter(std::uint64_t delay_ns, bool* planned);
-  void AddForgotten(GroupId group, Batch* batch);
+  void FlushAfter(std::uint64_t delay_ns, bool* scheduled);
+  void AddForgetSteps(GroupId group, Batch* batch);
   void Propose(GroupId group, const std::shared_ptr<const Batch>& batch, std::uint64_t deadline_ns);
 
   TransactionContext& context_;
-  std::map<GroupId, Batch> due_;
+  std::map<GroupId, Batch> batches_;
   std::map<GroupId, std::vector<AttemptId>> to_forget_;
-  bool posted_ = false, timed_ = false;
+  bool flush_posted_ = false, flush_timer_armed_ = false;
 };
 
 }  // namespace quorate::fleet::across

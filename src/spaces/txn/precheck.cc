@@ -16,7 +16,7 @@ constexpr std::uint64_t kPrecheckRetryNs = 20 * kMs;
 struct PartPrecheck {
   GroupId group;
   std::string space;
-  coord::RequestContext context;
+  coord::RequestContext request_context;
   coord::PartQuery query;
 };
 using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
@@ -24,16 +24,16 @@ using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
 void SendPrecheck(TransactionContext& context, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
   const auto on_answer = [&context, part, after_barrier, done](const Result<coord::Answer>& answer) {
     const Status status = answer.status();
-    if (status.ok() || status == coord::errors::NoPartMessage()) return done({});  // An older build leaves it to apply.
-    if (!IsSilence(status))
-      return after_barrier ? done(InSpace(status, part->space)) : SendPrecheck(context, part, true, done);
-    if (context.now_ns() + kPrecheckRetryNs >= part->context.deadline_ns) {
-      return done(SpaceUnreachableError(InSpace(status, part->space)));
+    if (status.ok() || status == coord::errors::MalformedPartMessage()) return done({});  // An older build leaves it to apply.
+    if (!IsUnreachable(status))
+      return after_barrier ? done(WithSpaceName(status, part->space)) : SendPrecheck(context, part, true, done);
+    if (context.now_ns() + kPrecheckRetryNs >= part->request_context.deadline_ns) {
+      return done(SpaceUnreachableError(WithSpaceName(status, part->space)));
     }
     context.After(kPrecheckRetryNs, [&context, part, after_barrier, done] { SendPrecheck(context, part, after_barrier, done); });
   };
-  after_barrier ? context.ReadLatest(part->group, part->context, part->query, on_answer)
-                : context.ReadLocally(part->group, part->context, part->query, on_answer);
+  after_barrier ? context.ReadLatest(part->group, part->request_context, part->query, on_answer)
+                : context.ReadLocally(part->group, part->request_context, part->query, on_answer);
 }
 
 }  // namespace
@@ -43,13 +43,13 @@ void PrecheckParts(TransactionContext& context, const txn::Transaction& transact
     if (!status.ok()) ++context.counts.refused;
     done(status);
   };
-  if (const Status valid = CheckParts(transaction.parts); !valid.ok()) return finish(valid);
-  const std::uint64_t deadline_ns = GiveUpTimeNs(transaction, context.now_ns());
+  if (const Status valid = ValidateParts(transaction.parts); !valid.ok()) return finish(valid);
+  const std::uint64_t deadline_ns = ComputeDeadlineNs(transaction, context.now_ns());
   std::vector<PartPrecheckPtr> checks;
   for (const txn::Part& part : transaction.parts) {
-    if (!context.MayHaveUsers(part.group)) continue;
+    if (!context.MayRequireAuth(part.group)) continue;
     checks.push_back(std::make_shared<const PartPrecheck>(
-        PartPrecheck{part.group, part.space, {deadline_ns, part.who}, PrecheckOf(part.request, part.unchanged)}));
+        PartPrecheck{part.group, part.space, {deadline_ns, part.credential}, MakePrecheckQuery(part.request, part.unchanged)}));
   }
   if (checks.empty()) return finish({});
   context.ForEach(

@@ -2,28 +2,28 @@
 
 namespace quorate::fleet::across {
 
-void Proceeding::GoOn() {
+void AttemptDriver::Advance() {
   for (const txn::Attempt::Request& request : attempt_.TakeRequests()) Send(request);
-  if ((attempt_.outcome() || attempt_.over()) && !std::exchange(outcome_reported_, true)) {
+  if ((attempt_.outcome() || attempt_.done()) && !std::exchange(outcome_reported_, true)) {
     OnOutcome(attempt_.outcome().value_or(Stage::kForgotten));
   }
-  if (attempt_.over() && !std::exchange(finish_reported_, true)) OnOver();
+  if (attempt_.done() && !std::exchange(finish_reported_, true)) OnFinished();
 }
 
-void Proceeding::Send(const txn::Attempt::Request& request) {
+void AttemptDriver::Send(const txn::Attempt::Request& request) {
   using Problem = txn::Attempt::RequestError;
-  const GroupId group = terms_.groups[request.place];
-  if (request.move.verb == Move::Verb::kPrepare) return Prepare(request);
-  if (request.move.verb == Move::Verb::kForget) return outbox_.Forget(group, terms_.attempt);
-  outbox_.Send(group, {terms_.attempt, request.move}, IsUrgent(),
-               [this, self = shared_from_this(), request](const Result<Settled>& settled) {
-                 if (settled.ok()) {
-                   if (IsCommitted(settled->state.stage)) OnCommitted(request.place, settled->revision);
-                   attempt_.On(request, settled->state);
+  const GroupId group = terms_.groups[request.participant];
+  if (request.action.type == Action::Type::kPrepare) return Prepare(request);
+  if (request.action.type == Action::Type::kForget) return outbox_.Forget(group, terms_.attempt);
+  outbox_.Send(group, {terms_.attempt, request.action}, IsUrgent(),
+               [this, self = shared_from_this(), request](const Result<PartActionResult>& result) {
+                 if (result.ok()) {
+                   if (IsCommitted(result->state.stage)) OnCommitted(request.participant, result->revision);
+                   attempt_.OnReply(request, result->state);
                  } else {
-                   attempt_.On(request, IsDeleted(settled.status()) ? Problem::kLost : Problem::kSilent);
+                   attempt_.OnReply(request, IsDeleted(result.status()) ? Problem::kSpaceDeleted : Problem::kNoReply);
                  }
-                 GoOn();
+                 Advance();
                });
 }
 

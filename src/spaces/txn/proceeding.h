@@ -12,20 +12,20 @@
 
 namespace quorate::fleet::across {
 
-class Proceeding : public std::enable_shared_from_this<Proceeding> {
+class AttemptDriver : public std::enable_shared_from_this<AttemptDriver> {
  public:
-  virtual ~Proceeding() = default;
-  void GoOn();  // at the beginning, and after the attempt was told something
+  virtual ~AttemptDriver() = default;
+  void Advance();  // at the beginning, and after the attempt was told something
 
  protected:
-  Proceeding(Outbox& outbox, AttemptSpec terms, txn::Attempt attempt)
+  AttemptDriver(Outbox& outbox, AttemptSpec terms, txn::Attempt attempt)
       : terms_(std::move(terms)), attempt_(std::move(attempt)), outbox_(outbox) {}
 
   virtual void Prepare(const txn::Attempt::Request&) {}
   virtual bool IsUrgent() const { return true; }
   virtual void OnCommitted(std::size_t /*place*/, Revision) {}
   virtual void OnOutcome(Stage) {}  // once, before OnOver; kForgotten: it is not known
-  virtual void OnOver() = 0;
+  virtual void OnFinished() = 0;
 
   AttemptSpec terms_;
   txn::Attempt attempt_;

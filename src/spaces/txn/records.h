@@ -13,11 +13,11 @@
 
 namespace quorate::fleet::across {
 
-coord::TxnRequest RequestOf(const txn::StoreTransaction& transaction);  // its guards and writes
-txn::RecordName RecordOf(const AttemptSpec& terms);
-void PrepareUnder(const txn::RecordName& record, const PendingTransactionPtr& pending);
+coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction);  // its guards and writes
+txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms);
+void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactionPtr& pending);
 // One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
-void FinishUnder(TransactionContext& context, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
+void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record, std::vector<GroupId> groups,
                  std::function<void(Result<txn::Outcome>)> done);
 
 }  // namespace quorate::fleet::across

@@ -16,34 +16,34 @@ namespace quorate::fleet::across {
 // Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
 bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
 
-class Resolver final : private ReplicaSetObserver {
+class IntentResolver final : private ReplicaSetObserver {
  public:
   static constexpr std::uint64_t kTickNs = 250 * kMs;
 
-  Resolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas);
-  ~Resolver() override { replicas_.StopObserving(this); }
-  Resolver(const Resolver&) = delete;
-  Resolver& operator=(const Resolver&) = delete;
+  IntentResolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas);
+  ~IntentResolver() override { replicas_.RemoveObserver(this); }
+  IntentResolver(const IntentResolver&) = delete;
+  IntentResolver& operator=(const IntentResolver&) = delete;
 
   void Tick();
 
  private:
-  using Past = std::deque<LogIndex>;  // what a space had applied at the last ticks, the newest first
+  using AppliedHistory = std::deque<LogIndex>;  // what a space had applied at the last ticks, the newest first
 
   void OnReplicaStarted(Replica& replica) override { OnApplied(replica); }
-  void OnApplied(Replica& replica) override { Watch(replica.spec().group, replica.host()); }
-  void OnReplicaStopping(Replica& replica) override { replica.host().backend().StopWaiting(); }
-  void Watch(GroupId group, host::GroupHost& host);
+  void OnApplied(Replica& replica) override { Track(replica.spec().group, replica.host()); }
+  void OnReplicaStopping(Replica& replica) override { replica.host().backend().FailBlockedRequests(); }
+  void Track(GroupId group, host::GroupHost& host);
   host::GroupHost* HostOf(GroupId group) const;
-  void Sweep(GroupId group, const Participant& participant, const Past& past);
-  bool IsDue(const Intent& intent, const Past& past) const;
+  void Sweep(GroupId group, const Participant& participant, const AppliedHistory& history);
+  bool IsDue(const Intent& intent, const AppliedHistory& history) const;
   void Resolve(GroupId group, const Intent& intent);
-  void ForgetOutcomes(GroupId group, std::uint64_t late_ms);
+  void ForgetOutcomes(GroupId group, std::uint64_t grace_ms);
 
   TransactionContext& context_;
   Outbox& outbox_;
   ReplicaSet& replicas_;
-  std::map<GroupId, Past> watched_;
+  std::map<GroupId, AppliedHistory> tracked_;
   std::set<AttemptId> resolving_;
   std::set<GroupId> forgetting_;
 };

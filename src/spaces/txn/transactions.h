@@ -30,24 +30,24 @@ struct TransactionCounts {
 };
 
 // For a backup: while it is closed, its spaces have every transaction whole or not at all.
-struct Gate {
+struct BackupGate {
   std::uint64_t id = 0;
   std::vector<GroupId> groups;
 };
 
-struct GateLimits {
+struct BackupGateLimits {
   std::uint64_t wait_ms = 0;    // how long to wait, with the gate open, for transactions that hold keys
   std::uint64_t closed_ms = 0;  // after this time, a minute at most, a closed gate opens automatically
 };
 
-class Transactions {
+class TransactionManager {
  public:
   using AnswerCallback = std::function<void(Result<txn::TransactionResult>)>;
 
-  Transactions(SpaceManager& manager, coord::Spaces& spaces);
-  ~Transactions();
-  Transactions(const Transactions&) = delete;
-  Transactions& operator=(const Transactions&) = delete;
+  TransactionManager(SpaceManager& manager, coord::SpaceProvider& spaces);
+  ~TransactionManager();
+  TransactionManager(const TransactionManager&) = delete;
+  TransactionManager& operator=(const TransactionManager&) = delete;
 
   // Authenticates and authorizes each part. Call it before any work that grows with the data. After an error nothing
   // was proposed. `done` may run before this returns; `transaction` is not used afterwards.
@@ -61,26 +61,26 @@ class Transactions {
   // ---- with databases. Both may be repeated, at any node.
   // Has the parts hold their keys until the record, which must be open, has an outcome. They have no `failure`. Unless
   // the answer is `succeeded`, the caller must abort the record.
-  void Prepare(const txn::RecordName& record, txn::Transaction transaction, AnswerCallback done);
+  void Prepare(const txn::LedgerEntryId& record, txn::Transaction transaction, AnswerCallback done);
   // Reads the record's outcome, and carries it out in these spaces; kOpen and kExpired: nothing was done. It needs no
   // rights: the spaces do the same by themselves a second later, and abort a record that is past its limit.
-  void Finish(const txn::RecordName& record, std::vector<GroupId> groups,
+  void Finish(const txn::LedgerEntryId& record, std::vector<GroupId> groups,
               std::function<void(Result<txn::Outcome>)> done);
 
   // Of one space, or else of all; also of those without a quorum. In the server's name: it shows keys.
-  void List(std::optional<GroupId> only, std::function<void(txn::PreparedParts)> done);
+  void List(std::optional<GroupId> group_filter, std::function<void(txn::PreparedParts)> done);
   const TransactionCounts& counts() const;
 
   // ---- backups: close, pin each space behind a read barrier, open.
   // Calls `done` when the gate is closed and no transaction holds keys in these spaces. New transactions wait while the
   // gate is closed. After an error it is open; FAILED_PRECONDITION names the transaction that did not end in time.
-  void CloseGate(std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done);
+  void CloseGate(std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done);
   // Not ok: it may have opened before, and what was pinned is no backup.
-  void OpenGate(const Gate& gate, std::function<void(Status)> done);
+  void OpenGate(const BackupGate& gate, std::function<void(Status)> done);
 
  private:
-  struct Parts;
-  std::unique_ptr<Parts> parts_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace quorate::fleet

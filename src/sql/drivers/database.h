@@ -44,13 +44,13 @@ class Database {
  public:
   virtual ~Database() = default;
   // Why it cannot take part, each with what to change there; empty: it can.
-  virtual Result<std::vector<std::string>> Obstacles() = 0;
+  virtual Result<std::vector<std::string>> FindConfigProblems() = 0;
   // Fails unless a primary answers. Recovery takes a list as proof that the branches missing from it have ended.
-  virtual Result<std::vector<txn::Prepared>> ListPrepared() = 0;
+  virtual Result<std::vector<txn::PreparedBranch>> ListPrepared() = 0;
   // NOT_FOUND: it says that there is none, which only a later list can prove.
-  virtual Status End(const txn::Prepared& branch, bool commit) = 0;
+  virtual Status EndBranch(const txn::PreparedBranch& branch, bool commit) = 0;
   // `patience_seconds`: for each statement, in the place of kPatienceSeconds.
-  virtual Result<std::unique_ptr<Session>> Open(int timeout_seconds) = 0;
+  virtual Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) = 0;
 };
 
 // Tries the hosts in turn, starting at `*primary`, and stores the index of the first host that `connect` accepts there.
@@ -60,7 +60,7 @@ auto ConnectToPrimary(const std::vector<DatabaseHost>& hosts, std::size_t* prima
     -> decltype(connect(hosts.front())) {
   if (hosts.size() == 1) return connect(hosts.front());
   std::string reasons = "no listed host is a reachable primary";
-  for (std::size_t tried = 0; tried < hosts.size(); ++tried, *primary = (*primary + 1) % hosts.size()) {
+  for (std::size_t attempt = 0; attempt < hosts.size(); ++attempt, *primary = (*primary + 1) % hosts.size()) {
     const DatabaseHost& host = hosts[*primary];
     auto connection = connect(host);
     if (connection.ok()) return connection;

@@ -25,34 +25,34 @@ std::atomic<bool> g_stop = false;
 struct Arguments {
   std::string endpoints = "127.0.0.1:2379";
   std::string space;
-  std::string databases;
+  std::string databases_file;
   std::string user;
   std::string password_file;
   std::string cacert;
   std::string cert;
   std::string key;
-  std::string steps;
+  std::string steps_file;
   std::string name;
   bool with_parent = false;
   double limit_seconds = 30;
   RunOptions run;
 };
 
-int Refuse(const Status& status) {
+int ExitWithError(const Status& status) {
   std::fprintf(stderr, "quorate-drivers: %s\n", status.message().c_str());
   return 2;
 }
 
-Result<client::StoreAccess> AccessOf(const Arguments& arguments) {
+Result<client::StoreAccess> MakeStoreAccess(const Arguments& arguments) {
   std::shared_ptr<env::TlsContext> tls;
   if (!arguments.cacert.empty() || !arguments.cert.empty()) {
     env::TlsOptions options;
     options.ca_file = arguments.cacert;
     options.certificate_file = arguments.cert;
     options.key_file = arguments.key;
-    Result<std::shared_ptr<env::TlsContext>> made = env::TlsContext::Open(std::move(options));
-    if (!made.ok()) return made.status();
-    tls = *std::move(made);
+    Result<std::shared_ptr<env::TlsContext>> tls_context = env::TlsContext::Open(std::move(options));
+    if (!tls_context.ok()) return tls_context.status();
+    tls = *std::move(tls_context);
   }
   Result<std::vector<client::Endpoint>> endpoints =
       client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints, tls));
@@ -77,8 +77,8 @@ int Main(int argc, char** argv) {
   app.name("quorate-drivers");
   app.require_subcommand(1);
   Arguments arguments;
-  const auto add = [&arguments](CLI::App* command) {
-    command->add_option("--databases", arguments.databases, "the file that names the databases")->required();
+  const auto add_common_options = [&arguments](CLI::App* command) {
+    command->add_option("--databases", arguments.databases_file, "the file that names the databases")->required();
     command->add_option("--endpoints", arguments.endpoints, "members of the store, or of an etcd")
         ->capture_default_str();
     command->add_option("--user", arguments.user, "of the store, where it has users");
@@ -88,15 +88,15 @@ int Main(int argc, char** argv) {
     command->add_option("--key", arguments.key, "its key");
   };
   CLI::App* const recover = app.add_subcommand("recover", "End what programs have left prepared, until it is stopped.");
-  add(recover);
+  add_common_options(recover);
   recover->add_option("--space", arguments.space, "the space whose transactions are recovered; default without it");
   recover->add_option("--name", arguments.name, "how others see who looks after transactions; without it this host");
   // For `quorate serve --databases`, which may be killed.
   recover->add_flag("--with-parent", arguments.with_parent, "end when the program that started this one has")
       ->group("");
   CLI::App* const run = app.add_subcommand("run", "Carry out the steps of a file as one transaction.");
-  add(run);
-  run->add_option("FILE", arguments.steps, "the steps")->required();
+  add_common_options(run);
+  run->add_option("FILE", arguments.steps_file, "the steps")->required();
   run->add_option("--id", arguments.run.id, "of your own: with the same one it never happens twice");
   run->add_option("--limit", arguments.limit_seconds, "seconds that it may take")
       ->capture_default_str()
@@ -104,13 +104,13 @@ int Main(int argc, char** argv) {
   run->add_flag("--dry-run", arguments.run.dry_run, "only say what would be done");
   CLI11_PARSE(app, argc, argv);
 
-  const Result<std::vector<DatabaseConfig>> databases = dtx::ReadDatabases(arguments.databases);
-  if (!databases.ok()) return Refuse(databases.status());
-  const Result<client::StoreAccess> store = AccessOf(arguments);
-  if (!store.ok()) return Refuse(store.status());
+  const Result<std::vector<DatabaseConfig>> databases = dtx::ReadDatabases(arguments.databases_file);
+  if (!databases.ok()) return ExitWithError(databases.status());
+  const Result<client::StoreAccess> store = MakeStoreAccess(arguments);
+  if (!store.ok()) return ExitWithError(store.status());
   if (run->parsed()) {
-    const Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps, *databases);
-    if (!steps.ok()) return Refuse(steps.status());
+    const Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps_file, *databases);
+    if (!steps.ok()) return ExitWithError(steps.status());
     arguments.run.limit_ms = static_cast<std::uint64_t>(arguments.limit_seconds * 1'000);
     return RunSteps(*store, *databases, *steps, arguments.run);
   }
@@ -120,8 +120,8 @@ int Main(int argc, char** argv) {
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent) return 0;  // it had gone before
   }
-  client::EtcdClient members(store->endpoints, store->options);
-  Recover(members, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);
+  client::EtcdClient etcd_client(store->endpoints, store->options);
+  RunRecovery(etcd_client, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);
   return 0;
 }
 

@@ -11,8 +11,8 @@ namespace quorate::drivers {
 namespace {
 
 constexpr unsigned kUnknownXid = 1397;        // XAER_NOTA
-constexpr unsigned kWroteNothing = 1402;      // XA_RBROLLBACK: the server has dropped such a branch
-constexpr unsigned kConnectionErrors = 2000;  // and above: of the client library
+constexpr unsigned kBranchRolledBack = 1402;      // XA_RBROLLBACK: the server has dropped such a branch
+constexpr unsigned kFirstClientErrorCode = 2000;  // and above: of the client library
 
 struct FreeConnection {
   void operator()(MYSQL* connection) const { mysql_close(connection); }
@@ -26,9 +26,9 @@ struct FreeStatement {
 using Connection = std::unique_ptr<MYSQL, FreeConnection>;
 using Rows = std::unique_ptr<MYSQL_RES, FreeRows>;
 
-Status StatusOf(unsigned code, const char* why) {
-  if (code >= kConnectionErrors && code < 3000) return Status::Unavailable(why);
-  return code == kUnknownXid ? Status::NotFound(why) : Status::FailedPrecondition(why);
+Status MySqlErrorToStatus(unsigned code, const char* message) {
+  if (code >= kFirstClientErrorCode && code < 3000) return Status::Unavailable(message);
+  return code == kUnknownXid ? Status::NotFound(message) : Status::FailedPrecondition(message);
 }
 
 Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& host, int timeout_seconds) {
@@ -45,28 +45,28 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   }
   if (!config.cert_file.empty()) mysql_optionsv(connection.get(), MYSQL_OPT_SSL_CERT, config.cert_file.c_str());
   if (!config.key_file.empty()) mysql_optionsv(connection.get(), MYSQL_OPT_SSL_KEY, config.key_file.c_str());
-  const bool socket = host.name.starts_with('/');
+  const bool is_socket = host.name.starts_with('/');
   // With CLIENT_FOUND_ROWS an UPDATE counts the rows that it matches, as in PostgreSQL.
-  if (mysql_real_connect(connection.get(), socket ? nullptr : host.name.c_str(), config.user.c_str(),
+  if (mysql_real_connect(connection.get(), is_socket ? nullptr : host.name.c_str(), config.user.c_str(),
                          config.password.c_str(), config.database.c_str(), host.port,
-                         socket ? host.name.c_str() : nullptr, CLIENT_FOUND_ROWS) == nullptr) {
+                         is_socket ? host.name.c_str() : nullptr, CLIENT_FOUND_ROWS) == nullptr) {
     return Status::Unavailable(mysql_error(connection.get()));
   }
   return connection;
 }
 
-Result<Rows> RunQuery(MYSQL* connection, const std::string& text) {
-  if (mysql_real_query(connection, text.data(), text.size()) != 0)
-    return StatusOf(mysql_errno(connection), mysql_error(connection));
+Result<Rows> RunQuery(MYSQL* connection, const std::string& sql) {
+  if (mysql_real_query(connection, sql.data(), sql.size()) != 0)
+    return MySqlErrorToStatus(mysql_errno(connection), mysql_error(connection));
   Rows rows(mysql_store_result(connection));
   if (rows == nullptr && mysql_field_count(connection) != 0)
-    return StatusOf(mysql_errno(connection), mysql_error(connection));
+    return MySqlErrorToStatus(mysql_errno(connection), mysql_error(connection));
   return rows;
 }
 
 // Returns the last column of the first row, or an empty string if there is none or it is NULL.
-Result<std::string> QueryValue(MYSQL* connection, const std::string& text) {
-  const Result<Rows> rows = RunQuery(connection, text);
+Result<std::string> QueryValue(MYSQL* connection, const std::string& sql) {
+  const Result<Rows> rows = RunQuery(connection, sql);
   if (!rows.ok()) return rows.status();
   const MYSQL_ROW row = *rows == nullptr ? nullptr : mysql_fetch_row(rows->get());
   const char* const value = row == nullptr ? nullptr : row[mysql_num_fields(rows->get()) - 1];
@@ -74,7 +74,7 @@ Result<std::string> QueryValue(MYSQL* connection, const std::string& text) {
 }
 
 // A replica may lag behind its primary, and ending a branch on a replica would break replication.
-Status RefuseReplica(MYSQL* connection) {
+Status CheckIsPrimary(MYSQL* connection) {
   const Result<std::string> read_only = QueryValue(connection, "SELECT @@read_only");
   if (!read_only.ok()) return read_only.status();
   if (*read_only == "0" || *read_only == "OFF") return Status::Ok();
@@ -85,7 +85,7 @@ Status RefuseReplica(MYSQL* connection) {
 Result<Connection> FindPrimary(const DatabaseConfig& config, std::size_t* primary, int timeout_seconds) {
   return ConnectToPrimary(config.hosts, primary, [&](const DatabaseHost& host) -> Result<Connection> {
     Result<Connection> connection = Connect(config, host, timeout_seconds);
-    if (connection.ok()) RETURN_IF_ERROR(RefuseReplica(connection->get()));
+    if (connection.ok()) RETURN_IF_ERROR(CheckIsPrimary(connection->get()));
     return connection;
   });
 }
@@ -117,11 +117,11 @@ class MariaDbSession final : public Session {
   quorate::Database& branch() override { return branch_; }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {
-    Result<std::uint64_t> rows = Run(statement);
+    Result<std::uint64_t> rows = ExecutePrepared(statement);
     // A deadlock rolls the transaction back, and the warning comes with the failed statement.
     if (!rows.ok()) rolled_back_partly_ = branch_.WarnedOfPartialRollback();
     if (rows.ok() && (connection_->server_status & SERVER_STATUS_IN_TRANS) == 0)
-      return Status::FailedPrecondition("a statement has ended the transaction: " + statement.text);
+      return Status::FailedPrecondition("a statement has ended the transaction: " + statement.sql);
     return rows;
   }
 
@@ -131,22 +131,22 @@ class MariaDbSession final : public Session {
     const Result<std::string> commits = QueryValue(connection_.get(), "SHOW SESSION STATUS LIKE 'Com\\_xa\\_commit'");
     if (commits.ok() && *commits != "0") return "the statements before the one that ran XA COMMIT";
     const bool rolled_back = answer.word == DatabaseAnswer::Word::kYes;
-    const bool certain = rolled_back_partly_ || (rolled_back && !answer.why.empty());
-    if (rolled_back && !certain) return {};
+    const bool partial_rollback = rolled_back_partly_ || (rolled_back && !answer.why.empty());
+    if (rolled_back && !partial_rollback) return {};
     const std::string& tables = non_transactional_tables_;
-    if (certain) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
+    if (partial_rollback) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
     if (tables.empty()) return {};
     return "any changes to non-transactional tables (the connection was lost); the database has " + tables;
   }
 
  private:
-  Result<std::uint64_t> Run(const Statement& statement) {
+  Result<std::uint64_t> ExecutePrepared(const Statement& statement) {
     const std::unique_ptr<MYSQL_STMT, FreeStatement> prepared(mysql_stmt_init(connection_.get()));
     if (prepared == nullptr) return Status::ResourceExhausted("no memory for a statement");
-    const auto failed = [&prepared] {
-      return StatusOf(mysql_stmt_errno(prepared.get()), mysql_stmt_error(prepared.get()));
+    const auto last_error = [&prepared] {
+      return MySqlErrorToStatus(mysql_stmt_errno(prepared.get()), mysql_stmt_error(prepared.get()));
     };
-    if (mysql_stmt_prepare(prepared.get(), statement.text.data(), statement.text.size()) != 0) return failed();
+    if (mysql_stmt_prepare(prepared.get(), statement.sql.data(), statement.sql.size()) != 0) return last_error();
     if (mysql_stmt_param_count(prepared.get()) != statement.parameters.size()) {
       return Status::InvalidArgument("the statement has " + std::to_string(mysql_stmt_param_count(prepared.get())) +
                                      " marks (?) and " + std::to_string(statement.parameters.size()) + " parameters");
@@ -154,17 +154,17 @@ class MariaDbSession final : public Session {
     std::vector<long long> integers(statement.parameters.size());
     std::vector<MYSQL_BIND> binds(statement.parameters.size());
     for (std::size_t i = 0; i < binds.size(); ++i) binds[i] = Bind(statement.parameters[i], &integers[i]);
-    if (!binds.empty() && mysql_stmt_bind_param(prepared.get(), binds.data()) != 0) return failed();
-    if (mysql_stmt_execute(prepared.get()) != 0) return failed();
+    if (!binds.empty() && mysql_stmt_bind_param(prepared.get(), binds.data()) != 0) return last_error();
+    if (mysql_stmt_execute(prepared.get()) != 0) return last_error();
     // An error can follow the first rows, or the first result set of a stored procedure.
     for (;;) {
       const bool has_rows = mysql_stmt_field_count(prepared.get()) != 0;
-      if (has_rows && mysql_stmt_store_result(prepared.get()) != 0) return failed();
+      if (has_rows && mysql_stmt_store_result(prepared.get()) != 0) return last_error();
       const std::uint64_t rows =
           has_rows ? mysql_stmt_num_rows(prepared.get()) : mysql_stmt_affected_rows(prepared.get());
       if (mysql_stmt_more_results(prepared.get()) == 0) return rows;
       mysql_stmt_free_result(prepared.get());
-      if (mysql_stmt_next_result(prepared.get()) != 0) return failed();
+      if (mysql_stmt_next_result(prepared.get()) != 0) return last_error();
     }
   }
 
@@ -178,54 +178,54 @@ class MariaDb final : public Database {
  public:
   explicit MariaDb(DatabaseConfig config) : config_(std::move(config)) {}
 
-  Result<std::vector<std::string>> Obstacles() override {
+  Result<std::vector<std::string>> FindConfigProblems() override {
     const Result<Rows> rows =
         Run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'wsrep_on')");
     if (!rows.ok()) return rows.status();
-    std::vector<std::string> obstacles;
+    std::vector<std::string> problems;
     while (const MYSQL_ROW row = mysql_fetch_row(rows->get())) {
       const std::string_view name = row[0];
       const std::string_view value = row[1];
       if (name == "wsrep_on" && value == "ON")
-        obstacles.emplace_back("it is a Galera cluster, which has no XA transactions");
+        problems.emplace_back("it is a Galera cluster, which has no XA transactions");
       if (name == "innodb_flush_log_at_trx_commit" && value != "1") {
-        obstacles.emplace_back(
+        problems.emplace_back(
             "what it prepares may be lost: set innodb_flush_log_at_trx_commit = 1 below [mariadb] in my.cnf");
       }
     }
-    return obstacles;
+    return problems;
   }
 
-  Result<std::vector<txn::Prepared>> ListPrepared() override {
+  Result<std::vector<txn::PreparedBranch>> ListPrepared() override {
     const Result<Rows> rows = Run("XA RECOVER");
     if (!rows.ok()) return rows.status();
     // A switchover demotes the primary without closing its connections.
-    if (Status primary = RefuseReplica(connection_.get()); !primary.ok()) {
+    if (Status primary = CheckIsPrimary(connection_.get()); !primary.ok()) {
       connection_.reset();
       return primary;
     }
-    std::vector<txn::Prepared> prepared;
+    std::vector<txn::PreparedBranch> prepared;
     while (const MYSQL_ROW row = mysql_fetch_row(rows->get())) {
       const unsigned long* const lengths = mysql_fetch_lengths(rows->get());
       const std::int64_t format = std::strtoll(row[0], nullptr, 10);
-      const std::size_t global = std::strtoul(row[1], nullptr, 10);
+      const std::size_t gtrid_length = std::strtoul(row[1], nullptr, 10);
       const std::string_view data(row[3], lengths[3]);
-      if (global > data.size()) continue;
-      const std::string_view qualifier = data.substr(global);
-      prepared.push_back({quorate::MariaDb::XaName(data.substr(0, global), qualifier, format), "",
-                          txn::ParseXaName(format, data.substr(0, global), qualifier)});
+      if (gtrid_length > data.size()) continue;
+      const std::string_view qualifier = data.substr(gtrid_length);
+      prepared.push_back({quorate::MariaDb::XaName(data.substr(0, gtrid_length), qualifier, format), "",
+                          txn::ParseXaName(format, data.substr(0, gtrid_length), qualifier)});
       // Two databases of one server see the same list: each ends its own.
       if (prepared.back().name && prepared.back().name->database != config_.name) prepared.pop_back();
     }
     return prepared;
   }
 
-  Status End(const txn::Prepared& branch, bool commit) override {
-    const Status ended = Run((commit ? "XA COMMIT " : "XA ROLLBACK ") + branch.raw).status();
-    return connection_ != nullptr && mysql_errno(connection_.get()) == kWroteNothing ? Status::Ok() : ended;
+  Status EndBranch(const txn::PreparedBranch& branch, bool commit) override {
+    const Status status = Run((commit ? "XA COMMIT " : "XA ROLLBACK ") + branch.raw_name).status();
+    return connection_ != nullptr && mysql_errno(connection_.get()) == kBranchRolledBack ? Status::Ok() : status;
   }
 
-  Result<std::unique_ptr<Session>> Open(int timeout_seconds) override {
+  Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) override {
     Result<Connection> connection = FindPrimary(config_, &primary_, timeout_seconds);
     if (!connection.ok()) return connection.status();
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
@@ -241,13 +241,13 @@ class MariaDb final : public Database {
   }
 
  private:
-  Result<Rows> Run(const std::string& text) {
+  Result<Rows> Run(const std::string& sql) {
     if (connection_ == nullptr) {
       Result<Connection> connection = FindPrimary(config_, &primary_, kTimeoutSeconds);
       if (!connection.ok()) return connection.status();
       connection_ = *std::move(connection);
     }
-    Result<Rows> rows = RunQuery(connection_.get(), text);
+    Result<Rows> rows = RunQuery(connection_.get(), sql);
     if (!rows.ok() && rows.status().code() == StatusCode::kUnavailable) connection_.reset();
     return rows;
   }

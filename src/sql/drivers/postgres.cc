@@ -20,7 +20,7 @@ struct FreeResult {
 using Connection = std::unique_ptr<PGconn, FreeConnection>;
 using Rows = std::unique_ptr<PGresult, FreeResult>;
 
-std::string Trimmed(std::string text) {
+std::string TrimTrailingSpace(std::string text) {
   while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) text.pop_back();
   return text;
 }
@@ -39,7 +39,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   const std::string encoding = "UTF8";  // of the steps file; the server converts to its own encoding, or refuses
   const std::string verify = config.ca_file.empty() ? "" : "verify-full";
   // A server that has gone without a word is noticed, too.
-  const std::string probe = "2";
+  const std::string keepalive = "2";
   add("host", host.name);
   add("port", port);
   add("user", config.user);
@@ -50,9 +50,9 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   add("sslkey", config.key_file);
   add("sslmode", verify);
   add("connect_timeout", timeout);
-  add("keepalives_idle", probe);
-  add("keepalives_interval", probe);
-  add("keepalives_count", probe);
+  add("keepalives_idle", keepalive);
+  add("keepalives_interval", keepalive);
+  add("keepalives_count", keepalive);
   add("application_name", name);
   add("client_encoding", encoding);
   names.push_back(nullptr);
@@ -60,26 +60,26 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   Connection connection(PQconnectdbParams(names.data(), values.data(), 0));
   if (connection == nullptr) return Status::ResourceExhausted("no memory for a connection");
   if (PQstatus(connection.get()) != CONNECTION_OK)
-    return Status::Unavailable(Trimmed(PQerrorMessage(connection.get())));
+    return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection.get())));
   return connection;
 }
 
 // The last answer to what was sent. A server that stands still keeps no timeout, and its kernel answers every probe.
 Result<Rows> Receive(PGconn* connection, int timeout_seconds) {
-  const auto give_up = [connection](const char* why) {
+  const auto abort_connection = [connection](const char* message) {
     ::shutdown(PQsocket(connection), SHUT_RDWR);
-    return Status::Unavailable(why);
+    return Status::Unavailable(message);
   };
   for (Rows last;;) {
     while (PQisBusy(connection) == 1) {
       pollfd socket{PQsocket(connection), POLLIN, 0};
-      if (::poll(&socket, 1, timeout_seconds * 1'000) == 0) return give_up("it did not answer");
-      if (PQconsumeInput(connection) == 0) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
+      if (::poll(&socket, 1, timeout_seconds * 1'000) == 0) return abort_connection("it did not answer");
+      if (PQconsumeInput(connection) == 0) return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection)));
     }
     Rows next(PQgetResult(connection));
     if (next == nullptr) return last;
     if (const ExecStatusType status = PQresultStatus(next.get()); status == PGRES_COPY_IN || status == PGRES_COPY_OUT)
-      return give_up("a step has no STDIN or STDOUT to COPY with");
+      return abort_connection("a step has no STDIN or STDOUT to COPY with");
     if (PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) return next;
     last = std::move(next);
   }
@@ -89,7 +89,7 @@ bool Send(PGconn* connection, const Statement& statement) {
   std::vector<const char*> values;
   values.reserve(statement.parameters.size());
   for (const Parameter& value : statement.parameters) values.push_back(value.text.c_str());
-  return PQsendQueryParams(connection, statement.text.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
+  return PQsendQueryParams(connection, statement.sql.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
                            nullptr, nullptr, 0) == 1;
 }
 
@@ -98,26 +98,26 @@ Result<Rows> ReceiveRows(PGconn* connection, int timeout_seconds) {
   if (!rows.ok()) return rows;
   const ExecStatusType status = PQresultStatus(rows->get());
   if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) return rows;
-  const std::string why = Trimmed(PQerrorMessage(connection));
-  if (PQstatus(connection) != CONNECTION_OK) return Status::Unavailable(why);
+  const std::string message = TrimTrailingSpace(PQerrorMessage(connection));
+  if (PQstatus(connection) != CONNECTION_OK) return Status::Unavailable(message);
   const char* const code = PQresultErrorField(rows->get(), PG_DIAG_SQLSTATE);
-  if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(why);  // no such prepared one
-  return Status::FailedPrecondition(why);
+  if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(message);  // no such prepared one
+  return Status::FailedPrecondition(message);
 }
 
 Result<Rows> RunQuery(PGconn* connection, const Statement& statement, int timeout_seconds = kTimeoutSeconds) {
-  if (!Send(connection, statement)) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
+  if (!Send(connection, statement)) return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection)));
   return ReceiveRows(connection, timeout_seconds);
 }
 
 // Statements that take no parameters, such as PREPARE TRANSACTION: names are quoted here.
-std::string Quoted(PGconn* connection, const std::string& text) {
+std::string QuoteLiteral(PGconn* connection, const std::string& text) {
   char* const quoted = PQescapeLiteral(connection, text.data(), text.size());
   std::string copy = quoted == nullptr ? "''" : quoted;
   PQfreemem(quoted);
   return copy;
 }
-std::string QuotedName(PGconn* connection, const std::string& name) {
+std::string QuoteIdentifier(PGconn* connection, const std::string& name) {
   char* const quoted = PQescapeIdentifier(connection, name.data(), name.size());
   std::string copy = quoted == nullptr ? "\"\"" : quoted;
   PQfreemem(quoted);
@@ -132,24 +132,24 @@ std::string QuotedName(PGconn* connection, const std::string& name) {
 //
 // After an error the caller must close the connection. The pooler then closes its busy server connection, too.
 Status RunAsRole(PGconn* connection, const std::string& role, const std::string& statement) {
-  const auto broken = [connection] { return Status::Unavailable(Trimmed(PQerrorMessage(connection))); };
-  const std::string grant = ": say there GRANT " + role + " TO " + QuotedName(connection, PQuser(connection));
+  const auto connection_error = [connection] { return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection))); };
+  const std::string grant_hint = ": say there GRANT " + role + " TO " + QuoteIdentifier(connection, PQuser(connection));
   const std::string set_role = "SET ROLE " + role;
-  if (PQenterPipelineMode(connection) != 1) return broken();
+  if (PQenterPipelineMode(connection) != 1) return connection_error();
   for (const std::string& text : std::vector<std::string>{"BEGIN", set_role, "COMMIT", statement, "RESET ROLE"}) {
-    if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0) return broken();
-    const Status done = ReceiveRows(connection, kTimeoutSeconds).status();
-    if (text == set_role && done.code() == StatusCode::kFailedPrecondition)
-      return Status::FailedPrecondition(done.message() + grant);
-    RETURN_IF_ERROR(done);
+    if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0) return connection_error();
+    const Status status = ReceiveRows(connection, kTimeoutSeconds).status();
+    if (text == set_role && status.code() == StatusCode::kFailedPrecondition)
+      return Status::FailedPrecondition(status.message() + grant_hint);
+    RETURN_IF_ERROR(status);
   }
-  if (PQpipelineSync(connection) != 1) return broken();
+  if (PQpipelineSync(connection) != 1) return connection_error();
   RETURN_IF_ERROR(Receive(connection, kTimeoutSeconds).status());
-  return PQexitPipelineMode(connection) == 1 ? Status::Ok() : broken();
+  return PQexitPipelineMode(connection) == 1 ? Status::Ok() : connection_error();
 }
 
 // A standby lists no prepared transactions, although its primary holds them.
-Status RefuseStandby(const PGresult* in_recovery) {
+Status CheckNotStandby(const PGresult* in_recovery) {
   if (PQntuples(in_recovery) > 0 && PQgetvalue(in_recovery, 0, 0)[0] == 'f') return Status::Ok();
   return Status::Unavailable("the server is a standby: add the primary to `host` in the file of databases");
 }
@@ -164,11 +164,11 @@ class PostgresSession final : public Session {
   // The server reports each change of application_name, and undoes SET LOCAL when the transaction ends. So the name
   // shows without a query that the transaction is the same. A query would make a later SET TRANSACTION fail.
   DatabaseAnswer Start(const Branch& name) override {
-    DatabaseAnswer started = Session::Start(name);
-    if (started.word != DatabaseAnswer::Word::kYes) return started;
-    name_outside_ = ApplicationName();
-    const Result<Rows> named = RunQuery(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
-    return named.ok() ? started : DatabaseAnswer{DatabaseAnswer::Word::kNo, named.status().message()};
+    DatabaseAnswer start_result = Session::Start(name);
+    if (start_result.word != DatabaseAnswer::Word::kYes) return start_result;
+    original_application_name_ = ApplicationName();
+    const Result<Rows> marker_result = RunQuery(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
+    return marker_result.ok() ? start_result : DatabaseAnswer{DatabaseAnswer::Word::kNo, marker_result.status().message()};
   }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {
@@ -176,10 +176,10 @@ class PostgresSession final : public Session {
     if (!rows.ok()) return rows.status();
     const std::string_view tag = PQcmdStatus(rows->get());
     // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
-    if (tag == "ROLLBACK" && ApplicationName() == name_outside_)
+    if (tag == "ROLLBACK" && ApplicationName() == original_application_name_)
       return Status::FailedPrecondition("a statement has rolled the transaction back");
     if (tag == "COMMIT" || PQtransactionStatus(connection_.get()) != PQTRANS_INTRANS) {
-      remaining_ = "the statements before this one, which ran " + std::string(tag) + ": " + statement.text;
+      remaining_changes_ = "the statements before this one, which ran " + std::string(tag) + ": " + statement.sql;
       return Status::FailedPrecondition("a statement has ended the transaction");
     }
     return std::uint64_t{std::strtoull(PQcmdTuples(rows->get()), nullptr, 10)};
@@ -187,7 +187,7 @@ class PostgresSession final : public Session {
 
   std::string RollBack() override {
     (void)branch_.RollBack()();
-    return remaining_;
+    return remaining_changes_;
   }
 
  private:
@@ -201,44 +201,44 @@ class PostgresSession final : public Session {
   const Connection connection_;
   const int timeout_seconds_;
   PostgreSql branch_;
-  std::string name_outside_;  // application_name before the transaction; a step may set its own inside.
-  std::string remaining_;
+  std::string original_application_name_;  // application_name before the transaction; a step may set its own inside.
+  std::string remaining_changes_;
 };
 
 class Postgres final : public Database {
  public:
   explicit Postgres(DatabaseConfig config) : config_(std::move(config)) {}
 
-  Result<std::vector<std::string>> Obstacles() override {
+  Result<std::vector<std::string>> FindConfigProblems() override {
     const Result<Rows> rows =
         Run({"SELECT name, setting FROM pg_settings WHERE name IN ('max_prepared_transactions', 'fsync')", {}});
     if (!rows.ok()) return rows.status();
-    std::vector<std::string> obstacles;
+    std::vector<std::string> problems;
     for (int i = 0; i < PQntuples(rows->get()); ++i) {
       const std::string_view name = PQgetvalue(rows->get(), i, 0);
       const std::string_view value = PQgetvalue(rows->get(), i, 1);
       if (name == "fsync" && value == "off")
-        obstacles.emplace_back("fsync is off, so what it prepares may be lost: set fsync = on in postgresql.conf");
+        problems.emplace_back("fsync is off, so what it prepares may be lost: set fsync = on in postgresql.conf");
       if (name == "max_prepared_transactions" && value == "0") {
-        obstacles.emplace_back(
+        problems.emplace_back(
             "it prepares no transactions: set max_prepared_transactions = 100 in postgresql.conf and restart it");
       }
     }
-    return obstacles;
+    return problems;
   }
 
-  Result<std::vector<txn::Prepared>> ListPrepared() override {
+  Result<std::vector<txn::PreparedBranch>> ListPrepared() override {
     // Those of other databases of the same server can only be ended over a connection to them.
     // The same query checks the server's role, because a pooler may send each query to another server.
     const Result<Rows> rows =
         Run({"SELECT pg_is_in_recovery(), gid, NULLIF(owner, current_user) FROM (SELECT) one "
              "LEFT JOIN pg_prepared_xacts ON database = current_database()"});
     if (!rows.ok()) return rows.status();
-    if (Status primary = RefuseStandby(rows->get()); !primary.ok()) {
+    if (Status primary = CheckNotStandby(rows->get()); !primary.ok()) {
       connection_.reset();
       return primary;
     }
-    std::vector<txn::Prepared> prepared;
+    std::vector<txn::PreparedBranch> prepared;
     for (int i = 0; i < PQntuples(rows->get()) && PQgetisnull(rows->get(), i, 1) == 0; ++i) {
       const std::string raw = PQgetvalue(rows->get(), i, 1);
       prepared.push_back({raw, PQgetvalue(rows->get(), i, 2), txn::ParsePostgresName(raw)});
@@ -246,18 +246,18 @@ class Postgres final : public Database {
     return prepared;
   }
 
-  Status End(const txn::Prepared& branch, bool commit) override {
+  Status EndBranch(const txn::PreparedBranch& branch, bool commit) override {
     RETURN_IF_ERROR(EnsureConnected());
-    const std::string end =
-        (commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + Quoted(connection_.get(), branch.raw);
-    if (branch.owner.empty()) return Run({end}).status();
+    const std::string sql =
+        (commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + QuoteLiteral(connection_.get(), branch.raw_name);
+    if (branch.owner.empty()) return Run({sql}).status();
     // Only the role that prepared a branch may end it.
-    Status ended = RunAsRole(connection_.get(), QuotedName(connection_.get(), branch.owner), end);
-    if (!ended.ok()) connection_.reset();
-    return ended;
+    Status status = RunAsRole(connection_.get(), QuoteIdentifier(connection_.get(), branch.owner), sql);
+    if (!status.ok()) connection_.reset();
+    return status;
   }
 
-  Result<std::unique_ptr<Session>> Open(int timeout_seconds) override {
+  Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) override {
     Result<Connection> connection = FindPrimary();
     if (!connection.ok()) return connection.status();
     return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), timeout_seconds));
@@ -270,7 +270,7 @@ class Postgres final : public Database {
       if (!connection.ok()) return connection;
       const Result<Rows> in_recovery = RunQuery(connection->get(), {"SELECT pg_is_in_recovery()"});
       if (!in_recovery.ok()) return in_recovery.status();
-      RETURN_IF_ERROR(RefuseStandby(in_recovery->get()));
+      RETURN_IF_ERROR(CheckNotStandby(in_recovery->get()));
       return connection;
     });
   }

@@ -22,11 +22,11 @@ namespace quorate::drivers {
 namespace {
 
 using std::chrono::milliseconds;
-constexpr std::int64_t kPlaceSeconds = 15;
-constexpr std::uint64_t kRenewMs = 4'000;
-constexpr std::uint64_t kCheckMs = 60'000;      // between looks at what keeps a database from taking part
+constexpr std::int64_t kLockTtlSeconds = 15;
+constexpr std::uint64_t kLockRenewIntervalMs = 4'000;
+constexpr std::uint64_t kCheckIntervalMs = 60'000;      // between looks at what keeps a database from taking part
 constexpr std::uint64_t kReportIntervalMs = 1'000;        // between looks at what is to be told
-constexpr std::size_t kForgottenTogether = 32;  // four keys each; etcd takes 128 operations in a transaction
+constexpr std::size_t kForgetBatchSize = 32;  // four keys each; etcd takes 128 operations in a transaction
 
 struct Completion {
   std::uint64_t ticket = 0;
@@ -34,16 +34,16 @@ struct Completion {
 };
 
 // What the databases' threads say, for the one that decides.
-class Inbox {
+class CompletionQueue {
  public:
-  void Put(Completion completion) {
+  void Push(Completion completion) {
     const std::lock_guard lock(mutex_);
     queue_.push_back(std::move(completion));
-    any_.notify_one();
+    condition_.notify_one();
   }
-  std::optional<Completion> Pop(milliseconds wait) {
+  std::optional<Completion> Pop(milliseconds timeout) {
     std::unique_lock lock(mutex_);
-    any_.wait_for(lock, wait, [this] { return !queue_.empty(); });
+    condition_.wait_for(lock, timeout, [this] { return !queue_.empty(); });
     if (queue_.empty()) return std::nullopt;
     Completion completion = std::move(queue_.front());
     queue_.pop_front();
@@ -52,87 +52,87 @@ class Inbox {
 
  private:
   std::mutex mutex_;
-  std::condition_variable any_;
+  std::condition_variable condition_;
   std::deque<Completion> queue_;
 };
 
-class Worker {
+class DatabaseWorker {
  public:
-  Worker(const DatabaseConfig& config, Inbox* inbox)
-      : name_(config.name), database_(MakeDatabase(config)), inbox_(*inbox), thread_([this] { Work(); }) {}
-  ~Worker() {
+  DatabaseWorker(const DatabaseConfig& config, CompletionQueue* completions)
+      : name_(config.name), database_(MakeDatabase(config)), completions_(*completions), thread_([this] { RunLoop(); }) {}
+  ~DatabaseWorker() {
     {
       const std::lock_guard lock(mutex_);
       stopped_ = true;
-      any_.notify_one();
+      condition_.notify_one();
     }
     thread_.join();
   }
-  void Put(txn::RecoveryRequest request) {
+  void Enqueue(txn::RecoveryRequest request) {
     const std::lock_guard lock(mutex_);
     requests_.push_back(std::move(request));
-    any_.notify_one();
+    condition_.notify_one();
   }
   // Why the database cannot take part; empty: it can.
-  std::string obstacle() {
+  std::string config_problem() {
     const std::lock_guard lock(mutex_);
-    return obstacle_;
+    return config_problem_;
   }
 
  private:
-  void Work() {
+  void RunLoop() {
     for (;;) {
       txn::RecoveryRequest request;
       {
         std::unique_lock lock(mutex_);
-        any_.wait(lock, [this] { return stopped_ || !requests_.empty(); });
+        condition_.wait(lock, [this] { return stopped_ || !requests_.empty(); });
         if (stopped_) return;
         request = std::move(requests_.front());
         requests_.pop_front();
       }
-      inbox_.Put({request.ticket, Do(request.what)});
+      completions_.Push({request.id, Execute(request.body)});
     }
   }
-  txn::RecoveryResponse Do(const txn::Question& what) {
-    if (const auto* end = std::get_if<txn::EndBranchRequest>(&what)) {
-      const Status ended = database_->End(end->branch, end->commit);
-      if (!ended.ok()) return ended;
+  txn::RecoveryResponse Execute(const txn::RecoveryRequestBody& operation) {
+    if (const auto* end = std::get_if<txn::EndBranchRequest>(&operation)) {
+      const Status status = database_->EndBranch(end->branch, end->commit);
+      if (!status.ok()) return status;
       LogInfo(name_ + ": " + (end->commit ? "committed " : "rolled back ") + end->branch.name->transaction +
               ", whose program had left it");
       return std::monostate();
     }
-    Check();
-    const Result<std::vector<txn::Prepared>> prepared = database_->ListPrepared();
+    CheckConfigIfDue();
+    const Result<std::vector<txn::PreparedBranch>> prepared = database_->ListPrepared();
     if (!prepared.ok()) return prepared.status();
     return *prepared;
   }
-  void Check() {
+  void CheckConfigIfDue() {
     if (dtx::MonotonicMs() < next_check_ms_) return;
-    const Result<std::vector<std::string>> obstacles = database_->Obstacles();
-    if (!obstacles.ok()) return;  // the list fails as well, and that is told
-    next_check_ms_ = dtx::MonotonicMs() + kCheckMs;
-    for (const std::string& obstacle : *obstacles) LogWarn(name_ + " cannot take part: " + obstacle);
+    const Result<std::vector<std::string>> problems = database_->FindConfigProblems();
+    if (!problems.ok()) return;  // the list fails as well, and that is told
+    next_check_ms_ = dtx::MonotonicMs() + kCheckIntervalMs;
+    for (const std::string& problem : *problems) LogWarn(name_ + " cannot take part: " + problem);
     const std::lock_guard lock(mutex_);
-    obstacle_ = obstacles->empty() ? "" : obstacles->front();
+    config_problem_ = problems->empty() ? "" : problems->front();
   }
 
   const std::string name_;
   const std::unique_ptr<Database> database_;
-  Inbox& inbox_;
+  CompletionQueue& completions_;
   std::uint64_t next_check_ms_ = 0;
   std::mutex mutex_;
-  std::condition_variable any_;
+  std::condition_variable condition_;
   std::deque<txn::RecoveryRequest> requests_;
-  std::string obstacle_;
+  std::string config_problem_;
   bool stopped_ = false;
   std::thread thread_;  // last: it uses the rest
 };
 
 // The place in the store that one recoverer has at a time, and in which its report stands.
-class Place {
+class RecoveryLock {
  public:
-  Place(client::EtcdClient& store, const std::string& name) : store_(store), report_(txn::EncodeReport({name, {}})) {}
-  ~Place() {
+  RecoveryLock(client::EtcdClient& store, const std::string& name) : store_(store), report_(txn::EncodeReport({name, {}})) {}
+  ~RecoveryLock() {
     if (lease_ == 0) return;
     etcdserverpb::LeaseRevokeRequest request;
     request.set_id(lease_);
@@ -140,8 +140,8 @@ class Place {
   }
   // Whether it is ours, for the next seconds at least.
   bool AcquireOrRenew() {
-    if (dtx::MonotonicMs() < renewed_ms_ + kRenewMs && lease_ != 0) return held_;
-    renewed_ms_ = dtx::MonotonicMs();
+    if (dtx::MonotonicMs() < last_renew_ms_ + kLockRenewIntervalMs && lease_ != 0) return held_;
+    last_renew_ms_ = dtx::MonotonicMs();
     if (lease_ != 0) {
       const auto renewed = store_.LeaseKeepAliveOnce(lease_);
       if (!renewed.ok() || renewed->ttl() <= 0) lease_ = 0;
@@ -151,34 +151,34 @@ class Place {
     return held_;
   }
   // Where nothing changes nothing is written.
-  void PublishReport(const txn::Report& report) {
+  void PublishReport(const txn::RecoveryReport& report) {
     std::string text = EncodeReport(report);
     if (!held_ || text == report_) return;
     report_ = std::move(text);
-    const auto response = store_.Txn(PutIfOurs());
+    const auto response = store_.Txn(PutIfOwner());
     if (!response.ok() || !response->succeeded()) held_ = false;
   }
 
  private:
-  void Put(etcdserverpb::RequestOp* operation) const {
+  void FillPut(etcdserverpb::RequestOp* operation) const {
     etcdserverpb::PutRequest& put = *operation->mutable_request_put();
     put.set_key(std::string(txn::kReportKey));
     put.set_value(report_);
     put.set_lease(lease_);
   }
-  etcdserverpb::TxnRequest PutIfOurs() const {
+  etcdserverpb::TxnRequest PutIfOwner() const {
     etcdserverpb::TxnRequest request;
-    etcdserverpb::Compare& ours = *request.add_compare();
-    ours.set_key(std::string(txn::kReportKey));
-    ours.set_target(etcdserverpb::Compare::LEASE);
-    ours.set_lease(lease_);
-    Put(request.add_success());
+    etcdserverpb::Compare& lease_matches = *request.add_compare();
+    lease_matches.set_key(std::string(txn::kReportKey));
+    lease_matches.set_target(etcdserverpb::Compare::LEASE);
+    lease_matches.set_lease(lease_);
+    FillPut(request.add_success());
     return request;
   }
   bool TryAcquire() {
     if (lease_ == 0) {
       etcdserverpb::LeaseGrantRequest grant;
-      grant.set_ttl(kPlaceSeconds);
+      grant.set_ttl(kLockTtlSeconds);
       const auto granted = store_.LeaseGrant(grant);
       if (!granted.ok()) {
         LogIfChanged("the store does not answer: " + granted.status().message());
@@ -190,109 +190,109 @@ class Place {
     etcdserverpb::Compare& absent = *request.add_compare();
     absent.set_key(std::string(txn::kReportKey));
     absent.set_target(etcdserverpb::Compare::VERSION);
-    Put(request.add_success());
+    FillPut(request.add_success());
     // After a lost answer it may be ours already, and nobody else gets it while we renew its lease.
-    *request.add_failure()->mutable_request_txn() = PutIfOurs();
+    *request.add_failure()->mutable_request_txn() = PutIfOwner();
     const auto response = store_.Txn(request);
     if (!response.ok()) {
       LogIfChanged("the store refuses: " + response.status().message());
       return false;
     }
-    const bool ours =
+    const bool acquired =
         response->succeeded() || (response->responses_size() == 1 && response->responses(0).response_txn().succeeded());
-    LogIfChanged(ours ? "looking after transactions" : "another one looks after transactions");
-    return ours;
+    LogIfChanged(acquired ? "looking after transactions" : "another one looks after transactions");
+    return acquired;
   }
-  void LogIfChanged(std::string what) {
-    if (what == last_message_) return;
-    LogInfo(what);
-    last_message_ = std::move(what);
+  void LogIfChanged(std::string message) {
+    if (message == last_message_) return;
+    LogInfo(message);
+    last_message_ = std::move(message);
   }
 
   client::EtcdClient& store_;
   std::string report_;
   std::int64_t lease_ = 0;
-  std::uint64_t renewed_ms_ = 0;
+  std::uint64_t last_renew_ms_ = 0;
   bool held_ = false;
   std::string last_message_;
 };
 
-txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::Question& what, std::size_t page) {
+txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::RecoveryRequestBody& operation, std::size_t page_size) {
   const auto to_answer = [](Result<std::vector<txn::Entry>> entries) {
     return entries.ok() ? txn::RecoveryResponse(*std::move(entries)) : txn::RecoveryResponse(entries.status());
   };
-  if (std::holds_alternative<txn::ListOpenRequest>(what)) return to_answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page)));
-  if (const auto* oldest = std::get_if<txn::ListOldestRequest>(&what))
-    return to_answer(ledger.Read(txn::AllEntries(oldest->after), static_cast<std::int64_t>(page)));
-  if (const auto* known = std::get_if<txn::ReadEntriesRequest>(&what)) return to_answer(ledger.ReadAttempts(known->ids));
-  if (const auto* expire = std::get_if<txn::ExpireEntryRequest>(&what)) {
+  if (std::holds_alternative<txn::ListOpenRequest>(operation)) return to_answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page_size)));
+  if (const auto* oldest = std::get_if<txn::ListOldestRequest>(&operation))
+    return to_answer(ledger.Read(txn::AllEntriesRange(oldest->after), static_cast<std::int64_t>(page_size)));
+  if (const auto* by_id = std::get_if<txn::ReadEntriesRequest>(&operation)) return to_answer(ledger.ReadAttempts(by_id->ids));
+  if (const auto* expire = std::get_if<txn::ExpireEntryRequest>(&operation)) {
     const auto decided = ledger.Decide({.id = expire->id,
                                         .attempt = expire->attempt,
-                                        .wanted = txn::Outcome::kAbort,
-                                        .why = "its limit was over",
+                                        .requested = txn::Outcome::kAbort,
+                                        .reason = "its limit was over",
                                         .now_ms = dtx::WallMs()});
     if (!decided.ok()) return decided.status();
     if (!decided->repeated) LogInfo("aborted " + expire->id + ": its limit was over");
     return decided->outcome;
   }
   std::vector<txn::StoreTransaction> writes;
-  if (const auto* note = std::get_if<txn::RecordEndedRequest>(&what))
-    writes.push_back(txn::NoteEnded(note->entry, dtx::WallMs()));
-  if (const auto* close = std::get_if<txn::CloseEntryRequest>(&what)) writes.push_back(txn::Close(close->entry));
-  if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&what)) {
+  if (const auto* note = std::get_if<txn::RecordEndedRequest>(&operation))
+    writes.push_back(txn::RecordEnded(note->entry, dtx::WallMs()));
+  if (const auto* close = std::get_if<txn::CloseEntryRequest>(&operation)) writes.push_back(txn::CloseEntry(close->entry));
+  if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&operation)) {
     // Where one of them has changed, the others are read again later.
     for (std::size_t i = 0; i < forget->entries.size(); ++i) {
-      txn::StoreTransaction& all = i % kForgottenTogether == 0 ? writes.emplace_back() : writes.back();
-      const txn::StoreTransaction one = txn::Forget(forget->entries[i]);
-      all.guards.insert(all.guards.end(), one.guards.begin(), one.guards.end());
-      all.writes.insert(all.writes.end(), one.writes.begin(), one.writes.end());
+      txn::StoreTransaction& batch = i % kForgetBatchSize == 0 ? writes.emplace_back() : writes.back();
+      const txn::StoreTransaction forget_txn = txn::ForgetEntry(forget->entries[i]);
+      batch.conditions.insert(batch.conditions.end(), forget_txn.conditions.begin(), forget_txn.conditions.end());
+      batch.writes.insert(batch.writes.end(), forget_txn.writes.begin(), forget_txn.writes.end());
     }
   }
   for (const txn::StoreTransaction& write : writes) {
-    if (const Result<bool> ran = ledger.Write(write); !ran.ok()) return ran.status();
+    if (const Result<bool> result = ledger.Write(write); !result.ok()) return result.status();
   }
   return std::monostate();
 }
 
 // Says what a person has to see: once, and every minute what a database does not do.
-class Reporter {
+class ProblemLogger {
  public:
   void LogProblems(const std::map<std::string, txn::DatabaseReport>& reports) {
-    std::set<std::string> now;
+    std::set<std::string> problems;
     for (const auto& [name, report] : reports) {
-      if (!report.problem.empty()) now.insert(name + ": " + report.problem);
-      if (!report.refusal.empty()) now.insert(name + " does not let go of a branch: " + report.refusal);
+      if (!report.problem.empty()) problems.insert(name + ": " + report.problem);
+      if (!report.refusal.empty()) problems.insert(name + " does not let go of a branch: " + report.refusal);
     }
-    if (dtx::MonotonicMs() >= repeated_ms_ + kCheckMs) {
-      repeated_ms_ = dtx::MonotonicMs();
-      for (const std::string& line : now) logged_.erase(line);
+    if (dtx::MonotonicMs() >= last_repeat_ms_ + kCheckIntervalMs) {
+      last_repeat_ms_ = dtx::MonotonicMs();
+      for (const std::string& line : problems) logged_.erase(line);
     }
     for (const auto& [name, report] : reports) {
-      for (const txn::Prepared& stray : report.strays) {
-        now.insert(name + " holds " + stray.raw + " of a transaction that the store does not know (" +
+      for (const txn::PreparedBranch& stray : report.unknown_branches) {
+        problems.insert(name + " holds " + stray.raw_name + " of a transaction that the store does not know (" +
                    stray.name->transaction +
                    "): was one of the two restored? End it there, or with `quorate dtx resolve`");
       }
       for (const std::string& id : report.missing) {
-        std::string words = name;
-        words.append(" held nothing of ").append(id);
-        words.append(" when that was ended as a person had decided: it may not agree (`quorate dtx show ");
-        now.insert(words.append(id).append("`)"));
+        std::string message = name;
+        message.append(" held nothing of ").append(id);
+        message.append(" when that was ended as a person had decided: it may not agree (`quorate dtx show ");
+        problems.insert(message.append(id).append("`)"));
       }
       if (!report.awaiting_operator.empty()) {
-        now.insert(name + ": " + std::to_string(report.awaiting_operator.size()) +
+        problems.insert(name + ": " + std::to_string(report.awaiting_operator.size()) +
                    " branches wait since the store was restored: look, then `quorate dtx resolve --restored`");
       }
     }
-    for (const std::string& line : now) {
+    for (const std::string& line : problems) {
       if (!logged_.contains(line)) LogWarn(line);
     }
-    logged_ = std::move(now);
+    logged_ = std::move(problems);
   }
 
  private:
   std::set<std::string> logged_;
-  std::uint64_t repeated_ms_ = 0;
+  std::uint64_t last_repeat_ms_ = 0;
 };
 
 }  // namespace
@@ -301,59 +301,59 @@ std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config) {
   return config.kind == "mariadb" ? MakeMariaDb(config) : MakePostgres(config);
 }
 
-void Recover(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
+void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
              const std::atomic<bool>& stop) {
   const txn::RecoveryOptions options;
-  Inbox inbox;
-  std::map<std::string, std::unique_ptr<Worker>> workers;
+  CompletionQueue completions;
+  std::map<std::string, std::unique_ptr<DatabaseWorker>> workers;
   std::vector<std::string> names;
   for (const DatabaseConfig& config : databases) {
-    workers[config.name] = std::make_unique<Worker>(config, &inbox);
+    workers[config.name] = std::make_unique<DatabaseWorker>(config, &completions);
     names.push_back(config.name);
   }
-  Place place(store, name);
-  Reporter reporter;
+  RecoveryLock recovery_lock(store, name);
+  ProblemLogger problem_logger;
   client::LedgerClient ledger(store);
   std::optional<txn::Recovery> recovery;
-  std::uint64_t identified_ms = 0;
+  std::uint64_t last_identify_ms = 0;
   std::uint64_t last_report_ms = 0;
   while (!stop) {
-    if (!place.AcquireOrRenew()) {
+    if (!recovery_lock.AcquireOrRenew()) {
       std::this_thread::sleep_for(milliseconds(500));
       continue;
     }
-    if (!recovery || dtx::MonotonicMs() > identified_ms + options.interval_ms) {
-      ledger.ForgetIdentity();
+    if (!recovery || dtx::MonotonicMs() > last_identify_ms + options.interval_ms) {
+      ledger.InvalidateIdentity();
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
       if (!identity.ok()) {
         LogWarn("the ledger cannot be read: " + identity.status().message());
         std::this_thread::sleep_for(std::chrono::seconds(1));
         continue;
       }
-      if (!recovery) recovery.emplace(identity->service, identity->restored, names, options);
-      recovery->SetRestored(identity->restored);
-      identified_ms = dtx::MonotonicMs();
+      if (!recovery) recovery.emplace(identity->service, identity->restore_revision, names, options);
+      recovery->SetRestoreRevision(identity->restore_revision);
+      last_identify_ms = dtx::MonotonicMs();
     }
-    for (txn::RecoveryRequest& request : recovery->Next(dtx::MonotonicMs())) {
-      const auto* list = std::get_if<txn::ListPreparedRequest>(&request.what);
-      const auto* end = std::get_if<txn::EndBranchRequest>(&request.what);
+    for (txn::RecoveryRequest& request : recovery->TakeRequests(dtx::MonotonicMs())) {
+      const auto* list = std::get_if<txn::ListPreparedRequest>(&request.body);
+      const auto* end = std::get_if<txn::EndBranchRequest>(&request.body);
       if (list == nullptr && end == nullptr) {
-        inbox.Put({request.ticket, ExecuteOnLedger(ledger, request.what, options.page)});
+        completions.Push({request.id, ExecuteOnLedger(ledger, request.body, options.page_size)});
       } else {
-        workers.at(list != nullptr ? list->database : end->database)->Put(std::move(request));
+        workers.at(list != nullptr ? list->database : end->database)->Enqueue(std::move(request));
       }
     }
-    if (std::optional<Completion> completion = inbox.Pop(milliseconds(200))) {
-      recovery->On(completion->ticket, completion->answer, dtx::MonotonicMs(), dtx::WallMs());
+    if (std::optional<Completion> completion = completions.Pop(milliseconds(200))) {
+      recovery->OnResponse(completion->ticket, completion->answer, dtx::MonotonicMs(), dtx::WallMs());
     }
     if (dtx::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
     last_report_ms = dtx::MonotonicMs();
-    reporter.LogProblems(recovery->reports());
-    txn::Report report = txn::MakeReport(name, recovery->reports());
-    for (txn::DatabaseLine& line : report.databases) {
-      if (line.problem.empty()) line.problem = workers.at(line.name)->obstacle();
+    problem_logger.LogProblems(recovery->reports());
+    txn::RecoveryReport report = txn::MakeReport(name, recovery->reports());
+    for (txn::DatabaseSummary& line : report.databases) {
+      if (line.problem.empty()) line.problem = workers.at(line.name)->config_problem();
     }
-    place.PublishReport(report);
+    recovery_lock.PublishReport(report);
   }
 }
 

@@ -20,12 +20,12 @@
 
 namespace quorate::server {
 
-class Drivers final : public net::GrpcService {
+class DriversService final : public net::GrpcService {
  public:
-  Drivers(frontend::etcd::EtcdFrontend& frontend, net::Reactor& reactor) : frontend_(frontend), reactor_(reactor) {}
+  DriversService(frontend::etcd::EtcdFrontend& frontend, net::Reactor& reactor) : frontend_(frontend), reactor_(reactor) {}
 
   Status Start(const ServeConfig& config, env::AsioExecutor& executor);
-  void End();  // the process; the port stays open for its last words
+  void Stop();  // the process; the port stays open for its last words
   std::string problem() const { return process_ ? process_->problem() : ""; }
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
@@ -35,7 +35,7 @@ class Drivers final : public net::GrpcService {
  private:
   frontend::etcd::EtcdFrontend& frontend_;
   net::Reactor& reactor_;
-  std::unique_ptr<net::Listener> port_;
+  std::unique_ptr<net::Listener> listener_;
   std::unique_ptr<DriversProcess> process_;
 };
 

@@ -22,39 +22,39 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kFirstPauseNs = 1'000'000'000;
-constexpr std::uint64_t kLongestPauseNs = 60'000'000'000;  // so what is wrong is said every minute
-constexpr std::uint64_t kReapNs = 50'000'000;
+constexpr std::uint64_t kInitialBackoffNs = 1'000'000'000;
+constexpr std::uint64_t kMaxBackoffNs = 60'000'000'000;  // so what is wrong is said every minute
+constexpr std::uint64_t kReapIntervalNs = 50'000'000;
 constexpr std::uint64_t kSteadyRunMs = 5'000;
 constexpr std::size_t kLineMax = 8 << 10;
-constexpr std::size_t kStampSize = 26;  // "2026-12-21T17:25:11.000Z W", and a blank
+constexpr std::size_t kLogPrefixBytes = 26;  // "2026-12-21T17:25:11.000Z W", and a blank
 
 // As base/log.h writes them; anything else is an error in words.
-void LogChildsLine(std::string_view line) {
+void LogChildLine(std::string_view line) {
   if (line.empty()) return;
-  const bool stamped = line.size() > kStampSize && line[kStampSize] == ' ' && line[kStampSize - 2] == ' ';
-  const char level = stamped ? line[kStampSize - 1] : 'W';
-  if (stamped) line.remove_prefix(kStampSize + 1);
-  const LogLevel as = level == 'D'   ? LogLevel::kDebug
+  const bool has_prefix = line.size() > kLogPrefixBytes && line[kLogPrefixBytes] == ' ' && line[kLogPrefixBytes - 2] == ' ';
+  const char level = has_prefix ? line[kLogPrefixBytes - 1] : 'W';
+  if (has_prefix) line.remove_prefix(kLogPrefixBytes + 1);
+  const LogLevel log_level = level == 'D'   ? LogLevel::kDebug
                       : level == 'I' ? LogLevel::kInfo
                       : level == 'E' ? LogLevel::kError
                                      : LogLevel::kWarn;
-  LogLine(as, std::string("databases: ").append(line));
+  LogLine(log_level, std::string("databases: ").append(line));
 }
 
 }  // namespace
 
-std::string DriversProgram() {
+std::string DriversExecutablePath() {
   std::error_code error;
   const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
-  const std::string beside = (self.parent_path() / "quorate-drivers").string();
-  return !error && access(beside.c_str(), X_OK) == 0 ? beside : "quorate-drivers";
+  const std::string sibling_path = (self.parent_path() / "quorate-drivers").string();
+  return !error && access(sibling_path.c_str(), X_OK) == 0 ? sibling_path : "quorate-drivers";
 }
 
 // What it writes, line by line.
-class DriversProcess::Output {
+class DriversProcess::OutputReader {
  public:
-  Output(DriversProcess& process, int descriptor) : process_(process), pipe_(process.executor_.context(), descriptor) {
+  OutputReader(DriversProcess& process, int descriptor) : process_(process), pipe_(process.executor_.context(), descriptor) {
     Read();
   }
 
@@ -63,44 +63,44 @@ class DriversProcess::Output {
     pipe_.async_read_some(boost::asio::buffer(buffer_), [this, alive = std::weak_ptr<const bool>(alive_)](
                                                             const boost::system::error_code& error, std::size_t size) {
       if (alive.expired()) return;
-      text_.append(buffer_.data(), size);
-      LogLines(error || text_.size() > kLineMax);
-      if (error) return process_.OnOutputEnd();
+      pending_.append(buffer_.data(), size);
+      LogLines(error || pending_.size() > kLineMax);
+      if (error) return process_.OnOutputClosed();
       Read();
     });
   }
-  void LogLines(bool all) {
-    std::string_view left = text_;
-    for (std::size_t end = left.find('\n'); end != std::string_view::npos; end = left.find('\n')) {
-      LogChildsLine(left.substr(0, end));
-      left.remove_prefix(end + 1);
+  void LogLines(bool flush_partial) {
+    std::string_view rest = pending_;
+    for (std::size_t end = rest.find('\n'); end != std::string_view::npos; end = rest.find('\n')) {
+      LogChildLine(rest.substr(0, end));
+      rest.remove_prefix(end + 1);
     }
-    if (all) LogChildsLine(std::exchange(left, {}));
-    text_ = std::string(left);
+    if (flush_partial) LogChildLine(std::exchange(rest, {}));
+    pending_ = std::string(rest);
   }
 
   DriversProcess& process_;
   boost::asio::posix::stream_descriptor pipe_;
   std::array<char, 4096> buffer_{};
-  std::string text_;
+  std::string pending_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
 DriversProcess::DriversProcess(env::AsioExecutor& executor, std::vector<std::string> arguments)
-    : executor_(executor), words_{DriversProgram(), "recover", "--with-parent"}, pause_ns_(kFirstPauseNs) {
-  words_.insert(words_.end(), std::make_move_iterator(arguments.begin()), std::make_move_iterator(arguments.end()));
+    : executor_(executor), argv_{DriversExecutablePath(), "recover", "--with-parent"}, backoff_ns_(kInitialBackoffNs) {
+  argv_.insert(argv_.end(), std::make_move_iterator(arguments.begin()), std::make_move_iterator(arguments.end()));
   Start();
 }
 
 DriversProcess::~DriversProcess() {
-  if (pid_ == 0 || HasEnded()) return;
+  if (pid_ == 0 || HasExited()) return;
   kill(pid_, SIGKILL);
   while (waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) continue;
 }
 
-void DriversProcess::End() {
-  over_ = true;
-  if (pid_ != 0 && !HasEnded()) kill(pid_, SIGTERM);
+void DriversProcess::Stop() {
+  stopped_ = true;
+  if (pid_ != 0 && !HasExited()) kill(pid_, SIGTERM);
 }
 
 std::string DriversProcess::problem() const {
@@ -113,23 +113,23 @@ void DriversProcess::Start() {
   if (pipe2(pipe.data(), O_CLOEXEC) != 0) {
     problem_ = std::string("no pipe to quorate-drivers: ") + std::strerror(errno);
     LogError("databases: " + problem_);
-    return StartLater();
+    return ScheduleRestart();
   }
   const bool started = Spawn(pipe[1]);
   close(pipe[1]);
   if (!started) {
     close(pipe[0]);
-    return StartLater();
+    return ScheduleRestart();
   }
-  output_ = std::make_unique<Output>(*this, pipe[0]);
+  output_ = std::make_unique<OutputReader>(*this, pipe[0]);
 }
 
-bool DriversProcess::Spawn(int output) {
+bool DriversProcess::Spawn(int output_fd) {
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-  posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+  posix_spawn_file_actions_adddup2(&files, output_fd, STDOUT_FILENO);
+  posix_spawn_file_actions_adddup2(&files, output_fd, STDERR_FILENO);
   posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);  // a client's socket must end with this process
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
@@ -139,47 +139,47 @@ bool DriversProcess::Spawn(int output) {
   sigfillset(&signals);
   posix_spawnattr_setsigdefault(&attributes, &signals);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  std::vector<char*> words;
-  words.reserve(words_.size() + 1);
-  for (std::string& word : words_) words.push_back(word.data());
-  words.push_back(nullptr);
-  const int failed = posix_spawnp(&pid_, words[0], &files, &attributes, words.data(), environ);
+  std::vector<char*> argv;
+  argv.reserve(argv_.size() + 1);
+  for (std::string& argument : argv_) argv.push_back(argument.data());
+  argv.push_back(nullptr);
+  const int error = posix_spawnp(&pid_, argv[0], &files, &attributes, argv.data(), environ);
   posix_spawn_file_actions_destroy(&files);
   posix_spawnattr_destroy(&attributes);
-  if (failed == 0) return true;
+  if (error == 0) return true;
   pid_ = 0;
-  pause_ns_ = kLongestPauseNs;
-  problem_ = std::string("quorate-drivers does not start: ") + std::strerror(failed);
-  LogError("databases: " + words_[0] + " does not start, and nobody ends what programs leave there: " +
-           std::strerror(failed) + (failed == ENOENT ? " (it is a package of its own)" : ""));
+  backoff_ns_ = kMaxBackoffNs;
+  problem_ = std::string("quorate-drivers does not start: ") + std::strerror(error);
+  LogError("databases: " + argv_[0] + " does not start, and nobody ends what programs leave there: " +
+           std::strerror(error) + (error == ENOENT ? " (it is a package of its own)" : ""));
   return false;
 }
 
 // Its end closes the pipe, a moment before it can be waited for.
-void DriversProcess::OnOutputEnd() {
-  if (!HasEnded()) {
-    executor_.After(kReapNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
-      if (!alive.expired()) OnOutputEnd();
+void DriversProcess::OnOutputClosed() {
+  if (!HasExited()) {
+    executor_.After(kReapIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
+      if (!alive.expired()) OnOutputClosed();
     });
     return;
   }
   pid_ = 0;
-  if (dtx::MonotonicMs() >= started_ms_ + kLongestPauseNs / 1'000'000) pause_ns_ = kFirstPauseNs;  // Not a crash loop.
+  if (dtx::MonotonicMs() >= started_ms_ + kMaxBackoffNs / 1'000'000) backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
   problem_ = "quorate-drivers has exited";
-  StartLater();
+  ScheduleRestart();
 }
 
-bool DriversProcess::HasEnded() {
+bool DriversProcess::HasExited() {
   const pid_t waited = waitpid(pid_, nullptr, WNOHANG);
   return waited == pid_ || (waited < 0 && errno == ECHILD);  // the kernel takes the children of a first process away
 }
 
-void DriversProcess::StartLater() {
-  if (over_) return;
-  executor_.After(pause_ns_, [this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (!alive.expired() && !over_) Start();
+void DriversProcess::ScheduleRestart() {
+  if (stopped_) return;
+  executor_.After(backoff_ns_, [this, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired() && !stopped_) Start();
   });
-  pause_ns_ = std::min(2 * pause_ns_, kLongestPauseNs);
+  backoff_ns_ = std::min(2 * backoff_ns_, kMaxBackoffNs);
 }
 
 }  // namespace quorate::server

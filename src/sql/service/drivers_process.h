@@ -18,7 +18,7 @@
 namespace quorate::server {
 
 // Beside this executable, or as PATH has it.
-std::string DriversProgram();
+std::string DriversExecutablePath();
 
 class DriversProcess {
  public:
@@ -28,29 +28,29 @@ class DriversProcess {
   DriversProcess& operator=(const DriversProcess&) = delete;
   ~DriversProcess();  // it has ended
 
-  void End();  // asks it to end, for good
+  void Stop();  // asks it to end, for good
 
   // Returns why the program is not running, or an empty string. A restart clears the problem only after the program has
   // run for some seconds, so a crash loop is reported without gaps.
   std::string problem() const;
 
  private:
-  class Output;
+  class OutputReader;
 
   void Start();
-  bool Spawn(int output);
-  void OnOutputEnd();
-  bool HasEnded();
-  void StartLater();
+  bool Spawn(int output_fd);
+  void OnOutputClosed();
+  bool HasExited();
+  void ScheduleRestart();
 
   env::AsioExecutor& executor_;
-  std::vector<std::string> words_;
+  std::vector<std::string> argv_;
   pid_t pid_ = 0;  // 0: it does not run
-  std::uint64_t pause_ns_;
+  std::uint64_t backoff_ns_;
   std::uint64_t started_ms_ = 0;
   std::string problem_;  // of the last start or exit
-  bool over_ = false;
-  std::unique_ptr<Output> output_;
+  bool stopped_ = false;
+  std::unique_ptr<OutputReader> output_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

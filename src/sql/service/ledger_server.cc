@@ -24,7 +24,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kReportPollIntervalNs = 5'000'000'000;  // at the report
-constexpr std::uint64_t kLastWordsNs = 500'000'000;
+constexpr std::uint64_t kShutdownGraceNs = 500'000'000;
 constexpr std::string_view kService = "quorate.v1.Transactions";
 
 // The calls of one service, and nothing else of a member's port.
@@ -57,7 +57,7 @@ class LedgerPort final : public net::GrpcService, public net::HttpService {
 };
 
 // A call that nobody from outside has made.
-class OwnCall final : public net::ServerCall {
+class InternalCall final : public net::ServerCall {
  public:
   void Send(std::string) override {}
   void Finish(const Status&) override {}
@@ -82,13 +82,13 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   const frontend::etcd::OpenCall open = [&store](std::string_view path, net::ServerCall& call) {
     return store.Open(path, call);
   };
-  const OwnCall nobody;
-  const auto caller = std::make_shared<const frontend::etcd::Caller>(nobody);
-  std::unique_ptr<frontend::etcd::LocalCall> reading;
+  const InternalCall internal_call;
+  const auto caller = std::make_shared<const frontend::etcd::Caller>(internal_call);
+  std::unique_ptr<frontend::etcd::LocalCall> report_read;
   RecoveryReport report([&](std::function<void(std::string_view)> done) {
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(txn::kReportKey));
-    reading = std::make_unique<frontend::etcd::LocalCall>(
+    report_read = std::make_unique<frontend::etcd::LocalCall>(
         executor, open, caller, "/etcdserverpb.KV/Range",
         frontend::etcd::LocalCall::Events{[done = std::move(done)](const std::string& message) {
                                             etcdserverpb::RangeResponse response;
@@ -96,14 +96,14 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
                                             done(response.kvs().empty() ? std::string() : response.kvs(0).value());
                                           },
                                           [](const Status&) {}});
-    reading->Ask(request);
+    report_read->Ask(request);
   });
   LedgerPort port(executor, random, store, report);
   net::Listener listener(reactor, net::ServerLimits(), &port, &port);
   const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, *tls);
   if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
   LogInfo("transactions on " + options.listen.ToString());
-  DriversProcess drivers(executor, options.recover);
+  DriversProcess drivers(executor, options.recover_arguments);
   report.ExpectRecovery([&drivers] { return drivers.problem(); });
   std::function<void()> poll_report = [&] {
     report.Refresh();
@@ -113,13 +113,13 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   boost::asio::signal_set signals(executor.context(), SIGTERM, SIGINT);
   signals.async_wait([&](const boost::system::error_code& error, int) {
     if (error) return;
-    drivers.End();
-    executor.After(kLastWordsNs, [&] { executor.Stop(); });
+    drivers.Stop();
+    executor.After(kShutdownGraceNs, [&] { executor.Stop(); });
   });
   executor.Run();
   LogInfo("stopping");
   listener.Close();
-  reading.reset();
+  report_read.reset();
   return Status::Ok();
 }
 

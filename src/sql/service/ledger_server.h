@@ -19,7 +19,7 @@ struct LedgerServerOptions {
   env::HostPort listen;
   env::TlsOptions tls;  // of that port
   std::vector<StoreAddress> store;
-  std::vector<std::string> recover;  // the arguments of `quorate-drivers recover`
+  std::vector<std::string> recover_arguments;  // the arguments of `quorate-drivers recover`
 };
 
 Status RunLedgerServer(const LedgerServerOptions& options);

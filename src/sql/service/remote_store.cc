@@ -7,8 +7,8 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kTimeoutNs = 7'000'000'000;  // etcd answers within that, or not at all
-constexpr std::uint64_t kPauseNs = 100'000'000;      // between two connections that failed
-constexpr std::size_t kRounds = 3;                   // through all members, before a request is given up
+constexpr std::uint64_t kReconnectDelayNs = 100'000'000;      // between two connections that failed
+constexpr std::size_t kConnectRoundsMax = 3;                   // through all members, before a request is given up
 
 }  // namespace
 
@@ -28,7 +28,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
     return client_call_ != nullptr;
   }
   // True: give it up.
-  bool FailedToConnect() { return ++failures_ >= kRounds * store_.addresses_.size(); }
+  bool RecordConnectFailure() { return ++failures_ >= kConnectRoundsMax * store_.addresses_.size(); }
   void Finish(const Status& status) {
     net::ServerCall* const call = std::exchange(call_, nullptr);
     if (call == nullptr) return;
@@ -46,8 +46,8 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   void OnDone(const net::CallEnd& end) override {
     client_call_ = nullptr;
     const std::shared_ptr<Request> self = std::exchange(self_, nullptr);
-    const bool again = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
-    if (again && !FailedToConnect()) return store_.Send(self);
+    const bool retryable = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
+    if (retryable && !RecordConnectFailure()) return store_.Send(self);
     Finish(end.status);
   }
 
@@ -90,7 +90,7 @@ class RemoteStore::Call final : public net::CallHandler {
 RemoteStore::RemoteStore(net::Reactor& reactor, env::Executor& executor, std::vector<StoreAddress> addresses)
     : executor_(executor), addresses_(std::move(addresses)) {
   channel_ = std::make_unique<net::GrpcChannel>(
-      reactor, net::ChannelOptions(), [this](net::ChannelState state, const Status& why) { OnState(state, why); });
+      reactor, net::ChannelOptions(), [this](net::ChannelState state, const Status& reason) { OnState(state, reason); });
 }
 
 RemoteStore::~RemoteStore() = default;
@@ -106,12 +106,12 @@ void RemoteStore::Send(std::shared_ptr<Request> request) {
 }
 
 void RemoteStore::Connect() {
-  const StoreAddress& address = addresses_[at_];
+  const StoreAddress& address = addresses_[address_index_];
   may_connect_ = false;
   channel_->Connect(address.host, address.port, address.tls);
 }
 
-void RemoteStore::OnState(net::ChannelState state, const Status& why) {
+void RemoteStore::OnState(net::ChannelState state, const Status& reason) {
   if (state == net::ChannelState::kReady) {
     while (!waiting_.empty() && (waiting_.front()->abandoned() || waiting_.front()->Start(channel_.get()))) {
       waiting_.pop_front();
@@ -119,19 +119,19 @@ void RemoteStore::OnState(net::ChannelState state, const Status& why) {
   }
   if (state != net::ChannelState::kClosed) return;
   may_connect_ = true;
-  at_ = (at_ + 1) % addresses_.size();
-  std::deque<std::shared_ptr<Request>> left;
+  address_index_ = (address_index_ + 1) % addresses_.size();
+  std::deque<std::shared_ptr<Request>> still_waiting;
   for (std::shared_ptr<Request>& request : std::exchange(waiting_, {})) {
     if (request->abandoned()) continue;
-    if (request->FailedToConnect()) {
-      request->Finish(Status::Unavailable("the store does not answer: " + why.message()));
+    if (request->RecordConnectFailure()) {
+      request->Finish(Status::Unavailable("the store does not answer: " + reason.message()));
     } else {
-      left.push_back(std::move(request));
+      still_waiting.push_back(std::move(request));
     }
   }
-  waiting_ = std::move(left);
+  waiting_ = std::move(still_waiting);
   if (waiting_.empty()) return;
-  executor_.After(kPauseNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
+  executor_.After(kReconnectDelayNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
     if (!alive.expired() && !waiting_.empty() && may_connect_) Connect();
   });
 }

@@ -42,11 +42,11 @@ class RemoteStore {
 
   void Send(std::shared_ptr<Request> request);
   void Connect();
-  void OnState(net::ChannelState state, const Status& why);
+  void OnState(net::ChannelState state, const Status& reason);
 
   env::Executor& executor_;
   const std::vector<StoreAddress> addresses_;
-  std::size_t at_ = 0;
+  std::size_t address_index_ = 0;
   bool may_connect_ = true;                       // no connection is being made, open, or about to be told closed
   std::deque<std::shared_ptr<Request>> waiting_;  // for the connection
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -21,7 +21,7 @@ using testing::IsEmpty;
 constexpr std::uint64_t kMinute = 60'000'000'000;
 
 // A member of the store: answers with the message, or fails with it, or keeps the call.
-class StoreMember final : public net::GrpcService {
+class FakeMember final : public net::GrpcService {
  public:
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
     tokens.push_back(call.metadata("token").value_or(""));
@@ -33,7 +33,7 @@ class StoreMember final : public net::GrpcService {
  private:
   class Call final : public net::CallHandler {
    public:
-    Call(StoreMember& member, std::string method, net::ServerCall& call)
+    Call(FakeMember& member, std::string method, net::ServerCall& call)
         : member_(member), method_(std::move(method)), call_(call) {}
     void OnMessage(std::string_view message) override {
       member_.received.emplace_back(message);
@@ -49,7 +49,7 @@ class StoreMember final : public net::GrpcService {
     }
 
    private:
-    StoreMember& member_;
+    FakeMember& member_;
     const std::string method_;
     net::ServerCall& call_;
   };
@@ -62,17 +62,17 @@ struct TestCall final : net::ServerCall {
     handler->OnMessage(message);
     handler->OnHalfClose();
   }
-  void Leave() {
+  void Cancel() {
     handler->OnDone();
-    left = true;
+    cancelled = true;
   }
   void Send(std::string message) override {
-    EXPECT_FALSE(left);
+    EXPECT_FALSE(cancelled);
     messages.push_back(std::move(message));
   }
   void Finish(const Status& status) override {
-    EXPECT_FALSE(left);
-    end = status;
+    EXPECT_FALSE(cancelled);
+    final_status = status;
   }
   std::size_t queued_bytes() const override { return 0; }
   bool HasRoom(net::AnswerSize) const override { return true; }
@@ -84,19 +84,19 @@ struct TestCall final : net::ServerCall {
   std::uint64_t deadline_ns() const override { return 0; }
   std::string peer() const override { return {}; }
 
-  bool left = false;
+  bool cancelled = false;
   std::vector<std::string> messages;
-  std::optional<Status> end;
+  std::optional<Status> final_status;
   std::unique_ptr<net::CallHandler> handler;
 };
 
 struct RemoteStoreTest : testing::Test {
-  bool Until(const std::function<bool()>& condition) { return loop.RunUntil(condition, kMinute); }
+  bool RunUntil(const std::function<bool()>& condition) { return loop.RunUntil(condition, kMinute); }
   std::vector<std::string> ReceivedBy(int member) {
     return servers[member].Run([&] { return members[member].received; });
   }
 
-  StoreMember members[2];
+  FakeMember members[2];
   net::TestServer servers[2] = {net::TestServer(&members[0]), net::TestServer(&members[1])};
   env::AsioExecutor loop;
   net::Reactor reactor{loop.context()};
@@ -105,38 +105,38 @@ struct RemoteStoreTest : testing::Test {
 
 TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
   TestCall good(store, "Echo", "hello"), bad(store, "Fail", "no");
-  ASSERT_TRUE(Until([&] { return good.end && bad.end; }));
-  EXPECT_TRUE(good.end->ok());
+  ASSERT_TRUE(RunUntil([&] { return good.final_status && bad.final_status; }));
+  EXPECT_TRUE(good.final_status->ok());
   EXPECT_THAT(good.messages, ElementsAre("hello"));
-  EXPECT_EQ(*bad.end, Status(StatusCode::kAborted, "no"));
+  EXPECT_EQ(*bad.final_status, Status(StatusCode::kAborted, "no"));
   EXPECT_THAT(bad.messages, IsEmpty());
   EXPECT_THAT(servers[0].Run([&] { return members[0].tokens; }), ElementsAre("secret", "secret"));
 }
 
 TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheRequest) {
   TestCall write(store, "Keep", "write");
-  ASSERT_TRUE(Until([&] { return !ReceivedBy(0).empty(); }));
+  ASSERT_TRUE(RunUntil([&] { return !ReceivedBy(0).empty(); }));
   servers[0].Run([&] { servers[0].listener().Close(); });
-  ASSERT_TRUE(Until([&] { return write.end.has_value(); }));
-  EXPECT_EQ(write.end->code(), StatusCode::kUnavailable);
+  ASSERT_TRUE(RunUntil([&] { return write.final_status.has_value(); }));
+  EXPECT_EQ(write.final_status->code(), StatusCode::kUnavailable);
   TestCall next(store, "Echo", "next");
-  ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
-  EXPECT_TRUE(next.end->ok()) << next.end->message();
+  ASSERT_TRUE(RunUntil([&] { return next.final_status.has_value(); }));
+  EXPECT_TRUE(next.final_status->ok()) << next.final_status->message();
   EXPECT_THAT(ReceivedBy(1), ElementsAre("next"));
 }
 
 TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
-  TestCall gone(store, "Keep", "first");
-  ASSERT_TRUE(Until([&] { return !ReceivedBy(0).empty(); }));
-  gone.Leave();
+  TestCall cancelled_call(store, "Keep", "first");
+  ASSERT_TRUE(RunUntil([&] { return !ReceivedBy(0).empty(); }));
+  cancelled_call.Cancel();
   servers[0].Run([&] {
     if (members[0].pending_call == nullptr) return;  // it knows already
     members[0].pending_call->Send("late");
     members[0].pending_call->Finish(Status::Ok());
   });
   TestCall next(store, "Echo", "next");
-  ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
-  EXPECT_THAT(gone.messages, IsEmpty());
+  ASSERT_TRUE(RunUntil([&] { return next.final_status.has_value(); }));
+  EXPECT_THAT(cancelled_call.messages, IsEmpty());
 }
 
 }  // namespace

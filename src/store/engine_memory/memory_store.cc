@@ -7,13 +7,13 @@ Result<std::unique_ptr<Engine>> MemoryStore::OpenOn(env::Executor& executor, Gro
 }
 
 void MemoryStore::Drop(GroupId group, std::function<void(Status)> done) {
-  const Status fate = hooks_.write_fate ? hooks_.write_fate({}) : Status();
+  const Status status = hooks_.write_fate ? hooks_.write_fate({}) : Status();
   const std::uint64_t delay_ns = hooks_.write_delay_ns ? hooks_.write_delay_ns({}) : 0;
-  auto drop = [this, group, fate, done = std::move(done), alive = std::weak_ptr(alive_)] {
+  auto drop = [this, group, status, done = std::move(done), alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
-    if (fate.ok()) storages_.erase(group);
-    executor_.Post([fate, done, alive] {
-      if (!alive.expired()) done(fate);
+    if (status.ok()) storages_.erase(group);
+    executor_.Post([status, done, alive] {
+      if (!alive.expired()) done(status);
     });
   };
   if (delay_ns == 0) return executor_.Post(std::move(drop));

@@ -21,10 +21,10 @@ class MemoryStore final : public Store {
   MemoryStore(MemoryStorages& storages, env::Executor& executor, MemoryEngineHooks hooks = {})
       : storages_(storages), executor_(executor), hooks_(std::move(hooks)) {}
 
-  Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex log_begins) override {
-    return OpenOn(executor_, group, log_begins);
+  Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex first_log_index) override {
+    return OpenOn(executor_, group, first_log_index);
   }
-  Result<std::unique_ptr<Engine>> OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) override;
+  Result<std::unique_ptr<Engine>> OpenOn(env::Executor& executor, GroupId group, LogIndex first_log_index) override;
   void Drop(GroupId group, std::function<void(Status)> done) override;
   std::vector<GroupId> groups() const override;
 

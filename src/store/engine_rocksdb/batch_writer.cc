@@ -16,10 +16,10 @@ using JobKind = BatchWriter::Job::Kind;
 
 // The threads that answer go first: what was applied may reach the tables later. With 10, puts became 4 % slower.
 constexpr int kWriterNiceness = 5;
-constexpr std::uint64_t kOwnFilesBytes = 2 << 20;
+constexpr std::uint64_t kDedicatedFilesMinBytes = 2 << 20;
 constexpr std::uint64_t kSharedFileBytes = 32 << 20;
 constexpr std::uint64_t kNoIncarnation = UINT64_MAX;  // beyond all
-constexpr std::chrono::seconds kSettling{10};
+constexpr std::chrono::seconds kIdleTimeout{10};
 
 }  // namespace
 
@@ -29,17 +29,17 @@ Status BatchWriter::Load() {
   const auto found = FindIncarnations(files_.db());
   if (!found.ok()) return found.status();
   for (const auto& [group, incarnation] : *found) {
-    const Result<GroupPlace> place = FindGroup(files_.db(), group);
-    if (!place.ok()) return place.status();
-    if (place->incarnation == incarnation) {
-      places_[group] = *place;
+    const Result<GroupState> state = FindGroup(files_.db(), group);
+    if (!state.ok()) return state.status();
+    if (state->incarnation == incarnation) {
+      group_states_[group] = *state;
     } else {  // of an install that was not finished, or replaced by one
       RETURN_IF_ERROR(files_.Clean(RowPrefix(group, incarnation), RowPrefix(group, incarnation + 1)));
     }
   }
   RETURN_IF_ERROR(FindGroup(files_.db(), GroupId(1)).status());  // its pointer may be damaged where it has no rows
   stats_ = files_.Stats();
-  for (const auto& [group, place] : places_) Measure(group);
+  for (const auto& [group, state] : group_states_) UpdateGroupSize(group);
   return {};
 }
 
@@ -52,19 +52,19 @@ void BatchWriter::Add(Job job) {
   thread_.Post([this] { Run(); });
 }
 
-Result<GroupPlace> BatchWriter::Settled(GroupId group) {
+Result<GroupState> BatchWriter::AwaitIdle(GroupId group) {
   std::unique_lock<std::mutex> lock(mutex_);
-  if (!finished_.wait_for(lock, kSettling, [&] { return !unfinished_.contains(group); })) {
+  if (!finished_.wait_for(lock, kIdleTimeout, [&] { return !unfinished_.contains(group); })) {
     return Status::Unavailable("keyspace: a write of group " + std::to_string(group.value) + " waits for the disk");
   }
-  const auto place = places_.find(group);
-  if (place != places_.end()) return place->second;
+  const auto state = group_states_.find(group);
+  if (state != group_states_.end()) return state->second;
   lock.unlock();
   // Load found the groups by a scan, which can skip files. A group that was skipped would replay its log from the
   // beginning on top of its old rows.
-  const Result<GroupPlace> stored = FindGroup(files_.db(), group);
+  const Result<GroupState> stored = FindGroup(files_.db(), group);
   if (!stored.ok()) return stored.status();
-  if (!stored->applied) return GroupPlace();
+  if (!stored->applied) return GroupState();
   return Status::DataLoss("keyspace: a scan did not find the rows of group " + std::to_string(group.value));
 }
 
@@ -78,49 +78,49 @@ std::vector<BatchWriter::ActiveJob> BatchWriter::TakeJobs() {
   }
   std::vector<ActiveJob> active_jobs;
   for (auto& [group, job] : first) {
-    const auto place = places_.find(group);
-    active_jobs.push_back({std::move(job), place == places_.end() ? GroupPlace() : place->second, {}});
+    const auto state = group_states_.find(group);
+    active_jobs.push_back({std::move(job), state == group_states_.end() ? GroupState() : state->second, {}});
   }
   return active_jobs;
 }
 
 void BatchWriter::Run() {
-  std::vector<ActiveJob> together;
+  std::vector<ActiveJob> shared_jobs;
   std::uint64_t bytes = 0;
   for (ActiveJob& active : TakeJobs()) {
     (void)TakeFailedRead();
     if (active.job.build) active.batch = active.job.build();
-    if (active.job.kind == JobKind::kAbandon || active.job.kind == JobKind::kSweep) {
+    if (active.job.kind == JobKind::kAbortInstall || active.job.kind == JobKind::kSweep) {
       const Status cleaned = Clean(active);  // what stays is removed at the next start
       Finish(std::move(active), cleaned);
-    } else if (active.job.group == GroupId(1) || active.batch.bytes >= kOwnFilesBytes) {
-      std::vector<ActiveJob> alone;
-      alone.push_back(std::move(active));
-      Ingest(std::move(alone), /*narrow=*/true);
+    } else if (active.job.group == GroupId(1) || active.batch.bytes >= kDedicatedFilesMinBytes) {
+      std::vector<ActiveJob> single_job;
+      single_job.push_back(std::move(active));
+      Ingest(std::move(single_job), /*narrow=*/true);
     } else {
       bytes += active.batch.bytes;
-      together.push_back(std::move(active));
+      shared_jobs.push_back(std::move(active));
       if (bytes < kSharedFileBytes) continue;
       bytes = 0;
-      Ingest(std::exchange(together, {}), /*narrow=*/false);
+      Ingest(std::exchange(shared_jobs, {}), /*narrow=*/false);
     }
   }
-  if (!together.empty()) Ingest(std::move(together), /*narrow=*/false);
+  if (!shared_jobs.empty()) Ingest(std::move(shared_jobs), /*narrow=*/false);
 }
 
-void BatchWriter::Fill(const ActiveJob& active, IncomingFiles& files) {
-  const auto& [job, place, batch] = active;
+void BatchWriter::WriteRows(const ActiveJob& active, IncomingFiles& files) {
+  const auto& [job, state, batch] = active;
   if (job.kind == JobKind::kDrop) {
     files.EraseWhole(RowPrefix(job.group, 0), RowPrefix(job.group, kNoIncarnation));
-    if (place.incarnation > 1) files.AddForeign(PointerKey(job.group), nullptr);
+    if (state.incarnation > 1) files.AddForeign(IncarnationKey(job.group), nullptr);
     return;
   }
-  CHECK(job.kind != JobKind::kBatch || batch.applied >= place.applied)
-      << "batch for index " << batch.applied.value << " after " << place.applied.value;
-  const std::uint64_t incarnation = place.incarnation + (job.kind == JobKind::kBatch ? 0 : 1);
+  CHECK(job.kind != JobKind::kBatch || batch.applied >= state.applied)
+      << "batch for index " << batch.applied.value << " after " << state.applied.value;
+  const std::uint64_t incarnation = state.incarnation + (job.kind == JobKind::kBatch ? 0 : 1);
   files.TurnTo(RowPrefix(job.group, incarnation));
   for (const TableRange& range : batch.erased) files.Erase(range);
-  if (job.kind != JobKind::kRows) {  // the first of all rows: nothing in kLocal sorts below it
+  if (job.kind != JobKind::kInstallRows) {  // the first of all rows: nothing in kLocal sorts below it
     const Bytes applied(Encode64(batch.applied.value));
     files.Add(Table::kLocal, kAppliedKey, &applied);
   }
@@ -128,37 +128,37 @@ void BatchWriter::Fill(const ActiveJob& active, IncomingFiles& files) {
   if (batch.more) {
     batch.more([&](Table table, std::string_view key, const Bytes* value) { files.Add(table, key, value); });
   }
-  if (job.kind == JobKind::kFlip) {
+  if (job.kind == JobKind::kFinishInstall) {
     const Bytes pointer(Encode64(incarnation));
-    files.AddForeign(PointerKey(job.group), &pointer);
+    files.AddForeign(IncarnationKey(job.group), &pointer);
   }
 }
 
-void BatchWriter::Ingest(std::vector<ActiveJob> all, bool narrow) {
+void BatchWriter::Ingest(std::vector<ActiveJob> jobs, bool narrow) {
   const std::uint64_t before = rocksdb::get_iostats_context()->bytes_written;
-  const auto began = std::chrono::steady_clock::now();
+  const auto start = std::chrono::steady_clock::now();
   Status status;
   {
     IncomingFiles incoming(files_, narrow);
-    for (const ActiveJob& active : all) Fill(active, incoming);
+    for (const ActiveJob& active : jobs) WriteRows(active, incoming);
     status = incoming.TakeIn();
   }
-  const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
-  const EngineStats of_files = files_.Stats();
+  const std::chrono::nanoseconds elapsed = std::chrono::steady_clock::now() - start;
+  const EngineStats file_stats = files_.Stats();
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    stats_.disk_bytes = of_files.disk_bytes;
-    stats_.memory_bytes = of_files.memory_bytes;
+    stats_.disk_bytes = file_stats.disk_bytes;
+    stats_.memory_bytes = file_stats.memory_bytes;
     stats_.written_bytes += rocksdb::get_iostats_context()->bytes_written - before;
     if (status.ok()) ++stats_.writes;
-    if (status.ok()) stats_.write_times.Add(static_cast<std::uint64_t>(took.count()));
+    if (status.ok()) stats_.write_times.Add(static_cast<std::uint64_t>(elapsed.count()));
   }
-  for (ActiveJob& active : all) {
-    if (status.ok()) Note(active);
+  for (ActiveJob& active : jobs) {
+    if (status.ok()) UpdateGroupState(active);
     // Or the room would come back only with some later compaction.
-    const bool frees = status.ok() && active.job.kind == JobKind::kDrop && active.place.bytes >= kOwnFilesBytes;
-    const Status ended = frees ? Clean(active) : status;
-    Finish(std::move(active), ended);
+    const bool reclaims_space = status.ok() && active.job.kind == JobKind::kDrop && active.state.bytes >= kDedicatedFilesMinBytes;
+    const Status result = reclaims_space ? Clean(active) : status;
+    Finish(std::move(active), result);
   }
 }
 
@@ -166,33 +166,33 @@ Status BatchWriter::Clean(const ActiveJob& active) {
   const auto clean = [&](std::uint64_t from, std::uint64_t to) {
     return files_.Clean(RowPrefix(active.job.group, from), RowPrefix(active.job.group, to));
   };
-  const std::uint64_t in_use = active.place.incarnation;
-  if (active.job.kind == JobKind::kAbandon) return clean(in_use + 1, in_use + 2);
+  const std::uint64_t in_use = active.state.incarnation;
+  if (active.job.kind == JobKind::kAbortInstall) return clean(in_use + 1, in_use + 2);
   // From 1 on: the file that says that a group was dropped begins below, and stays.
   return clean(1, active.job.kind == JobKind::kSweep ? in_use : in_use + 1);
 }
 
-void BatchWriter::Note(const ActiveJob& active) {
-  if (active.job.kind == JobKind::kRows) return;
+void BatchWriter::UpdateGroupState(const ActiveJob& active) {
+  if (active.job.kind == JobKind::kInstallRows) return;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (active.job.kind == JobKind::kDrop) {
-      places_.erase(active.job.group);
+      group_states_.erase(active.job.group);
       return;
     }
-    GroupPlace& place = places_[active.job.group];
-    place.applied = active.batch.applied;
-    if (active.job.kind == JobKind::kFlip) ++place.incarnation;
+    GroupState& state = group_states_[active.job.group];
+    state.applied = active.batch.applied;
+    if (active.job.kind == JobKind::kFinishInstall) ++state.incarnation;
   }
-  Measure(active.job.group);
+  UpdateGroupSize(active.job.group);
 }
 
-void BatchWriter::Measure(GroupId group) {
-  const std::uint64_t bytes = places_.size() == 1
+void BatchWriter::UpdateGroupSize(GroupId group) {
+  const std::uint64_t bytes = group_states_.size() == 1
                                   ? stats_.disk_bytes
                                   : files_.BytesBetween(RowPrefix(group, 0), RowPrefix(group, kNoIncarnation));
   const std::lock_guard<std::mutex> lock(mutex_);
-  places_.at(group).bytes = bytes;
+  group_states_.at(group).bytes = bytes;
 }
 
 void BatchWriter::Finish(ActiveJob active, const Status& status) {
@@ -210,16 +210,16 @@ void BatchWriter::Finish(ActiveJob active, const Status& status) {
 std::vector<GroupId> BatchWriter::groups() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<GroupId> groups;
-  groups.reserve(places_.size());
-  for (const auto& [group, place] : places_) groups.push_back(group);
+  groups.reserve(group_states_.size());
+  for (const auto& [group, state] : group_states_) groups.push_back(group);
   return groups;
 }
 
 std::uint64_t BatchWriter::disk_bytes(GroupId group) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (places_.empty() && group == GroupId(1)) return stats_.disk_bytes;
-  const auto place = places_.find(group);
-  return place == places_.end() ? 0 : place->second.bytes;
+  if (group_states_.empty() && group == GroupId(1)) return stats_.disk_bytes;
+  const auto state = group_states_.find(group);
+  return state == group_states_.end() ? 0 : state->second.bytes;
 }
 
 EngineStats BatchWriter::stats() const {

@@ -28,9 +28,9 @@ class BatchWriter {
   struct Job {
     enum class Kind : std::uint8_t {
       kBatch,    // into the incarnation in use
-      kRows,     // into the next one
-      kFlip,     // the last rows of the next one, which is in use from then on
-      kAbandon,  // the next one goes
+      kInstallRows,     // into the next one
+      kFinishInstall,     // the last rows of the next one, which is in use from then on
+      kAbortInstall,  // the next one goes
       kSweep,    // the former ones go
       kDrop,     // all go
     };
@@ -46,7 +46,7 @@ class BatchWriter {
   Status Load();
   void Add(Job job);
   // Where the group stands once its jobs are done. Blocks while it has any.
-  Result<GroupPlace> Settled(GroupId group);
+  Result<GroupState> AwaitIdle(GroupId group);
 
   std::vector<GroupId> groups() const;
   std::uint64_t disk_bytes(GroupId group) const;
@@ -55,17 +55,17 @@ class BatchWriter {
  private:
   struct ActiveJob {
     Job job;
-    GroupPlace place;
+    GroupState state;
     EngineBatch batch;
   };
 
   std::vector<ActiveJob> TakeJobs();
   void Run();
-  static void Fill(const ActiveJob& active, IncomingFiles& files);
-  void Ingest(std::vector<ActiveJob> all, bool narrow);
+  static void WriteRows(const ActiveJob& active, IncomingFiles& files);
+  void Ingest(std::vector<ActiveJob> jobs, bool narrow);
   Status Clean(const ActiveJob& active);
-  void Note(const ActiveJob& active);
-  void Measure(GroupId group);
+  void UpdateGroupState(const ActiveJob& active);
+  void UpdateGroupSize(GroupId group);
   void Finish(ActiveJob active, const Status& status);
 
   RocksFiles& files_;
@@ -73,7 +73,7 @@ class BatchWriter {
   std::condition_variable finished_;
   std::deque<Job> jobs_;
   std::multiset<GroupId> unfinished_;
-  std::map<GroupId, GroupPlace> places_;  // of those with rows
+  std::map<GroupId, GroupState> group_states_;  // of those with rows
   EngineStats stats_;
   WorkPool thread_;  // last: it ends first
 };

@@ -30,11 +30,11 @@ constexpr std::uint64_t kBatches = 3;  // too few for a compaction, which a fail
 
 class DiskFaultsTest : public testing::Test {
  protected:
-  Result<std::unique_ptr<RocksEngine>> Open(const std::string& directory, std::uint64_t log_begins = 1) {
+  Result<std::unique_ptr<RocksEngine>> Open(const std::string& directory, std::uint64_t first_log_index = 1) {
     RocksOptions options;
     options.directory = directory;
     options.env = env_.get();
-    options.log_begins = LogIndex(log_begins);
+    options.log_begins = LogIndex(first_log_index);
     options.patience_ns = timeout_ns_;
     options.on_damage = [this](const Status& status) { damage_.push_back(status.message()); };
     options.on_failure = [this](const Status& status) { failures_.push_back(status.message()); };
@@ -42,7 +42,7 @@ class DiskFaultsTest : public testing::Test {
   }
   Status Write(RocksEngine& engine, std::uint64_t n) {
     std::optional<Status> result;
-    engine.Write([n] { return BatchNumber(n); }, [&](Status status) { result = std::move(status); });
+    engine.Write([n] { return NumberedBatch(n); }, [&](Status status) { result = std::move(status); });
     EXPECT_TRUE(executor_.RunUntil([&] { return result.has_value(); }));
     return *result;
   }
@@ -52,14 +52,14 @@ class DiskFaultsTest : public testing::Test {
     for (std::uint64_t n = 1; n <= batches; ++n) ASSERT_TRUE(Write(**engine, n).ok());
   }
   // A healthy disk finds everything up to batch `n`, or one more that nobody was told of.
-  void ExpectWhole(const std::string& directory, std::uint64_t n, const std::string& what) {
-    SCOPED_TRACE(what);
+  void ExpectIntact(const std::string& directory, std::uint64_t n, const std::string& context) {
+    SCOPED_TRACE(context);
     faults_.Heal();
     const Result<std::unique_ptr<RocksEngine>> engine = Open(directory);
     ASSERT_TRUE(engine.ok()) << engine.status().message();
     EXPECT_GE((*engine)->flushed().value, n);
     EXPECT_LE((*engine)->flushed().value, n + 1);
-    CheckWhole(*(*engine)->Pin(), (*engine)->flushed().value);
+    ExpectStateAfterBatch(*(*engine)->Pin(), (*engine)->flushed().value);
   }
   // What a process that ends now leaves. RocksDB may be at work in the background: only a copy of one moment counts.
   std::string CopyDirectory(const std::string& directory) {
@@ -67,18 +67,18 @@ class DiskFaultsTest : public testing::Test {
     std::map<std::string, std::uint64_t> before;
     std::error_code changed;
     do {
-      before = Files(directory);
+      before = FileSizes(directory);
       fs::remove_all(copy);
       fs::copy(directory, copy, fs::copy_options::recursive, changed);
-    } while (changed || Files(directory) != before);
+    } while (changed || FileSizes(directory) != before);
     return copy;
   }
-  static std::map<std::string, std::uint64_t> Files(const std::string& directory) {
+  static std::map<std::string, std::uint64_t> FileSizes(const std::string& directory) {
     std::map<std::string, std::uint64_t> files;
-    std::error_code gone;
+    std::error_code ignored;
     for (const auto& file : fs::recursive_directory_iterator(directory)) {
       const std::string& path = file.path().native();
-      if (!path.ends_with("/LOG")) files[path] = file.is_regular_file(gone) ? file.file_size(gone) : 0;
+      if (!path.ends_with("/LOG")) files[path] = file.is_regular_file(ignored) ? file.file_size(ignored) : 0;
     }
     return files;
   }
@@ -86,14 +86,14 @@ class DiskFaultsTest : public testing::Test {
   const TemporaryDirectory temporary_;
   const std::string keyspace_ = temporary_.keyspace();
   DiskFaults faults_;
-  std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(std::make_shared<FailingFiles>(faults_));
+  std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(std::make_shared<FailingFileSystem>(faults_));
   env::QueueExecutor executor_;
   std::uint64_t timeout_ns_ = 60'000'000'000;
   std::vector<std::string> damage_;
   std::vector<std::string> failures_;
 };
 
-std::string Text(int error) {
+std::string ErrorMessage(int error) {
   return std::generic_category().message(error);
 }
 
@@ -105,31 +105,31 @@ TEST_F(DiskFaultsTest, AStartOpensWithEverythingOrEndsWithTheErrorAndTheNextOneO
       faults_.Fail(call, error);
       const Status status = Open(directory).status();
       if (faults_.hits() == 0) break;  // a start makes no such call
-      const std::string what = std::string(name) + ": " + Text(error) + " -> " + status.message();
+      const std::string context = std::string(name) + ": " + ErrorMessage(error) + " -> " + status.message();
       if (!status.ok()) {
-        EXPECT_NE(status.code(), StatusCode::kDataLoss) << what;
+        EXPECT_NE(status.code(), StatusCode::kDataLoss) << context;
         EXPECT_THAT(status.message(),
-                    AllOf(HasSubstr(keyspace_), HasSubstr(Text(error)), HasSubstr("remove the cause")));
+                    AllOf(HasSubstr(keyspace_), HasSubstr(ErrorMessage(error)), HasSubstr("remove the cause")));
       }
-      ExpectWhole(directory, kBatches, what);
+      ExpectIntact(directory, kBatches, context);
     }
   }
 }
 
 TEST_F(DiskFaultsTest, EachSingleCallOfAStartMayFail) {
   MakeKeyspace(keyspace_);
-  std::size_t turn = 0;
+  std::size_t error_index = 0;
   for (const auto& [call, name] : env::kDiskCalls) {
     for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
-      const int error = env::kDiskErrors[turn++ % std::size(env::kDiskErrors)];
+      const int error = env::kDiskErrors[error_index++ % std::size(env::kDiskErrors)];
       const std::string directory = CopyDirectory(keyspace_);
       faults_.Fail(call, error, 1, "", skip);
       const Status status = Open(directory).status();
       if (faults_.hits() == 0) break;
-      const std::string what =
-          std::string(name) + " " + std::to_string(skip) + ": " + Text(error) + " -> " + status.message();
-      EXPECT_NE(status.code(), StatusCode::kDataLoss) << what;
-      ExpectWhole(directory, kBatches, what);
+      const std::string context =
+          std::string(name) + " " + std::to_string(skip) + ": " + ErrorMessage(error) + " -> " + status.message();
+      EXPECT_NE(status.code(), StatusCode::kDataLoss) << context;
+      ExpectIntact(directory, kBatches, context);
     }
   }
 }
@@ -140,27 +140,27 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
   constexpr int kAttemptsMax = 8;
   MakeKeyspace(keyspace_);
   std::uint64_t n = kBatches;
-  std::size_t turn = 0;
-  for (const std::string part : {"/in/", "MANIFEST"}) {
+  std::size_t error_index = 0;
+  for (const std::string path_substring : {"/in/", "MANIFEST"}) {
     for (const auto& [call, name] : env::kDiskCalls) {
       if (call == DiskCall::kRead) continue;  // of a file just written: an assertion of RocksDB 7.8 ends the process
       Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
       ASSERT_TRUE(engine.ok()) << engine.status().message();
       for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
-        const int error = env::kDiskErrors[turn++ % std::size(env::kDiskErrors)];
-        const std::string what = std::string(name) + " " + std::to_string(skip) + ": " + Text(error);
-        SCOPED_TRACE(what);
+        const int error = env::kDiskErrors[error_index++ % std::size(env::kDiskErrors)];
+        const std::string context = std::string(name) + " " + std::to_string(skip) + ": " + ErrorMessage(error);
+        SCOPED_TRACE(context);
         std::uint64_t times = 3;
-        faults_.Fail(call, error, times, part, skip);
+        faults_.Fail(call, error, times, path_substring, skip);
         int attempts = 0;
         Status status;
         do {
           status = Write(**engine, n + 1);
           if (!status.ok()) {
-            const std::string left = CopyDirectory(keyspace_);
+            const std::string crash_image = CopyDirectory(keyspace_);
             times -= std::min(times, faults_.hits());
-            ExpectWhole(left, n, "after " + status.message());
-            faults_.Fail(call, error, times, part);
+            ExpectIntact(crash_image, n, "after " + status.message());
+            faults_.Fail(call, error, times, path_substring);
           }
         } while (!status.ok() && ++attempts < kAttemptsMax);
         ASSERT_TRUE(status.ok()) << status.message();
@@ -168,7 +168,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
         if (attempts == 0 && faults_.hits() == 0) break;
       }
       engine->reset();
-      ExpectWhole(keyspace_, n, std::string(name));
+      ExpectIntact(keyspace_, n, std::string(name));
     }
   }
   EXPECT_THAT(damage_, testing::IsEmpty());
@@ -182,15 +182,15 @@ TEST_F(DiskFaultsTest, AFullDiskIsWaitedForAndAnyOtherFailureEndsTheMemberInTheE
     MakeKeyspace(directory);
     Result<std::unique_ptr<RocksEngine>> engine = Open(directory);
     ASSERT_TRUE(engine.ok());
-    faults_.Fail(DiskCall::kWrite, error, DiskFaults::kForEver, "/in/");
+    faults_.Fail(DiskCall::kWrite, error, DiskFaults::kForever, "/in/");
     for (int i = 0; i < 3; ++i) EXPECT_FALSE(Write(**engine, kBatches + 1).ok());
     if (error == ENOSPC || error == EDQUOT) {
       EXPECT_TRUE((*engine)->out_of_room());
-      EXPECT_THAT(failures_, testing::IsEmpty()) << Text(error);
+      EXPECT_THAT(failures_, testing::IsEmpty()) << ErrorMessage(error);
     } else {
       EXPECT_FALSE((*engine)->out_of_room());
-      ASSERT_EQ(failures_.size(), 1u) << Text(error);
-      EXPECT_THAT(failures_[0], AllOf(HasSubstr(Text(error)), HasSubstr("start this member again")));
+      ASSERT_EQ(failures_.size(), 1u) << ErrorMessage(error);
+      EXPECT_THAT(failures_[0], AllOf(HasSubstr(ErrorMessage(error)), HasSubstr("start this member again")));
       failures_.clear();
     }
     faults_.Heal();
@@ -198,7 +198,7 @@ TEST_F(DiskFaultsTest, AFullDiskIsWaitedForAndAnyOtherFailureEndsTheMemberInTheE
     }
     EXPECT_FALSE((*engine)->out_of_room());
     engine->reset();
-    ExpectWhole(directory, kBatches + 1, Text(error));
+    ExpectIntact(directory, kBatches + 1, ErrorMessage(error));
   }
 }
 
@@ -213,22 +213,22 @@ TEST_F(DiskFaultsTest, AManifestThatCannotBeWrittenIsWaitedForOrGivenUpAndTheKey
       bool done = false;
       const auto write = [&](std::uint64_t n) {
         done = false;
-        (*engine)->Write([n] { return BatchNumber(n); }, [&](const Status& status) { done = status.ok(); });
+        (*engine)->Write([n] { return NumberedBatch(n); }, [&](const Status& status) { done = status.ok(); });
       };
-      faults_.Fail(call, error, DiskFaults::kForEver, "MANIFEST");
+      faults_.Fail(call, error, DiskFaults::kForever, "MANIFEST");
       write(kBatches + 1);
       ASSERT_TRUE(executor_.RunUntil([&] { return faults_.hits() > 2; }));
       EXPECT_FALSE(done);
       ASSERT_TRUE(executor_.RunUntil([&] { return (*engine)->out_of_room() == (error == ENOSPC); }));
-      ExpectWhole(CopyDirectory(directory), kBatches, "as a process leaves it that ends meanwhile");
+      ExpectIntact(CopyDirectory(directory), kBatches, "as a process leaves it that ends meanwhile");
       ASSERT_TRUE(executor_.RunUntil([&] { return done; }));
       write(kBatches + 2);
       ASSERT_TRUE(executor_.RunUntil([&] { return done; }));
-      faults_.Fail(call, error, DiskFaults::kForEver, "MANIFEST");
+      faults_.Fail(call, error, DiskFaults::kForever, "MANIFEST");
       write(kBatches + 3);
       ASSERT_TRUE(executor_.RunUntil([&] { return faults_.hits() > 0; }));
       engine->reset();
-      ExpectWhole(directory, kBatches + 2, "as an engine leaves it that did not wait to the end");
+      ExpectIntact(directory, kBatches + 2, "as an engine leaves it that did not wait to the end");
     }
   }
 }
@@ -241,7 +241,7 @@ TEST_F(DiskFaultsTest, ARowThatCannotBeReadIsNotTakenForOneThatIsMissingOrDamage
   const Result<std::unique_ptr<RocksFiles>> files = RocksFiles::Open(options);
   ASSERT_TRUE(files.ok()) << files.status().message();
   (void)TakeFailedRead();  // from here on this thread is told, and not kept waiting
-  faults_.Fail(DiskCall::kRead, EIO, DiskFaults::kForEver, ".sst");
+  faults_.Fail(DiskCall::kRead, EIO, DiskFaults::kForever, ".sst");
   EXPECT_EQ(FindGroup((*files)->db(), options.group).status().code(), StatusCode::kUnavailable);
   faults_.Heal();
   EXPECT_EQ(FindGroup((*files)->db(), options.group)->applied, LogIndex(kBatches));
@@ -282,7 +282,7 @@ TEST_F(DiskFaultsTest, ACompactionWithAReadThatFailedLosesNothing) {
     const rocksdb::Status compacted = (*files)->db().CompactRange(everything, nullptr, nullptr);
     const bool failed = faults_.hits() > 0;
     files->reset();
-    ExpectWhole(options.directory, kBatches, std::to_string(skip) + ": " + compacted.ToString());
+    ExpectIntact(options.directory, kBatches, std::to_string(skip) + ": " + compacted.ToString());
     if (!failed) break;
   }
 }
@@ -306,7 +306,7 @@ TEST_F(DiskFaultsTest, AManifestThatNamesTheTablesOfAFailedBatchOpensWithoutItIf
   const Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_, kBefore + 1);
   ASSERT_TRUE(engine.ok()) << engine.status().message();
   EXPECT_EQ((*engine)->flushed(), LogIndex(kBefore));
-  CheckWhole(*(*engine)->Pin(), kBefore);
+  ExpectStateAfterBatch(*(*engine)->Pin(), kBefore);
 }
 
 }  // namespace

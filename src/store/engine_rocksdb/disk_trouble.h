@@ -25,18 +25,18 @@ class DiskFailureTracker {
   bool disk_full() const { return disk_full_; }  // from any thread
 
  private:
-  struct Failing {
+  struct FailurePeriod {
     std::uint64_t first_ns = 0;
     std::uint64_t last_ns = 0;
   };
-  static constexpr std::size_t kReadsMax = 64;
+  static constexpr std::size_t kReadFailuresMax = 64;
 
-  bool Lasts(const Failing& failing) const { return failing.last_ns - failing.first_ns >= timeout_ns_; }
+  bool TimedOut(const FailurePeriod& period) const { return period.last_ns - period.first_ns >= timeout_ns_; }
 
   const std::uint64_t timeout_ns_;
-  std::optional<Failing> writes_;
+  std::optional<FailurePeriod> write_failures_;
   // By what was said, which names the place: other reads may go well. Of the last minute, or so.
-  std::map<std::string, Failing> reads_;
+  std::map<std::string, FailurePeriod> read_failures_;
   std::atomic<bool> disk_full_ = false;
 };
 

@@ -27,16 +27,16 @@ namespace quorate::store {
 // then on, and not kept waiting.
 rocksdb::IOStatus TakeFailedRead();
 
-class GuardedFiles final : public rocksdb::FileSystemWrapper {
+class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  explicit GuardedFiles(const std::shared_ptr<rocksdb::FileSystem>& disk) : FileSystemWrapper(disk) {}
+  explicit GuardedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& disk) : FileSystemWrapper(disk) {}
   const char* Name() const override { return "GuardedFiles"; }
 
   // Once the database is open. `tell` hears of each attempt that failed and of the one that did not, on the thread that
   // waits; it must not call back.
-  void Wait(std::function<void(const rocksdb::IOStatus&)> on_attempt);
+  void EnableRetries(std::function<void(const rocksdb::IOStatus&)> on_attempt);
   // Nothing is waited for any more; for the end.
-  void GiveUp();
+  void DisableRetries();
 
   // The first call that failed since the last question, but for files that were not there: RocksDB calls some of these
   // failures a corruption.
@@ -78,25 +78,25 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
   friend class GuardedSequential;
 
   // Which manifest a start would read, and what it names.
-  enum class Manifest : unsigned char {
+  enum class ManifestState : unsigned char {
     kKnown,
-    kDoubtful,  // a write failed, or CURRENT is being replaced
+    kUncertain,  // a write failed, or CURRENT is being replaced
     kReplaced,  // CURRENT has its new content, but not durably
   };
 
   // Makes a call of `path` and returns what RocksDB is to hear of its end.
   template <class Call>
-  rocksdb::IOStatus Make(const std::string& path, const Call& call);
+  rocksdb::IOStatus RunWithRetry(const std::string& path, const Call& call);
   template <class Call>
-  rocksdb::IOStatus MakeOnce(const std::string& path, const Call& call);
+  rocksdb::IOStatus RunOnce(const std::string& path, const Call& call);
   rocksdb::IOStatus TranslateError(const std::string& path, rocksdb::IOStatus status);
   bool IsNeeded(const std::string& path);
-  bool WaitAfter(const rocksdb::IOStatus& failure);
+  bool WaitToRetry(const rocksdb::IOStatus& failure);
   void ReportAttempt(const rocksdb::IOStatus& status);
 
-  std::atomic<Manifest> manifest_{Manifest::kKnown};
+  std::atomic<ManifestState> manifest_state_{ManifestState::kKnown};
   std::mutex mutex_;
-  std::condition_variable given_up_;
+  std::condition_variable retries_disabled_;
   rocksdb::IOStatus failure_;                           // guarded by mutex_
   std::function<void(const rocksdb::IOStatus&)> on_attempt_;  // guarded by mutex_; empty: nothing is waited for
 };

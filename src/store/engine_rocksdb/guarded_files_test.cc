@@ -20,12 +20,12 @@ namespace {
 using env::DiskCall;
 using rocksdb::IOStatus;
 
-class GuardedFilesTest : public testing::Test {
+class GuardedFileSystemTest : public testing::Test {
  protected:
-  GuardedFilesTest() { std::filesystem::create_directories(directory_); }
+  GuardedFileSystemTest() { std::filesystem::create_directories(directory_); }
   std::string Path(const std::string& name) const { return directory_ + "/" + name; }
-  void Make(const std::string& name, const std::string& content) const { std::ofstream(Path(name)) << content; }
-  bool StaysWhenRemoved(const std::string& name) {
+  void CreateFile(const std::string& name, const std::string& content) const { std::ofstream(Path(name)) << content; }
+  bool SurvivesDelete(const std::string& name) {
     EXPECT_TRUE(files_.DeleteFile(Path(name), {}, nullptr).ok());
     return std::filesystem::exists(Path(name));
   }
@@ -33,28 +33,28 @@ class GuardedFilesTest : public testing::Test {
   const TemporaryDirectory temporary_;
   const std::string directory_ = temporary_.keyspace();
   env::DiskFaults faults_;
-  const std::shared_ptr<FailingFiles> disk_ = std::make_shared<FailingFiles>(faults_);
-  GuardedFiles files_{disk_};
+  const std::shared_ptr<FailingFileSystem> disk_ = std::make_shared<FailingFileSystem>(faults_);
+  GuardedFileSystem files_{disk_};
 };
 
-TEST_F(GuardedFilesTest, AManifestThatAStartMayReadStays) {
-  for (const char* name : {"MANIFEST-000003", "MANIFEST-000004", "MANIFEST-000005"}) Make(name, "");
-  Make("CURRENT", "MANIFEST-000004\n");
-  EXPECT_TRUE(StaysWhenRemoved("MANIFEST-000004"));
-  EXPECT_FALSE(StaysWhenRemoved("MANIFEST-000003"));
+TEST_F(GuardedFileSystemTest, AManifestThatAStartMayReadStays) {
+  for (const char* name : {"MANIFEST-000003", "MANIFEST-000004", "MANIFEST-000005"}) CreateFile(name, "");
+  CreateFile("CURRENT", "MANIFEST-000004\n");
+  EXPECT_TRUE(SurvivesDelete("MANIFEST-000004"));
+  EXPECT_FALSE(SurvivesDelete("MANIFEST-000003"));
   faults_.Fail(DiskCall::kOpen, EIO, 1, "CURRENT");
-  EXPECT_TRUE(StaysWhenRemoved("MANIFEST-000005")) << "it may be the one";
+  EXPECT_TRUE(SurvivesDelete("MANIFEST-000005")) << "it may be the one";
   std::filesystem::remove(Path("CURRENT"));
-  EXPECT_FALSE(StaysWhenRemoved("MANIFEST-000004")) << "no database was made here yet";
+  EXPECT_FALSE(SurvivesDelete("MANIFEST-000004")) << "no database was made here yet";
 }
 
-TEST_F(GuardedFilesTest, AWriteAndASyncThatHadToWaitTellOfTheirSuccess) {
+TEST_F(GuardedFileSystemTest, AWriteAndASyncThatHadToWaitTellOfTheirSuccess) {
   const std::string path = Path("file");
   std::unique_ptr<rocksdb::FSWritableFile> file;
   ASSERT_TRUE(disk_->NewWritableFile(path, {}, &file, nullptr).ok());
   int failures = 0, successes = 0;
-  RetryingFile retrying(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* again) {
-                                          return disk_->ReopenWritableFile(path, {}, again, nullptr);
+  RetryingFile retrying(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* reopened) {
+                                          return disk_->ReopenWritableFile(path, {}, reopened, nullptr);
                                         },
                                         [&](const IOStatus&) { return ++failures > 0; }, [&] { ++successes; }});
   const auto append = [&](const char* text) { return retrying.Append(rocksdb::Slice(text), {}, nullptr).ok(); };

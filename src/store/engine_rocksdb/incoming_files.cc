@@ -40,7 +40,7 @@ rocksdb::SstFileWriter& IncomingFiles::At(Place place) {
   if (file.writer == nullptr) {
     file.path = files_.NewPath();
     file.writer = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), files_.options());
-    status_ = FromRocks(file.writer->Open(file.path));
+    status_ = FromRocksStatus(file.writer->Open(file.path));
   }
   return *file.writer;
 }
@@ -52,7 +52,7 @@ void IncomingFiles::Write(Place place, std::string_view row, const Bytes* value)
   const rocksdb::Status status =
       value != nullptr ? writer.Put(SliceOf(row), SliceOf(value->view())) : writer.Delete(SliceOf(row));
   CHECK(!status.IsInvalidArgument()) << "writes of a batch out of order: " << status.ToString();
-  status_ = FromRocks(status);
+  status_ = FromRocksStatus(status);
 }
 
 void IncomingFiles::Add(Table table, std::string_view key, const Bytes* value) {
@@ -65,7 +65,7 @@ void IncomingFiles::Add(Table table, std::string_view key, const Bytes* value) {
 void IncomingFiles::EraseRows(Place place, std::string_view begin, std::string_view end) {
   if (!status_.ok()) return;
   rocksdb::SstFileWriter& writer = At(place);
-  if (status_.ok()) status_ = FromRocks(writer.DeleteRange(SliceOf(begin), SliceOf(end)));
+  if (status_.ok()) status_ = FromRocksStatus(writer.DeleteRange(SliceOf(begin), SliceOf(end)));
 }
 
 void IncomingFiles::Erase(const TableRange& range) {
@@ -85,7 +85,7 @@ Status IncomingFiles::TakeIn() {
   std::vector<std::string> paths;
   for (const File& file : incoming_) {
     if (file.writer == nullptr) continue;
-    if (status_.ok()) status_ = FromRocks(file.writer->Finish());
+    if (status_.ok()) status_ = FromRocksStatus(file.writer->Finish());
     paths.push_back(file.path);
   }
   if (status_.ok() && !paths.empty()) status_ = files_.TakeIn(paths);

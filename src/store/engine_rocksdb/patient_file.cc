@@ -7,9 +7,9 @@ using rocksdb::IOStatus;
 IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options, Debug* debug) {
   IOStatus status = file_->Append(data, options, debug);
   if (!status.ok()) {
-    while (!status.ok() && host_.wait(status)) status = WriteAgain(size_, data, options, debug);
+    while (!status.ok() && hooks_.wait_to_retry(status)) status = Rewrite(size_, data, options, debug);
     if (!status.ok()) return status;
-    host_.succeeded();
+    hooks_.on_recovered();
   }
   const bool buffered = unsynced_.size() == size_ - synced_ && unsynced_.size() + data.size() <= kBufferedBytesMax;
   size_ += data.size();
@@ -26,21 +26,21 @@ IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
   IOStatus status = file_->Sync(options, debug);
   if (!status.ok()) {
     const bool buffered = unsynced_.size() == size_ - synced_;
-    while (!status.ok() && buffered && host_.wait(status)) {
-      status = WriteAgain(synced_, unsynced_, options, debug);
+    while (!status.ok() && buffered && hooks_.wait_to_retry(status)) {
+      status = Rewrite(synced_, unsynced_, options, debug);
       if (status.ok()) status = file_->Sync(options, debug);
     }
     if (!status.ok()) return status;
-    host_.succeeded();
+    hooks_.on_recovered();
   }
   synced_ = size_;
   unsynced_.clear();
   return status;
 }
 
-IOStatus RetryingFile::WriteAgain(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug) {
+IOStatus RetryingFile::Rewrite(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug) {
   std::unique_ptr<rocksdb::FSWritableFile> file;
-  IOStatus status = host_.reopen(&file);
+  IOStatus status = hooks_.reopen(&file);
   if (!status.ok()) return status;
   file_ = std::move(file);
   status = file_->Truncate(size, options, debug);

@@ -22,15 +22,15 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   using IOStatus = rocksdb::IOStatus;
   using Options = rocksdb::IOOptions;
   using Debug = rocksdb::IODebugContext;
-  struct Host {
+  struct Hooks {
     std::function<IOStatus(std::unique_ptr<rocksdb::FSWritableFile>*)> reopen;
-    std::function<bool(const IOStatus&)> wait;  // after a failure: whether to try again
-    std::function<void()> succeeded;            // after such waiting
+    std::function<bool(const IOStatus&)> wait_to_retry;  // after a failure: whether to try again
+    std::function<void()> on_recovered;            // after such waiting
   };
 
   // `file` is new and empty.
-  RetryingFile(std::unique_ptr<rocksdb::FSWritableFile> file, Host host)
-      : file_(std::move(file)), host_(std::move(host)) {}
+  RetryingFile(std::unique_ptr<rocksdb::FSWritableFile> file, Hooks hooks)
+      : file_(std::move(file)), hooks_(std::move(hooks)) {}
 
   IOStatus Append(const rocksdb::Slice& data, const Options& options, Debug* debug) override;
   IOStatus Append(const rocksdb::Slice& data, const Options& options, const rocksdb::DataVerificationInfo&,
@@ -56,10 +56,10 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   static constexpr std::size_t kBufferedBytesMax = 4 << 20;
 
   // On a fresh handle: what stands from `size` on becomes `data`.
-  IOStatus WriteAgain(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug);
+  IOStatus Rewrite(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug);
 
   std::unique_ptr<rocksdb::FSWritableFile> file_;
-  const Host host_;
+  const Hooks hooks_;
   std::uint64_t size_ = 0;
   std::uint64_t synced_ = 0;
   std::string unsynced_;  // empty if that is more than is kept

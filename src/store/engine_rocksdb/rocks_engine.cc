@@ -53,7 +53,7 @@ class RocksView final : public EngineView {
     const rocksdb::Status status = db().Get(Options(), RowKey(prefix_, table, key), &value);
     RETURN_IF_ERROR(tenancy_->Check());
     if (status.IsNotFound()) return std::optional<Bytes>();
-    if (!status.ok()) return FromRocks(status);
+    if (!status.ok()) return FromRocksStatus(status);
     return std::optional<Bytes>(Bytes(std::move(value)));
   }
 
@@ -70,7 +70,7 @@ class RocksView final : public EngineView {
       if (statuses[i].ok()) {
         values[i] = Bytes(std::move(found[i]));
       } else if (!statuses[i].IsNotFound()) {
-        return FromRocks(statuses[i]);
+        return FromRocksStatus(statuses[i]);
       }
     }
     return values;
@@ -93,7 +93,7 @@ class RocksView final : public EngineView {
     }
     RETURN_IF_ERROR(tenancy_->Check());
     // An iterator may go on after a table that it could not read, and say nothing.
-    return FromRocks(at->status().ok() ? TakeFailedRead() : at->status());
+    return FromRocksStatus(at->status().ok() ? TakeFailedRead() : at->status());
   }
 
  private:
@@ -216,13 +216,13 @@ class RocksEngineImpl final : public RocksEngine {
  public:
   using Done = std::function<void(Status)>;
 
-  RocksEngineImpl(RocksStoreImpl& store, env::Executor& executor, GroupId group, const GroupPlace& place)
+  RocksEngineImpl(RocksStoreImpl& store, env::Executor& executor, GroupId group, const GroupState& place)
       : store_(store), executor_(executor), group_(group), incarnation_(place.incarnation), flushed_(place.applied) {
     tenancy_->files = store.files();
   }
   ~RocksEngineImpl() override {
     if (own_ != nullptr) tenancy_->files->GiveUp();
-    if (installs_ > 0) store_.writer().Add({WriterJob::Kind::kAbandon, group_});
+    if (installs_ > 0) store_.writer().Add({WriterJob::Kind::kAbortInstall, group_});
     tenancy_->over = true;
     const std::lock_guard wait(tenancy_->working);  // briefly: its scans end at their next row
   }
@@ -308,7 +308,7 @@ class RocksEngineImpl::Install final : public EngineInstall {
   ~Install() override {
     if (engine_alive_.expired()) return;
     --engine_.installs_;
-    if (engine_.incarnation_ == replaces_) engine_.store_.writer().Add({WriterJob::Kind::kAbandon, engine_.group_});
+    if (engine_.incarnation_ == replaces_) engine_.store_.writer().Add({WriterJob::Kind::kAbortInstall, engine_.group_});
   }
 
   void Add(std::vector<TableWrite> rows, Done done) override {
@@ -316,7 +316,7 @@ class RocksEngineImpl::Install final : public EngineInstall {
       bytes_ += row.key.size() + (row.value ? row.value->size() : 0);
       rows_.push_back(std::move(row));
     }
-    if (bytes_ >= kInstallFileBytes) return WriteRows(WriterJob::Kind::kRows, std::move(done));
+    if (bytes_ >= kInstallFileBytes) return WriteRows(WriterJob::Kind::kInstallRows, std::move(done));
     engine_.executor().Post([done = engine_.Guarded(std::move(done))] { done({}); });
   }
 
@@ -325,12 +325,12 @@ class RocksEngineImpl::Install final : public EngineInstall {
       if (status.ok()) engine.Flipped(last);
       done(status);
     };
-    WriteRows(WriterJob::Kind::kRows, [this, alive = std::weak_ptr(alive_), rows = std::move(rows),
+    WriteRows(WriterJob::Kind::kInstallRows, [this, alive = std::weak_ptr(alive_), rows = std::move(rows),
                                        done = std::move(done), flipped](const Status& status) mutable {
       if (alive.expired()) return;
       if (!status.ok()) return done(status);
       rows_ = std::move(rows);
-      WriteRows(WriterJob::Kind::kFlip, flipped);
+      WriteRows(WriterJob::Kind::kFinishInstall, flipped);
     });
   }
 
@@ -355,7 +355,7 @@ std::unique_ptr<EngineInstall> RocksEngineImpl::BeginInstall(LogIndex last) {
 }
 
 Result<std::unique_ptr<Engine>> RocksStoreImpl::OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) {
-  const Result<GroupPlace> place = writer_.Settled(group);
+  const Result<GroupState> place = writer_.AwaitIdle(group);
   if (!place.ok()) return place.status();
   if (files_->set_back() && place->applied.Next() < log_begins) {
     LogWarn(options_.directory + " has group " + std::to_string(group.value) + " up to entry " +
@@ -394,7 +394,7 @@ Result<std::unique_ptr<RocksEngine>> RocksEngine::Open(RocksOptions options, env
   const GroupId group = options.group;
   Result<std::unique_ptr<RocksStoreImpl>> store = OpenStore(std::move(options), executor);
   if (!store.ok()) return store.status();
-  const Result<GroupPlace> place = (*store)->writer().Settled(group);
+  const Result<GroupState> place = (*store)->writer().AwaitIdle(group);
   if (!place.ok()) return place.status();
   auto engine = std::make_unique<RocksEngineImpl>(**store, executor, group, *place);
   engine->Own(*std::move(store));

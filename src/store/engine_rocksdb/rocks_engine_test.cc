@@ -74,7 +74,7 @@ TEST(RocksEngineFormat, ANumberOfAnotherLengthIsDamage) {
     rocksdb::DB* opened = nullptr;
     ASSERT_TRUE(rocksdb::DB::Open({}, directory.keyspace() + "/db", &opened).ok());
     const std::unique_ptr<rocksdb::DB> db(opened);
-    ASSERT_TRUE(db->Put({}, PointerKey(GroupId(1)), "123456789").ok());
+    ASSERT_TRUE(db->Put({}, IncarnationKey(GroupId(1)), "123456789").ok());
     ASSERT_TRUE(db->Flush({}).ok());
   }
   RocksOptions options;
@@ -91,7 +91,7 @@ TEST(RocksEngineFormat, ANumberOfAnotherLengthIsDamage) {
   if (engine == nullptr) ::_exit(3);
   for (std::uint64_t n = engine->flushed().value + 1;; ++n) {
     bool done = false;
-    engine->Write([n] { return BatchNumber(n); }, [&](const Status& status) { done = status.ok(); });
+    engine->Write([n] { return NumberedBatch(n); }, [&](const Status& status) { done = status.ok(); });
     if (!executor.RunUntil([&] { return done; })) ::_exit(4);
     if (::write(pipe, &n, sizeof n) != sizeof n) ::_exit(5);
   }
@@ -139,7 +139,7 @@ TEST(RocksEngineKill, WhatWasAnsweredIsThereAndNothingIsTorn) {
     ASSERT_NE(engine, nullptr);
     EXPECT_GE(engine->flushed().value, answered);
     EXPECT_LE(engine->flushed().value, answered + 1);
-    CheckWhole(*engine->Pin(), engine->flushed().value);
+    ExpectStateAfterBatch(*engine->Pin(), engine->flushed().value);
   }
 }
 
@@ -166,7 +166,7 @@ TEST(RocksEngineDamage, ABlockThatIsDamagedIsToldOnceWithItsFile) {
   {
     const std::unique_ptr<RocksEngine> engine = OpenIn(directory.keyspace(), executor);
     bool done = false;
-    engine->Write([] { return BatchNumber(1); }, [&](const Status& status) { done = status.ok(); });
+    engine->Write([] { return NumberedBatch(1); }, [&](const Status& status) { done = status.ok(); });
     ASSERT_TRUE(executor.RunUntil([&] { return done; }));
   }
   for (const auto& file : std::filesystem::directory_iterator(directory.keyspace() + "/db")) {

@@ -46,7 +46,7 @@ inline constexpr Revision kRecordsPerBatch = 50;
 
 // Batch n brings records of n into both big tables, overwrites a small row with n, and from batch 4 on removes the
 // records of n - 3.
-inline EngineBatch BatchNumber(std::uint64_t n) {
+inline EngineBatch NumberedBatch(std::uint64_t n) {
   EngineBatch batch;
   batch.applied = LogIndex(n);
   const std::string value = std::to_string(n) + std::string(500, 'v');
@@ -65,7 +65,7 @@ inline EngineBatch BatchNumber(std::uint64_t n) {
 }
 
 // Batch `n` was the last.
-inline void CheckWhole(const EngineView& view, std::uint64_t n) {
+inline void ExpectStateAfterBatch(const EngineView& view, std::uint64_t n) {
   const Result<std::optional<Bytes>> number = view.Get(Table::kMeta, "n");
   ASSERT_TRUE(number.ok() && number->has_value());
   EXPECT_EQ((*number)->view(), std::to_string(n));

@@ -72,13 +72,13 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::Open(const RocksOptions& options
 Status RocksFiles::MakeDirectories() {
   const std::string incoming = directory_ + "/in";
   for (const std::string& path : {directory_, directory_ + "/db", incoming}) {
-    RETURN_IF_ERROR(FromRocks(env_->CreateDirIfMissing(path)));
+    RETURN_IF_ERROR(FromRocksStatus(env_->CreateDirIfMissing(path)));
   }
   std::vector<std::string> left;
-  RETURN_IF_ERROR(FromRocks(env_->GetChildren(incoming, &left)));
+  RETURN_IF_ERROR(FromRocksStatus(env_->GetChildren(incoming, &left)));
   for (const std::string& name : left) {
     if (name.ends_with(".sst"))
-      RETURN_IF_ERROR(FromRocks(env_->DeleteFile(std::string(incoming).append("/").append(name))));
+      RETURN_IF_ERROR(FromRocksStatus(env_->DeleteFile(std::string(incoming).append("/").append(name))));
   }
   return SyncDirectory();  // of the name "db": RocksDB syncs only what is in there
 }
@@ -96,7 +96,7 @@ rocksdb::Status RocksFiles::Try(const rocksdb::Options& options) {
 }
 
 Status RocksFiles::OpenDb(const RocksOptions& options) {
-  disk_ = std::make_shared<GuardedFiles>(options.env != nullptr ? options.env->GetFileSystem()
+  disk_ = std::make_shared<GuardedFileSystem>(options.env != nullptr ? options.env->GetFileSystem()
                                                                 : rocksdb::FileSystem::Default());
   env_ = rocksdb::NewCompositeEnv(disk_);
   cache_ = rocksdb::NewLRUCache(options.cache_bytes, 2, false, 0.5);
@@ -108,7 +108,7 @@ Status RocksFiles::OpenDb(const RocksOptions& options) {
     return Status::FailedPrecondition(directory_ + " is in use by another process: " + status.ToString());
   }
   if (status.IsCorruption() || status.IsPathNotFound()) return OpenLastWhole(options, status.ToString());
-  return FromRocks(status);
+  return FromRocksStatus(status);
 }
 
 // After a failed sync of the manifest RocksDB removes the tables of that batch, but the manifest may name them. (Not
@@ -121,15 +121,15 @@ Status RocksFiles::OpenLastWhole(const RocksOptions& options, const std::string&
   rocksdb::DB* looked_at = nullptr;
   const rocksdb::Status looked = rocksdb::DB::OpenForReadOnly(last_whole, directory_ + "/db", &looked_at);
   std::unique_ptr<rocksdb::DB> db(looked_at);
-  RETURN_IF_ERROR(FromRocks(disk_->TakeFailure()));
+  RETURN_IF_ERROR(FromRocksStatus(disk_->TakeFailure()));
   if (!looked.ok()) return damaged;
-  const Result<GroupPlace> found = FindGroup(*db, options.group);
+  const Result<GroupState> found = FindGroup(*db, options.group);
   const bool complete = KnowsAllTables(*db);
   db.reset();
   if (!complete || !found.ok() || found->applied == LogIndex() || found->applied.Next() < options.log_begins) {
     return damaged;
   }
-  RETURN_IF_ERROR(FromRocks(Try(last_whole)));
+  RETURN_IF_ERROR(FromRocksStatus(Try(last_whole)));
   set_back_ = true;
   LogWarn(directory_ + " did not open: " + why + ". It is whole up to entry " + std::to_string(found->applied.value) +
           ", and the log has what follows");
@@ -149,8 +149,8 @@ bool RocksFiles::KnowsAllTables(rocksdb::DB& db) const {
 
 Status RocksFiles::SyncDirectory() {
   std::unique_ptr<rocksdb::Directory> directory;
-  RETURN_IF_ERROR(FromRocks(options_.env->NewDirectory(directory_, &directory)));
-  return FromRocks(directory->Fsync());
+  RETURN_IF_ERROR(FromRocksStatus(options_.env->NewDirectory(directory_, &directory)));
+  return FromRocksStatus(directory->Fsync());
 }
 
 // Files that overlap nothing are taken in with the sequence number 0, and while a view of that number lives, RocksDB
@@ -161,7 +161,7 @@ Status RocksFiles::CheckFormat() {
   const rocksdb::Status status = db_->Get({}, RowKey(prefix, Table::kLocal, kFormatKey), &format);
   const Bytes own(std::string(1, kFormat));
   if (!status.IsNotFound()) {
-    RETURN_IF_ERROR(FromRocks(status));
+    RETURN_IF_ERROR(FromRocksStatus(status));
     if (format != own.view()) {
       return Status::FailedPrecondition(
           directory_ + " is of a newer format: start this member with the build that wrote it, or a newer one");
@@ -182,19 +182,19 @@ Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
   options.write_global_seqno = false;
   (void)disk_->TakeFailure();
   const rocksdb::Status status = db_->IngestExternalFile(paths, options);
-  if (status.ok() || status.IsCorruption() || !disk_->TakeFailure().ok()) return FromRocks(status);
+  if (status.ok() || status.IsCorruption() || !disk_->TakeFailure().ok()) return FromRocksStatus(status);
   return {StatusCode::kAborted, "RocksDB has stopped writing after an earlier failure: " + status.ToString()};
 }
 
 Status RocksFiles::Clean(const std::string& begin, const std::string& end) {
   const rocksdb::Slice from(begin), to(end);
-  RETURN_IF_ERROR(FromRocks(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &from, &to, false)));
+  RETURN_IF_ERROR(FromRocksStatus(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &from, &to, false)));
   rocksdb::ReadOptions read;
   read.iterate_upper_bound = &to;
   read.fill_cache = false;
   std::unique_ptr<rocksdb::Iterator> left(db_->NewIterator(read));
   left->Seek(from);
-  RETURN_IF_ERROR(FromRocks(left->status()));
+  RETURN_IF_ERROR(FromRocksStatus(left->status()));
   if (!left->Valid()) return {};
   IncomingFiles incoming(*this, /*narrow=*/true);
   incoming.EraseWhole(begin, end);

@@ -34,9 +34,9 @@ class RocksFiles {
   Status Clean(const std::string& begin, const std::string& end);
   // From now on a manifest that cannot be written is waited for (patient_file.h); `tell` as GuardedFiles::Wait says.
   void Wait(std::function<void(const Status&)> tell) {
-    disk_->Wait([tell = std::move(tell)](const rocksdb::IOStatus& status) { tell(FromRocks(status)); });
+    disk_->EnableRetries([tell = std::move(tell)](const rocksdb::IOStatus& status) { tell(FromRocksStatus(status)); });
   }
-  void GiveUp() { disk_->GiveUp(); }
+  void GiveUp() { disk_->DisableRetries(); }
 
   rocksdb::DB& db() { return *db_; }
   EngineStats Stats() const;
@@ -55,7 +55,7 @@ class RocksFiles {
   Status CheckFormat();
 
   const std::string directory_;
-  std::shared_ptr<GuardedFiles> disk_;
+  std::shared_ptr<GuardedFileSystem> disk_;
   std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options options_;
   std::shared_ptr<rocksdb::Cache> cache_;

@@ -26,60 +26,60 @@ class Attempt {
  public:
   using Stage = coord::across::Stage;
   using ParticipantState = coord::across::ParticipantState;
-  using Move = coord::across::Move;
-  using Places = coord::across::Places;
+  using Action = coord::across::Action;
+  using ParticipantMask = coord::across::ParticipantMask;
 
   struct Request {
-    std::uint8_t round = 0, place = 0;
-    Move move;
+    std::uint8_t round = 0, participant = 0;
+    Action action;
     auto operator<=>(const Request&) const = default;
   };
   enum class RequestError : std::uint8_t {
     kRefused,  // it was not executed, and never will be
-    kSilent,   // it may be, at any time
-    kLost,     // the space was deleted
+    kNoReply,   // it may be, at any time
+    kSpaceDeleted,     // the space was deleted
   };
 
   // `in_order`: one space after the other, so that each Prepare may wait for its keys. It then starts at the place
   // `first`, goes on to the last place, and continues from place 0. Place 0 decides the classic way in any order.
-  static Attempt ForCoordinator(std::size_t places, bool classic, bool in_order, std::size_t first = 0);
-  static Attempt ForResolver(std::size_t places, bool classic);
+  static Attempt ForCoordinator(std::size_t participant_count, bool classic, bool in_order, std::size_t first = 0);
+  static Attempt ForResolver(std::size_t participant_count, bool classic);
 
-  void On(const Request& request, const ParticipantState& state);
-  void On(const Request& request, RequestError error);
+  void OnReply(const Request& request, const ParticipantState& state);
+  void OnReply(const Request& request, RequestError error);
   std::vector<Request> TakeRequests() { return std::exchange(requests_, {}); }
 
   // For good, once there is one. kForgotten: it cannot be told any more.
   std::optional<Stage> outcome() const { return outcome_; }
-  bool has_lost_a_space() const { return lost_ != 0; }
-  bool over() const { return phase_ == Phase::kOver; }  // what is not done by then is left to resolvers
+  bool has_deleted_space() const { return deleted_spaces_ != 0; }
+  bool done() const { return phase_ == Phase::kDone; }  // what is not done by then is left to resolvers
   auto operator<=>(const Attempt&) const = default;
 
  private:
-  enum class Phase : std::uint8_t { kPreparing, kAsking, kDeciding, kFinishing, kOver };
+  enum class Phase : std::uint8_t { kPreparing, kInquiring, kDeciding, kFinishing, kDone };
   struct Tally {
-    Places awaited = 0, prepared = 0, committed = 0, aborted = 0, refused = 0, silent = 0;
-    bool compares_hold = true, can_first = true, can_second = true, sealed = true;  // in all that are prepared
+    ParticipantMask awaited = 0, prepared = 0, committed = 0, aborted = 0, refused = 0, no_reply = 0;
+    bool compares_hold = true, can_run_success = true, can_run_failure = true, sealed = true;  // in all that are prepared
     auto operator<=>(const Tally&) const = default;
   };
 
-  Attempt(std::size_t places, bool classic);
-  void Begin(Phase phase, Move::Verb verb, Places to, Stage outcome = Stage::kAborted);
-  void Send(Move move, Places to);
-  bool IsAwaited(const Request& request);
-  bool IsInquiring() const { return phase_ == Phase::kAsking || phase_ == Phase::kDeciding; }
-  Stage ByTheVotes() const;
-  void GoOn();
-  void AfterPrepares();
-  void AfterAsking();
-  void AfterFinishing();
-  void DoWithout(Places lost);
-  void Finish(Stage outcome, Places in);
+  Attempt(std::size_t participant_count, bool classic);
+  void StartRound(Phase phase, Action::Type type, ParticipantMask targets, Stage outcome = Stage::kAborted);
+  void Send(Action action, ParticipantMask targets);
+  bool MarkReplied(const Request& request);
+  bool IsInquiring() const { return phase_ == Phase::kInquiring || phase_ == Phase::kDeciding; }
+  Stage OutcomeFromVotes() const;
+  void Advance();
+  void OnPrepareRoundDone();
+  void OnInquiryRoundDone();
+  void OnFinishRoundDone();
+  void ExcludeDeletedSpaces(ParticipantMask deleted);
+  void Finish(Stage outcome, ParticipantMask targets);
 
-  Places all_;
-  Places lost_ = 0;
+  ParticipantMask participants_;
+  ParticipantMask deleted_spaces_ = 0;
   bool classic_;
-  std::uint8_t first_ = 0;
+  std::uint8_t first_participant_ = 0;
   Phase phase_ = Phase::kPreparing;
   std::uint8_t round_ = 0;
   Tally tally_;  // of this round

@@ -16,94 +16,94 @@
 namespace quorate::txn {
 namespace {
 
-struct AttemptScope {
-  std::size_t places = 2, resolvers = 1;  // the latter at a time
-  int silences = 1;
+struct ModelBounds {
+  std::size_t participants = 2, resolvers = 1;  // the latter at a time
+  int lost_replies = 1;
   bool classic = false, in_order = false;
   std::size_t first = 0;        // the place that is prepared first
-  Attempt::Places deleted = 0;  // may be
+  Attempt::ParticipantMask deleted = 0;  // may be
 };
 
 class AttemptExplorer {
  public:
-  explicit AttemptExplorer(const AttemptScope& scope) : scope_(scope) {}
+  explicit AttemptExplorer(const ModelBounds& bounds) : bounds_(bounds) {}
 
   // What is wrong; empty: nothing.
   std::string Explore() {
-    Number({});
+    InternActor({});
     World first;
-    Adopt(&first, 0, {Attempt::ForCoordinator(scope_.places, scope_.classic, scope_.in_order, scope_.first), {}});
-    for (Reach(first); !open_.empty() && flaw_.empty(); open_.pop_front()) Expand(*open_.front());
-    return flaw_.empty() && reported_outcomes_.size() < 3 ? "not every outcome was reached" : flaw_;
+    StoreActor(&first, 0, {Attempt::ForCoordinator(bounds_.participants, bounds_.classic, bounds_.in_order, bounds_.first), {}});
+    for (Visit(first); !frontier_.empty() && violation_.empty(); frontier_.pop_front()) Expand(*frontier_.front());
+    return violation_.empty() && reported_outcomes_.size() < 3 ? "not every outcome was reached" : violation_;
   }
-  std::size_t states() const { return seen_.size(); }
+  std::size_t states() const { return visited_.size(); }
 
  private:
   using Stage = Attempt::Stage;
   using ParticipantState = Attempt::ParticipantState;
-  using Move = Attempt::Move;
+  using Action = Attempt::Action;
   using Request = Attempt::Request;
   using RequestError = Attempt::RequestError;
-  using Verb = Move::Verb;
+  using ActionType = Action::Type;
 
   struct Actor {
     std::optional<Attempt> attempt;
     std::vector<Request> in_flight;
     auto operator<=>(const Actor&) const = default;
   };
-  struct Place {
+  struct ModelParticipant {
     ParticipantState state;
-    Stage vote = Stage::kUnheard;  // the outcome that its yes asks for
-    Stage end = Stage::kUnheard;   // what became of that yes
-    auto operator<=>(const Place&) const = default;
+    Stage vote = Stage::kUnknown;  // the outcome that its yes asks for
+    Stage end = Stage::kUnknown;   // what became of that yes
+    auto operator<=>(const ModelParticipant&) const = default;
   };
-  struct Truth {
-    std::array<Place, 3> places{};
-    Attempt::Places deleted = 0;
-    Stage reported = Stage::kUnheard;  // to the client
-    auto operator<=>(const Truth&) const = default;
+  struct ClusterState {
+    std::array<ModelParticipant, 3> participants{};
+    Attempt::ParticipantMask deleted = 0;
+    Stage reported = Stage::kUnknown;  // to the client
+    auto operator<=>(const ClusterState&) const = default;
   };
   struct World {
     std::array<std::uint32_t, 3> actors{};  // the asker first; 0: none
-    int silences = 0;
-    Truth truth;
-    std::vector<Request> strays;  // whose answers nobody awaits
+    int lost_replies = 0;
+    ClusterState cluster;
+    std::vector<Request> orphaned_requests;  // whose answers nobody awaits
     auto operator<=>(const World&) const = default;
   };
 
-  std::uint32_t Number(Actor actor) {
-    const auto [known, fresh] = numbers_.try_emplace(std::move(actor), actors_.size());
-    if (fresh) actors_.push_back(&known->first);
+  std::uint32_t InternActor(Actor actor) {
+    const auto [known, inserted] = actor_ids_.try_emplace(std::move(actor), actors_.size());
+    if (inserted) actors_.push_back(&known->first);
     return known->second;
   }
 
-  void Adopt(World* world, std::size_t slot, Actor actor) {
+  void StoreActor(World* world, std::size_t slot, Actor actor) {
     for (const Request& request : actor.attempt->TakeRequests()) actor.in_flight.push_back(request);
     const std::optional<Stage> outcome = actor.attempt->outcome();
-    if (slot == 0 && outcome && outcome != Stage::kForgotten) world->truth.reported = *outcome;
-    while (!actor.in_flight.empty() && (actor.attempt->over() || actor.in_flight.front().round != actor.in_flight.back().round)) {
-      world->strays.push_back({0, actor.in_flight.front().place, actor.in_flight.front().move});
+    if (slot == 0 && outcome && outcome != Stage::kForgotten) world->cluster.reported = *outcome;
+    while (!actor.in_flight.empty() && (actor.attempt->done() || actor.in_flight.front().round != actor.in_flight.back().round)) {
+      world->orphaned_requests.push_back({0, actor.in_flight.front().participant, actor.in_flight.front().action});
       actor.in_flight.erase(actor.in_flight.begin());
     }
-    world->actors.at(slot) = actor.attempt->over() ? 0 : Number(std::move(actor));
+    world->actors.at(slot) = actor.attempt->done() ? 0 : InternActor(std::move(actor));
   }
 
-  static void ApplyAction(Place* place, const Move& move) {
-    const ParticipantState before = std::exchange(place->state, After(place->state, move));
-    if (before.stage == Stage::kPrepared && place->state.stage != Stage::kPrepared)
-      place->end = place->state.stage;
+  static void ApplyAction(ModelParticipant* participant, const Action& action) {
+    const ParticipantState before = std::exchange(participant->state, NextState(participant->state, action));
+    if (before.stage == Stage::kPrepared && participant->state.stage != Stage::kPrepared)
+      participant->end = participant->state.stage;
   }
 
   // The worlds after it; none: it is refused. The last space's compares may fail, or its branch.
-  std::vector<World> Executed(const World& world, const Request& request) const {
+  std::vector<World> WorldsAfter(const World& world, const Request& request) const {
     std::vector<World> all;
-    if (request.move.verb != Verb::kPrepare) {
-      ApplyAction(&all.emplace_back(world).truth.places.at(request.place), request.move);
-    } else if (MayPrepare(world.truth.places.at(request.place).state.stage)) {
-      for (const Stage vote : {Stage::kFirst, Stage::kSecond, Stage::kAborted}) {
-        all.emplace_back(world).truth.places.at(request.place) = {
-            {Stage::kPrepared, vote != Stage::kSecond, vote == Stage::kFirst, true}, vote};
-        if (request.place + 1U != scope_.places) break;
+    if (request.action.type != ActionType::kPrepare) {
+      ApplyAction(&all.emplace_back(world).cluster.participants.at(request.participant), request.action);
+    } else if (MayPrepare(world.cluster.participants.at(request.participant).state.stage)) {
+      for (const Stage vote : {Stage::kCommittedSuccess, Stage::kCommittedFailure, Stage::kAborted}) {
+        all.emplace_back(world).cluster.participants.at(request.participant) = {
+            {Stage::kPrepared, vote != Stage::kCommittedFailure, vote == Stage::kCommittedSuccess, true}, vote};
+        if (request.participant + 1U != bounds_.participants) break;
       }
     }
     return all;
@@ -113,129 +113,129 @@ class AttemptExplorer {
     const auto reply = [&](World next, const auto& answer) {
       Actor actor = *actors_[world.actors.at(slot)];
       std::erase(actor.in_flight, request);
-      actor.attempt->On(request, answer);
-      Adopt(&next, slot, std::move(actor));
-      Reach(std::move(next));
+      actor.attempt->OnReply(request, answer);
+      StoreActor(&next, slot, std::move(actor));
+      Visit(std::move(next));
     };
-    for (const World& next : Executed(world, request)) reply(next, next.truth.places.at(request.place).state);
-    if (request.move.verb == Verb::kPrepare) reply(world, RequestError::kRefused);
-    if (const Attempt::Places place = 1U << request.place; (scope_.deleted & place) != 0) {
+    for (const World& next : WorldsAfter(world, request)) reply(next, next.cluster.participants.at(request.participant).state);
+    if (request.action.type == ActionType::kPrepare) reply(world, RequestError::kRefused);
+    if (const Attempt::ParticipantMask participant = 1U << request.participant; (bounds_.deleted & participant) != 0) {
       World next = world;
-      next.truth.deleted |= place;
-      reply(next, RequestError::kLost);
+      next.cluster.deleted |= participant;
+      reply(next, RequestError::kSpaceDeleted);
     }
-    if (world.silences == scope_.silences) return;
+    if (world.lost_replies == bounds_.lost_replies) return;
     World next = world;
-    ++next.silences;
-    next.strays.push_back({0, request.place, request.move});
-    reply(next, RequestError::kSilent);
+    ++next.lost_replies;
+    next.orphaned_requests.push_back({0, request.participant, request.action});
+    reply(next, RequestError::kNoReply);
   }
 
   void Expand(const World& world) {
-    const auto has_row = [](const Place& place) {
-      return place.state.stage == Stage::kPrepared || IsCommitted(place.state.stage);
+    const auto has_row = [](const ModelParticipant& participant) {
+      return participant.state.stage == Stage::kPrepared || IsCommitted(participant.state.stage);
     };
-    for (std::size_t slot = 0; slot <= scope_.resolvers; ++slot) {
+    for (std::size_t slot = 0; slot <= bounds_.resolvers; ++slot) {
       for (const Request& request : actors_[world.actors.at(slot)]->in_flight) ExploreReplies(world, slot, request);
-      if (slot == 0 || world.actors.at(slot) != 0 || std::ranges::none_of(world.truth.places, has_row)) continue;
+      if (slot == 0 || world.actors.at(slot) != 0 || std::ranges::none_of(world.cluster.participants, has_row)) continue;
       World next = world;
-      Adopt(&next, slot, {Attempt::ForResolver(scope_.places, scope_.classic), {}});
-      Reach(std::move(next));
+      StoreActor(&next, slot, {Attempt::ForResolver(bounds_.participants, bounds_.classic), {}});
+      Visit(std::move(next));
     }
-    for (const Request& stray : world.strays) {
-      for (World& next : Executed(world, stray)) Reach(std::move(next));
+    for (const Request& orphan : world.orphaned_requests) {
+      for (World& next : WorldsAfter(world, orphan)) Visit(std::move(next));
     }
-    for (std::size_t place = 0; place < scope_.places; ++place) {  // an abort is swept away, or the node's mark rises
-      if (has_row(world.truth.places.at(place))) continue;
+    for (std::size_t participant = 0; participant < bounds_.participants; ++participant) {  // an abort is swept away, or the node's mark rises
+      if (has_row(world.cluster.participants.at(participant))) continue;
       World next = world;
-      ApplyAction(&next.truth.places.at(place), {Verb::kForget});
-      Reach(std::move(next));
+      ApplyAction(&next.cluster.participants.at(participant), {ActionType::kForget});
+      Visit(std::move(next));
     }
   }
 
   // Of the strays only those are kept that can still do what nothing else does.
-  void Reach(World world) {
-    std::erase_if(world.strays, [&world](const Request& stray) {
-      const Place& place = world.truth.places.at(stray.place);
-      const Stage stage = place.state.stage;
-      if (stray.move.verb == Verb::kPrepare) return place.vote != Stage::kUnheard || !MayPrepare(stage);
-      return stage == Stage::kAborted || After(place.state, stray.move) == place.state;
+  void Visit(World world) {
+    std::erase_if(world.orphaned_requests, [&world](const Request& orphan) {
+      const ModelParticipant& participant = world.cluster.participants.at(orphan.participant);
+      const Stage stage = participant.state.stage;
+      if (orphan.action.type == ActionType::kPrepare) return participant.vote != Stage::kUnknown || !MayPrepare(stage);
+      return stage == Stage::kAborted || NextState(participant.state, orphan.action) == participant.state;
     });
-    std::ranges::sort(world.strays);
-    world.strays.erase(std::unique(world.strays.begin(), world.strays.end()), world.strays.end());
+    std::ranges::sort(world.orphaned_requests);
+    world.orphaned_requests.erase(std::unique(world.orphaned_requests.begin(), world.orphaned_requests.end()), world.orphaned_requests.end());
     if (world.actors[1] < world.actors[2]) std::swap(world.actors[1], world.actors[2]);
-    const auto [known, fresh] = seen_.insert(std::move(world));
-    if (!fresh) return;
-    open_.push_back(&*known);
-    if (judged_.insert(known->truth).second) CheckInvariants(Recovered(known->truth));
+    const auto [known, inserted] = visited_.insert(std::move(world));
+    if (!inserted) return;
+    frontier_.push_back(&*known);
+    if (checked_.insert(known->cluster).second) CheckInvariants(RunResolver(known->cluster));
   }
 
-  Truth Recovered(Truth truth) const {
-    Attempt resolver = Attempt::ForResolver(scope_.places, scope_.classic);
+  ClusterState RunResolver(ClusterState cluster) const {
+    Attempt resolver = Attempt::ForResolver(bounds_.participants, bounds_.classic);
     for (std::vector<Request> in_flight; !(in_flight = resolver.TakeRequests()).empty();) {
       for (const Request& request : in_flight) {
-        Place& place = truth.places.at(request.place);
-        ApplyAction(&place, request.move);
-        (truth.deleted >> request.place & 1) != 0 ? resolver.On(request, RequestError::kLost)
-                                                  : resolver.On(request, place.state);
+        ModelParticipant& participant = cluster.participants.at(request.participant);
+        ApplyAction(&participant, request.action);
+        (cluster.deleted >> request.participant & 1) != 0 ? resolver.OnReply(request, RequestError::kSpaceDeleted)
+                                                  : resolver.OnReply(request, participant.state);
       }
     }
-    return truth;
+    return cluster;
   }
 
-  void CheckInvariants(const Truth& truth) {
+  void CheckInvariants(const ClusterState& cluster) {
     std::set<Stage> ends;
-    Stage allowed = Stage::kFirst;
-    for (std::size_t number = 0; number < scope_.places; ++number) {
-      const Place& place = truth.places.at(number);
-      allowed = std::max(allowed, place.vote == Stage::kUnheard ? Stage::kAborted : place.vote);
-      if ((truth.deleted >> number & 1) != 0) continue;
-      if (place.state.stage != Stage::kForgotten) flaw_ = "a resolver leaves something behind";
-      ends.insert(place.vote == Stage::kUnheard ? Stage::kAborted : place.end);
+    Stage allowed = Stage::kCommittedSuccess;
+    for (std::size_t number = 0; number < bounds_.participants; ++number) {
+      const ModelParticipant& participant = cluster.participants.at(number);
+      allowed = std::max(allowed, participant.vote == Stage::kUnknown ? Stage::kAborted : participant.vote);
+      if ((cluster.deleted >> number & 1) != 0) continue;
+      if (participant.state.stage != Stage::kForgotten) violation_ = "a resolver leaves something behind";
+      ends.insert(participant.vote == Stage::kUnknown ? Stage::kAborted : participant.end);
     }
     if (ends.empty()) return;
     const Stage end = *ends.begin();
-    if (ends.size() > 1) flaw_ = "it ends differently in two spaces";
-    if (end != Stage::kAborted && end != allowed) flaw_ = "it commits against the votes";
-    if (truth.reported == Stage::kUnheard) return;
-    reported_outcomes_.insert(truth.reported);
-    if (truth.reported != end && (truth.deleted == 0 || end != Stage::kAborted)) flaw_ = "the client was told otherwise";
+    if (ends.size() > 1) violation_ = "it ends differently in two spaces";
+    if (end != Stage::kAborted && end != allowed) violation_ = "it commits against the votes";
+    if (cluster.reported == Stage::kUnknown) return;
+    reported_outcomes_.insert(cluster.reported);
+    if (cluster.reported != end && (cluster.deleted == 0 || end != Stage::kAborted)) violation_ = "the client was told otherwise";
   }
 
-  const AttemptScope scope_;
-  std::map<Actor, std::uint32_t> numbers_;
+  const ModelBounds bounds_;
+  std::map<Actor, std::uint32_t> actor_ids_;
   std::vector<const Actor*> actors_;
-  std::set<World> seen_;
-  std::deque<const World*> open_;
-  std::set<Truth> judged_;
+  std::set<World> visited_;
+  std::deque<const World*> frontier_;
+  std::set<ClusterState> checked_;
   std::set<Stage> reported_outcomes_;
-  std::string flaw_;
+  std::string violation_;
 };
 
-void ExpectSound(const AttemptScope& scope) {
-  AttemptExplorer explorer(scope);
+void ExpectNoViolation(const ModelBounds& bounds) {
+  AttemptExplorer explorer(bounds);
   EXPECT_EQ(explorer.Explore(), "");
-  std::printf("%zu spaces, %zu resolvers at a time, %d answers lost: %zu states\n", scope.places, scope.resolvers,
-              scope.silences, explorer.states());
+  std::printf("%zu spaces, %zu resolvers at a time, %d answers lost: %zu states\n", bounds.participants, bounds.resolvers,
+              bounds.lost_replies, explorer.states());
 }
 
 TEST(AttemptStates, OfTwoSpaces) {
-  ExpectSound({.resolvers = 2, .silences = 2});
-  ExpectSound({.silences = 3, .in_order = true});
+  ExpectNoViolation({.resolvers = 2, .lost_replies = 2});
+  ExpectNoViolation({.lost_replies = 3, .in_order = true});
 }
 
 TEST(AttemptStates, OfTheClassicWay) {
-  ExpectSound({.resolvers = 2, .silences = 2, .classic = true});
-  ExpectSound({.places = 3, .classic = true});
+  ExpectNoViolation({.resolvers = 2, .lost_replies = 2, .classic = true});
+  ExpectNoViolation({.participants = 3, .classic = true});
 }
 
 TEST(AttemptStates, OfThreeSpaces) {
-  ExpectSound({.places = 3});
+  ExpectNoViolation({.participants = 3});
 }
 
 TEST(AttemptStates, WithPlaceZeroPreparedLast) {
   for (const bool classic : {false, true})
-    ExpectSound({.silences = 2, .classic = classic, .in_order = true, .first = 1});
+    ExpectNoViolation({.lost_replies = 2, .classic = classic, .in_order = true, .first = 1});
 }
 
 TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
@@ -243,17 +243,17 @@ TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
   for (std::size_t step = 1; step <= 32; ++step) {
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
     ASSERT_EQ(prepares.size(), 1U);
-    EXPECT_EQ(prepares[0].place, step % 32);
-    attempt.On(prepares[0], {Attempt::Stage::kPrepared, true, true, true});
+    EXPECT_EQ(prepares[0].participant, step % 32);
+    attempt.OnReply(prepares[0], {Attempt::Stage::kPrepared, true, true, true});
   }
   const std::vector<Attempt::Request> decisions = attempt.TakeRequests();
   ASSERT_EQ(decisions.size(), 1U);
-  EXPECT_EQ(decisions[0].place, 0);
-  EXPECT_EQ(decisions[0].move.verb, Attempt::Move::Verb::kFinish);
+  EXPECT_EQ(decisions[0].participant, 0);
+  EXPECT_EQ(decisions[0].action.type, Attempt::Action::Type::kFinish);
 }
 
 TEST(AttemptStates, WithASpaceDeletedByForce) {
-  for (const bool classic : {false, true}) ExpectSound({.places = 3, .silences = 0, .classic = classic, .deleted = 1});
+  for (const bool classic : {false, true}) ExpectNoViolation({.participants = 3, .lost_replies = 0, .classic = classic, .deleted = 1});
 }
 
 TEST(Attempt, IsCommittedByItsVotesAloneAndTheClassicOneARoundLater) {
@@ -261,8 +261,8 @@ TEST(Attempt, IsCommittedByItsVotesAloneAndTheClassicOneARoundLater) {
     Attempt attempt = Attempt::ForCoordinator(32, classic, false);
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
     EXPECT_EQ(prepares.size(), 32U);
-    for (const Attempt::Request& request : prepares) attempt.On(request, {Attempt::Stage::kPrepared, true, true, true});
-    EXPECT_EQ(attempt.outcome() == Attempt::Stage::kFirst, !classic);
+    for (const Attempt::Request& request : prepares) attempt.OnReply(request, {Attempt::Stage::kPrepared, true, true, true});
+    EXPECT_EQ(attempt.outcome() == Attempt::Stage::kCommittedSuccess, !classic);
     EXPECT_EQ(attempt.TakeRequests().size(), classic ? 1U : 32U);
   }
 }

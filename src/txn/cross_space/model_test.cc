@@ -23,37 +23,37 @@ namespace {
 constexpr std::uint64_t kLimitMs = 1'000;
 constexpr std::uint64_t kRetentionMs = 10'000;
 const std::string kId = "1766327211123-a";
-const std::string kFormer = "1766327211120-a";
+const std::string kPreviousId = "1766327211120-a";
 
-enum class At : std::uint8_t { kNothing, kActive, kPrepared, kCommitted, kRolledBack };
+enum class BranchState : std::uint8_t { kNothing, kActive, kPrepared, kCommitted, kRolledBack };
 
 struct ModelDatabase {
-  At branch = At::kNothing;
+  BranchState branch = BranchState::kNothing;
   bool foreign = true;  // a branch of somebody else is prepared as well
-  Prepared ours;
+  PreparedBranch ours;
 };
 
 // A request on its way whose sender does not wait any more.
-struct Late {
+struct LateRequest {
   StepRequest step_request;
 };
 // A question of recovery; `answer`: it has been carried out, and the answer is on its way.
-struct Flight {
+struct InFlightRequest {
   RecoveryRequest request;
   std::optional<RecoveryResponse> response;
 };
 
 struct World {
-  explicit World(const LedgerIdentity& who)
-      : recovery(who.service, 0, {"a", "b"}, {.interval_ms = 1, .retention_ms = kRetentionMs, .page = 10}) {}
+  explicit World(const LedgerIdentity& identity)
+      : recovery(identity.service, 0, {"a", "b"}, {.interval_ms = 1, .retention_ms = kRetentionMs, .page_size = 10}) {}
 
   ModelStore store;
   std::map<std::string, ModelDatabase> databases;
-  std::optional<TwoPhase> program;
-  std::vector<StepRequest> orders;
-  std::vector<Late> late;
+  std::optional<TwoPhaseCommit> client;
+  std::vector<StepRequest> step_requests;
+  std::vector<LateRequest> late;
   Recovery recovery;
-  std::vector<Flight> flights;
+  std::vector<InFlightRequest> in_flight;
   std::uint64_t now_ms = 0;
   Outcome reported = Outcome::kOpen;
   int faults = 0;
@@ -65,27 +65,27 @@ struct World {
 class Model {
  public:
   // `behind`: another one has gone before, whose decision begins this one.
-  Model(int faults, int crashes, int polls, bool compares_hold, bool named = false, bool behind = false)
-      : behind_(behind) {
+  Model(int faults, int crashes, int polls, bool compares_hold, bool names_known = false, bool chained = false)
+      : chained_(chained) {
     ModelStore store;
-    who_ = Run(&store, Identify(0xabcdef)).identity();
-    if (behind_) Run(&store, Begin(who_, {kFormer, {"a", "b"}, 0, kLimitMs, false}));
-    World first(who_);
+    identity_ = Run(&store, IdentifyCall(0xabcdef)).identity();
+    if (chained_) Run(&store, BeginCall(identity_, {kPreviousId, {"a", "b"}, 0, kLimitMs, false}));
+    World first(identity_);
     first.store = store;
     for (const char* name : {"a", "b"}) {
-      const BranchName branch{who_.service, kId, 1, name};
+      const BranchName branch{identity_.service, kId, 1, name};
       first.databases[name].ours = {PostgresName(branch), "", branch};
     }
     first.faults = faults;
     first.crashes = crashes;
     first.polls = polls;
     first.compares_hold = compares_hold;
-    first.program.emplace(std::vector<std::string>{"a", "b"}, named);
+    first.client.emplace(std::vector<std::string>{"a", "b"}, names_known);
     Explore(std::move(first));
   }
 
-  std::size_t states() const { return seen_.size(); }
-  std::size_t settled() const { return settled_; }
+  std::size_t states() const { return visited_.size(); }
+  std::size_t final_states() const { return final_states_; }
   const std::string& violation() const { return violation_; }
   const std::set<std::string>& ends() const { return ends_; }
 
@@ -94,27 +94,27 @@ class Model {
     std::string text = world.store.Describe() + std::to_string(world.now_ms) + "/" +
                        std::string(OutcomeName(world.reported)) + "/" + std::to_string(world.faults) +
                        std::to_string(world.crashes) + std::to_string(world.polls) +
-                       (world.program ? world.program->Describe() : "dead");
+                       (world.client ? world.client->Describe() : "dead");
     for (const auto& [name, database] : world.databases) {
       text += std::to_string(static_cast<int>(database.branch)) + (database.foreign ? "f" : "-");
     }
     std::multiset<std::string> unordered;
-    for (const StepRequest& step_request : world.orders)
+    for (const StepRequest& step_request : world.step_requests)
       unordered.insert("o" + std::to_string(static_cast<int>(step_request.step)) + step_request.database);
-    for (const Late& late : world.late)
+    for (const LateRequest& late : world.late)
       unordered.insert("l" + std::to_string(static_cast<int>(late.step_request.step)) + late.step_request.database);
-    for (const std::string& one : unordered) text += one;
+    for (const std::string& item : unordered) text += item;
     text += world.recovery.Describe();
-    for (const Flight& flight : world.flights) text += flight.response ? "A" + DescribeResponse(*flight.response) : "q";
+    for (const InFlightRequest& arrived : world.in_flight) text += arrived.response ? "A" + DescribeResponse(*arrived.response) : "q";
     return text;
   }
   static std::string DescribeResponse(const RecoveryResponse& response) {
     std::string text = std::to_string(response.index());
-    if (const auto* list = std::get_if<std::vector<Prepared>>(&response)) {
-      for (const Prepared& one : *list) text += one.raw;
+    if (const auto* list = std::get_if<std::vector<PreparedBranch>>(&response)) {
+      for (const PreparedBranch& item : *list) text += item.raw_name;
     }
     if (const auto* entries = std::get_if<std::vector<Entry>>(&response)) {
-      for (const Entry& one : *entries) text += one.id + std::string(OutcomeName(one.outcome));
+      for (const Entry& item : *entries) text += item.id + std::string(OutcomeName(item.outcome));
     }
     if (const auto* outcome = std::get_if<Outcome>(&response)) text += OutcomeName(*outcome);
     return text;
@@ -126,8 +126,8 @@ class Model {
     while (!stack.empty() && violation_.empty()) {
       const World world = std::move(stack.back());
       stack.pop_back();
-      if (!seen_.insert(Describe(world)).second) continue;
-      Check(world);
+      if (!visited_.insert(Describe(world)).second) continue;
+      CheckInvariants(world);
       const std::size_t before = stack.size();
       Steps(world, &stack);
       if (stack.size() == before) RecoverAndCheck(world);
@@ -138,37 +138,37 @@ class Model {
 
   void Steps(const World& world, std::vector<World>* next) {
     const auto add = [next](World changed) { next->push_back(std::move(changed)); };
-    if (world.program) {
+    if (world.client) {
       World ready = world;
-      if (std::vector<StepRequest> orders = ready.program->Next(); !orders.empty()) {
-        ready.orders.insert(ready.orders.end(), orders.begin(), orders.end());
+      if (std::vector<StepRequest> step_requests = ready.client->TakeRequests(); !step_requests.empty()) {
+        ready.step_requests.insert(ready.step_requests.end(), step_requests.begin(), step_requests.end());
         return add(std::move(ready));  // it only hands over what it wants: nothing can come before that
       }
     }
-    for (std::size_t i = 0; i < world.orders.size(); ++i) ClientSteps(world, i, add);
+    for (std::size_t i = 0; i < world.step_requests.size(); ++i) ClientSteps(world, i, add);
     for (std::size_t i = 0; i < world.late.size(); ++i) {
       World dropped = world;
       const StepRequest step_request = dropped.late[i].step_request;
       dropped.late.erase(dropped.late.begin() + static_cast<std::ptrdiff_t>(i));
-      World lands = dropped;
+      World delivered = dropped;
       EndSession(&dropped, step_request.database);
       add(std::move(dropped));
-      CarryOut(&lands, step_request);
-      EndSession(&lands, step_request.database);
-      add(std::move(lands));
+      ExecuteStep(&delivered, step_request);
+      EndSession(&delivered, step_request.database);
+      add(std::move(delivered));
     }
-    if (world.program && world.crashes > 0) {
+    if (world.client && world.crashes > 0) {
       add(Crash(world));
-      World impatient = world;
-      --impatient.crashes;
-      impatient.program->GiveUp();
-      add(std::move(impatient));
+      World gave_up = world;
+      --gave_up.crashes;
+      gave_up.client->GiveUp();
+      add(std::move(gave_up));
     }
     if (world.now_ms == 0) {
       World later = world;
       later.now_ms = kLimitMs + 1;
       add(std::move(later));
-    } else if (world.now_ms < kRetentionMs && world.late.empty() && !world.program) {
+    } else if (world.now_ms < kRetentionMs && world.late.empty() && !world.client) {
       World later = world;
       later.now_ms = 2 * kRetentionMs + kLimitMs;
       add(std::move(later));
@@ -179,15 +179,15 @@ class Model {
   template <class Add>
   void ClientSteps(const World& world, std::size_t i, const Add& add) {
     World base = world;
-    const StepRequest step_request = base.orders[i];
-    base.orders.erase(base.orders.begin() + static_cast<std::ptrdiff_t>(i));
+    const StepRequest step_request = base.step_requests[i];
+    base.step_requests.erase(base.step_requests.begin() + static_cast<std::ptrdiff_t>(i));
     World good = base;
-    DeliverReply(&good, step_request, CarryOut(&good, step_request));
+    DeliverReply(&good, step_request, ExecuteStep(&good, step_request));
     add(std::move(good));
     if (world.faults == 0) return;
     --base.faults;
     World lost = base;  // done, and nobody hears of it
-    CarryOut(&lost, step_request);
+    ExecuteStep(&lost, step_request);
     DeliverReply(&lost, step_request, Reply{StepResult::kUnknown, std::nullopt});
     add(std::move(lost));
     base.late.push_back({step_request});  // perhaps later
@@ -197,132 +197,132 @@ class Model {
 
   World Crash(World world) {
     --world.crashes;
-    for (const StepRequest& step_request : world.orders) world.late.push_back({step_request});
-    world.orders.clear();
-    world.program.reset();
+    for (const StepRequest& step_request : world.step_requests) world.late.push_back({step_request});
+    world.step_requests.clear();
+    world.client.reset();
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
     return world;
   }
   // A session that has gone takes along what it had not prepared, unless its PREPARE is still on the way.
   static void EndSession(World* world, const std::string& database) {
     if (database.empty()) return;
-    for (const Late& late : world->late) {
+    for (const LateRequest& late : world->late) {
       if (late.step_request.database == database) return;
     }
-    At& branch = world->databases.at(database).branch;
-    if (branch == At::kActive) branch = At::kNothing;
+    BranchState& branch = world->databases.at(database).branch;
+    if (branch == BranchState::kActive) branch = BranchState::kNothing;
   }
 
   template <class Add>
   void RecoverySteps(const World& world, const Add& add) {
-    if (world.flights.empty()) {
+    if (world.in_flight.empty()) {
       if (world.polls == 0) return;
       World polled = world;
       --polled.polls;
       CollectRecoveryRequests(&polled);
       return add(std::move(polled));
     }
-    for (std::size_t i = 0; i < world.flights.size(); ++i) {
+    for (std::size_t i = 0; i < world.in_flight.size(); ++i) {
       World next = world;
-      const Question& question = next.flights[i].request.what;
-      const bool carried_out = next.flights[i].response.has_value();
-      if (!carried_out) next.flights[i].response = Serve(&next, question);
+      const RecoveryRequestBody& body = next.in_flight[i].request.body;
+      const bool executed = next.in_flight[i].response.has_value();
+      if (!executed) next.in_flight[i].response = Serve(&next, body);
       // A list can be old when it arrives; the answer to anything else arrives at once.
-      if (carried_out || !std::holds_alternative<ListPreparedRequest>(question)) Arrive(&next, i);
+      if (executed || !std::holds_alternative<ListPreparedRequest>(body)) DeliverResponse(&next, i);
       add(std::move(next));
     }
   }
   // What only reads the ledger, or notes something in it, is answered before anything else happens: what it leads to
   // is what can come too late.
   void CollectRecoveryRequests(World* world) {
-    for (RecoveryRequest& request : world->recovery.Next(world->now_ms)) {
-      const bool waits = std::holds_alternative<ListPreparedRequest>(request.what) || std::holds_alternative<EndBranchRequest>(request.what) ||
-                         std::holds_alternative<ExpireEntryRequest>(request.what);
+    for (RecoveryRequest& request : world->recovery.TakeRequests(world->now_ms)) {
+      const bool waits = std::holds_alternative<ListPreparedRequest>(request.body) || std::holds_alternative<EndBranchRequest>(request.body) ||
+                         std::holds_alternative<ExpireEntryRequest>(request.body);
       if (waits) {
-        world->flights.push_back({std::move(request), std::nullopt});
+        world->in_flight.push_back({std::move(request), std::nullopt});
       } else {
-        world->recovery.On(request.ticket, Serve(world, request.what), world->now_ms, world->now_ms);
+        world->recovery.OnResponse(request.id, Serve(world, request.body), world->now_ms, world->now_ms);
         CollectRecoveryRequests(world);
       }
     }
   }
-  void Arrive(World* world, std::size_t i) {
-    const Flight flight = world->flights[i];
-    world->flights.erase(world->flights.begin() + static_cast<std::ptrdiff_t>(i));
-    world->recovery.On(flight.request.ticket, *flight.response, world->now_ms, world->now_ms);
+  void DeliverResponse(World* world, std::size_t i) {
+    const InFlightRequest arrived = world->in_flight[i];
+    world->in_flight.erase(world->in_flight.begin() + static_cast<std::ptrdiff_t>(i));
+    world->recovery.OnResponse(arrived.request.id, *arrived.response, world->now_ms, world->now_ms);
     if (world->recovery.due_ms() > world->now_ms) CollectRecoveryRequests(world);
   }
 
   // ---- Who carries it out
 
   struct Reply {
-    StepResult result = StepResult::kYes;
+    StepResult result = StepResult::kOk;
     std::optional<Outcome> outcome;
   };
 
-  Reply CarryOut(World* world, const StepRequest& step_request) {
+  Reply ExecuteStep(World* world, const StepRequest& step_request) {
     if (step_request.step == Step::kBegin) {
       const BeginArguments arguments{kId, {"a", "b"}, 0, kLimitMs, false};
-      if (behind_) {
-        DecideArguments former{.id = kFormer, .now_ms = 1};
-        former.next = arguments;
-        const Decide decided = Run(&world->store, Decide(who_, former));
-        return {decided.next_begun() ? StepResult::kYes : StepResult::kNo, std::nullopt};
+      if (chained_) {
+        DecideArguments previous{.id = kPreviousId, .now_ms = 1};
+        previous.begin_next = arguments;
+        const DecideCall decided = Run(&world->store, DecideCall(identity_, previous));
+        return {decided.began_next() ? StepResult::kOk : StepResult::kRefused, std::nullopt};
       }
-      const Begin begun = Run(&world->store, Begin(who_, arguments));
-      return {begun.result().ok() ? StepResult::kYes : StepResult::kNo, std::nullopt};
+      const BeginCall begun = Run(&world->store, BeginCall(identity_, arguments));
+      return {begun.result().ok() ? StepResult::kOk : StepResult::kRefused, std::nullopt};
     }
     if (step_request.step == Step::kDecide || step_request.step == Step::kAbort) {
       const bool commit = step_request.step == Step::kDecide;
       DecideArguments arguments{kId, 1, commit ? Outcome::kCommit : Outcome::kAbort, commit, commit ? "d" : "", "", 1};
-      const Decide decided = Run(&world->store, Decide(who_, arguments), world->compares_hold);
+      const DecideCall decided = Run(&world->store, DecideCall(identity_, arguments), world->compares_hold);
       if (!decided.result().ok()) violation_ = decided.result().status().message();
       // What it compared is another after it: asked again it must not be judged again.
       if (commit) world->compares_hold = false;
-      return {StepResult::kYes, decided.result().ok() ? *decided.result() : Outcome::kExpired};
+      return {StepResult::kOk, decided.result().ok() ? *decided.result() : Outcome::kExpired};
     }
-    At& branch = world->databases.at(step_request.database).branch;
+    BranchState& branch = world->databases.at(step_request.database).branch;
     switch (step_request.step) {
       case Step::kWork:
-        branch = At::kActive;
+        branch = BranchState::kActive;
         return {};
       case Step::kPrepare:
-        if (branch != At::kActive) return {StepResult::kNo, std::nullopt};
-        branch = At::kPrepared;
+        if (branch != BranchState::kActive) return {StepResult::kRefused, std::nullopt};
+        branch = BranchState::kPrepared;
         return {};
       case Step::kCommit:
-        if (branch != At::kPrepared) return {StepResult::kNo, std::nullopt};
-        branch = At::kCommitted;
+        if (branch != BranchState::kPrepared) return {StepResult::kRefused, std::nullopt};
+        branch = BranchState::kCommitted;
         return {};
       default:
-        if (branch == At::kActive || branch == At::kPrepared) branch = At::kRolledBack;
+        if (branch == BranchState::kActive || branch == BranchState::kPrepared) branch = BranchState::kRolledBack;
         return {};
     }
   }
 
   void DeliverReply(World* world, const StepRequest& step_request, const Reply& reply) {
     if (reply.outcome) {
-      world->program->OnOutcome(step_request, *reply.outcome);
+      world->client->OnOutcome(step_request, *reply.outcome);
     } else {
-      world->program->On(step_request, reply.result);
+      world->client->OnResult(step_request, reply.result);
     }
-    if (world->program->outcome() != Outcome::kOpen) world->reported = world->program->outcome();
+    if (world->client->outcome() != Outcome::kOpen) world->reported = world->client->outcome();
   }
 
-  RecoveryResponse Serve(World* world, const Question& question) {
+  RecoveryResponse Serve(World* world, const RecoveryRequestBody& body) {
     ModelStore& store = world->store;
     const auto read = [&store, world](const KeyRange& range) {
       std::vector<StoredValue> found;
       store.Read(range, &found);
       std::vector<Entry> entries = ParseEntries(found);
       // Recovery counts a limit from its first sight. This makes it expire at kLimitMs, without spending a look.
-      for (Entry& entry : entries) entry.begun_ms = world->now_ms;
+      for (Entry& entry : entries) entry.begin_ms = world->now_ms;
       return entries;
     };
-    if (const auto* list = std::get_if<ListPreparedRequest>(&question)) {
+    if (const auto* list = std::get_if<ListPreparedRequest>(&body)) {
       const ModelDatabase& database = world->databases.at(list->database);
-      std::vector<Prepared> prepared;
-      if (database.branch == At::kPrepared) prepared.push_back(database.ours);
+      std::vector<PreparedBranch> prepared;
+      if (database.branch == BranchState::kPrepared) prepared.push_back(database.ours);
       if (database.foreign) {
         const BranchName other{"0123456789abcdef", kId, 1, list->database};
         prepared.push_back({PostgresName(other), "", other});
@@ -330,27 +330,27 @@ class Model {
       }
       return prepared;
     }
-    if (std::holds_alternative<ReadEntriesRequest>(question)) return read(EntriesOf(kId));
-    if (std::holds_alternative<ListOpenRequest>(question) || std::holds_alternative<ListOldestRequest>(question))
-      return read(AllEntries(""));
-    if (const auto* expire = std::get_if<ExpireEntryRequest>(&question)) {
-      const Decide decided =
-          Run(&store, Decide(who_, {expire->id, expire->attempt, Outcome::kAbort, false, "", "its limit was over"}));
+    if (std::holds_alternative<ReadEntriesRequest>(body)) return read(EntryRangeOf(kId));
+    if (std::holds_alternative<ListOpenRequest>(body) || std::holds_alternative<ListOldestRequest>(body))
+      return read(AllEntriesRange(""));
+    if (const auto* expire = std::get_if<ExpireEntryRequest>(&body)) {
+      const DecideCall decided =
+          Run(&store, DecideCall(identity_, {expire->id, expire->attempt, Outcome::kAbort, false, "", "its limit was over"}));
       return decided.result().ok() ? RecoveryResponse(*decided.result()) : RecoveryResponse(decided.result().status());
     }
-    if (const auto* end = std::get_if<EndBranchRequest>(&question)) {
+    if (const auto* end = std::get_if<EndBranchRequest>(&body)) {
       ModelDatabase& database = world->databases.at(end->database);
-      if (end->branch.raw != database.ours.raw) database.foreign = false;
-      if (end->branch.raw != database.ours.raw || database.branch != At::kPrepared)
+      if (end->branch.raw_name != database.ours.raw_name) database.foreign = false;
+      if (end->branch.raw_name != database.ours.raw_name || database.branch != BranchState::kPrepared)
         return Status::NotFound("no such branch");
-      database.branch = end->commit ? At::kCommitted : At::kRolledBack;
+      database.branch = end->commit ? BranchState::kCommitted : BranchState::kRolledBack;
       return std::monostate();
     }
-    if (const auto* note = std::get_if<RecordEndedRequest>(&question)) store.Run(NoteEnded(note->entry, world->now_ms));
-    if (const auto* forget = std::get_if<ForgetEntriesRequest>(&question)) {
-      for (const Entry& entry : forget->entries) store.Run(Forget(entry));
+    if (const auto* note = std::get_if<RecordEndedRequest>(&body)) store.Run(RecordEnded(note->entry, world->now_ms));
+    if (const auto* forget = std::get_if<ForgetEntriesRequest>(&body)) {
+      for (const Entry& entry : forget->entries) store.Run(ForgetEntry(entry));
       for (const auto& [name, database] : world->databases) {
-        if (database.branch == At::kPrepared) violation_ = "forgotten while " + name + " holds it prepared";
+        if (database.branch == BranchState::kPrepared) violation_ = "forgotten while " + name + " holds it prepared";
       }
     }
     return std::monostate();
@@ -359,15 +359,15 @@ class Model {
   // ---- What must hold
 
   // At every moment.
-  void Check(const World& world) {
+  void CheckInvariants(const World& world) {
     bool committed = false;
     bool rolled_back = false;
     for (const auto& [name, database] : world.databases) {
-      committed = committed || database.branch == At::kCommitted;
-      rolled_back = rolled_back || database.branch == At::kRolledBack;
+      committed = committed || database.branch == BranchState::kCommitted;
+      rolled_back = rolled_back || database.branch == BranchState::kRolledBack;
       if (!database.foreign) violation_ = "a branch of another program was ended";
     }
-    const bool keys = world.store.Has(kProgramsKey);
+    const bool keys = world.store.Has(kClientKey);
     if (committed && (rolled_back || !keys)) violation_ = "a half: " + Describe(world);
     if (keys && rolled_back) violation_ = "keys without rows: " + Describe(world);
     if (world.reported == Outcome::kCommit && !keys) violation_ = "told commit, and nothing was decided";
@@ -376,36 +376,36 @@ class Model {
 
   // When all is well again and time has passed, nothing is in doubt.
   void RecoverAndCheck(World world) {
-    ++settled_;
+    ++final_states_;
     world.faults = 0;
-    if (world.program) world = Crash(std::move(world));
-    for (const Late& late : std::exchange(world.late, {})) CarryOut(&world, late.step_request);
+    if (world.client) world = Crash(std::move(world));
+    for (const LateRequest& late : std::exchange(world.late, {})) ExecuteStep(&world, late.step_request);
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
     for (int round = 0; round < 8; ++round) {
       world.now_ms += kLimitMs + 1;
       CollectRecoveryRequests(&world);
-      while (!world.flights.empty()) {
-        if (!world.flights.front().response) world.flights.front().response = Serve(&world, world.flights.front().request.what);
-        Arrive(&world, 0);
+      while (!world.in_flight.empty()) {
+        if (!world.in_flight.front().response) world.in_flight.front().response = Serve(&world, world.in_flight.front().request.body);
+        DeliverResponse(&world, 0);
       }
     }
-    Check(world);
+    CheckInvariants(world);
     std::string end;
     for (const auto& [name, database] : world.databases) {
-      if (database.branch == At::kPrepared) violation_ = "in doubt for ever: " + Describe(world);
-      if (world.store.Has(kProgramsKey) && database.branch != At::kCommitted) {
+      if (database.branch == BranchState::kPrepared) violation_ = "in doubt for ever: " + Describe(world);
+      if (world.store.Has(kClientKey) && database.branch != BranchState::kCommitted) {
         violation_ = "committed without " + name + ": " + Describe(world);
       }
-      end += database.branch == At::kCommitted ? "committed " : "nothing ";
+      end += database.branch == BranchState::kCommitted ? "committed " : "nothing ";
     }
     ends_.insert(end + std::string(OutcomeName(world.reported)));
   }
 
-  const bool behind_;
-  LedgerIdentity who_;
-  std::unordered_set<std::string> seen_;
+  const bool chained_;
+  LedgerIdentity identity_;
+  std::unordered_set<std::string> visited_;
   std::set<std::string> ends_;
-  std::size_t settled_ = 0;
+  std::size_t final_states_ = 0;
   std::string violation_;
 };
 
@@ -424,8 +424,8 @@ TEST(TwoPhaseModel, ComparesThatDoNotHoldAbortEverywhere) {
 TEST(TwoPhaseModel, LostAnswersAndLateRequestsLeaveNoHalves) {
   const Model model(2, 0, 1, true);
   EXPECT_EQ(model.violation(), "") << model.states();
-  std::printf("%zu states, %zu ends\n", model.states(), model.settled());
-  EXPECT_GT(model.settled(), 0);
+  std::printf("%zu states, %zu ends\n", model.states(), model.final_states());
+  EXPECT_GT(model.final_states(), 0);
 }
 
 TEST(TwoPhaseModel, DatabasesThatWorkBeforeTheLedgerHasAnsweredLeaveNoHalves) {
@@ -446,23 +446,23 @@ TEST(TwoPhaseModel, OneThatTheFormerDecisionHasBegunLeavesNoHalves) {
 }
 
 TEST(TwoPhase, WhatTheLedgerRefusesToWriteIsAborted) {
-  TwoPhase program({"a"});
+  TwoPhaseCommit client({"a"});
   for (const Step step : {Step::kBegin, Step::kWork, Step::kPrepare}) {
-    const std::vector<StepRequest> orders = program.Next();
-    ASSERT_EQ(orders, (std::vector<StepRequest>{{step, step == Step::kBegin ? "" : "a"}}));
-    program.On(orders.front(), StepResult::kYes);
+    const std::vector<StepRequest> step_requests = client.TakeRequests();
+    ASSERT_EQ(step_requests, (std::vector<StepRequest>{{step, step == Step::kBegin ? "" : "a"}}));
+    client.OnResult(step_requests.front(), StepResult::kOk);
   }
-  program.On(program.Next().front(), StepResult::kNo);  // kDecide
-  const std::vector<StepRequest> abort = program.Next();
+  client.OnResult(client.TakeRequests().front(), StepResult::kRefused);  // kDecide
+  const std::vector<StepRequest> abort = client.TakeRequests();
   ASSERT_EQ(abort, (std::vector<StepRequest>{{Step::kAbort, ""}}));
-  program.OnOutcome(abort.front(), Outcome::kAbort);
-  EXPECT_EQ(program.Next(), (std::vector<StepRequest>{{Step::kRollBack, "a"}}));
+  client.OnOutcome(abort.front(), Outcome::kAbort);
+  EXPECT_EQ(client.TakeRequests(), (std::vector<StepRequest>{{Step::kRollBack, "a"}}));
 }
 
 TEST(TwoPhaseModel, AProgramThatDiesAtAnyMomentLeavesNothingInDoubt) {
   const Model model(1, 1, 2, true);
   EXPECT_EQ(model.violation(), "") << model.states();
-  std::printf("%zu states, %zu ends\n", model.states(), model.settled());
+  std::printf("%zu states, %zu ends\n", model.states(), model.final_states());
   EXPECT_THAT(model.ends(), testing::IsSupersetOf({"committed committed open", "nothing nothing open"}));
 }
 

@@ -15,26 +15,26 @@
 namespace quorate::txn {
 
 inline constexpr std::size_t kPartsMax = 32;
-inline constexpr std::uint64_t kRepeatableMs = 3'600'000;  // an id that is older, or so far ahead, is refused
-inline constexpr std::uint64_t kOutcomeRetentionMs = 2 * kRepeatableMs;
+inline constexpr std::uint64_t kRetryWindowMs = 3'600'000;  // an id that is older, or so far ahead, is refused
+inline constexpr std::uint64_t kOutcomeRetentionMs = 2 * kRetryWindowMs;
 
 struct Part {
   std::string space;  // its name
   GroupId group;      // as coord::Spaces resolved that
   coord::TxnRequest request;
-  coord::Credential who = {};
+  coord::Credential credential = {};
   std::vector<coord::Fence> fences = {};
-  std::vector<coord::Unchanged> unchanged = {};  // count as compares
+  std::vector<coord::UnchangedRange> unchanged = {};  // count as compares
 };
 
 // If the compares of all parts hold, each runs its `success`, else each its `failure`.
 struct Transaction {
   std::string id;                 // txn/sql/names.h; empty: its caller will not repeat it
   std::vector<Part> parts;        // one for a space, in any order
-  bool revisions = false;         // the answer waits until all spaces have written
+  bool wait_for_revisions = false;         // the answer waits until all spaces have written
   bool classic = false;           // two rounds, and it blocks while the node that was asked is away
   std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = in 7 s
-  std::uint64_t reads_bytes = 0;  // about what its parts will answer
+  std::uint64_t read_bytes = 0;  // about what its parts will answer
   bool default_last = false;      // set from coord::across::kDefaultLastLevel on
 };
 
@@ -54,7 +54,7 @@ struct TransactionResult {
 };
 
 // An attempt of a transaction with databases, in the ledger of the space "default" (txn/sql/ledger.h).
-struct RecordName {
+struct LedgerEntryId {
   std::string id;
   std::uint32_t attempt = 1;
 };
@@ -66,7 +66,7 @@ struct PreparedPart {
     bool written = false;
   };
   std::string space, id;
-  std::uint32_t record_attempt = 0;  // not 0: the ledger decides it
+  std::uint32_t ledger_attempt = 0;  // not 0: the ledger decides it
   bool classic = false;
   ReplicaId coordinator;                  // the node
   std::int64_t since_ms = 0;        // since 1970, by the clock of the space's leader
@@ -75,7 +75,7 @@ struct PreparedPart {
 };
 struct PreparedParts {
   std::vector<PreparedPart> parts;       // the oldest first; of one space at most 256
-  std::vector<std::string> unheard;  // spaces
+  std::vector<std::string> unreachable_spaces;  // spaces
 };
 
 }  // namespace quorate::txn

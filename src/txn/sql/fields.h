@@ -9,7 +9,7 @@
 namespace quorate::txn {
 
 // The value of `name`, and of "why" the rest of the line; empty without one.
-inline std::string_view Field(std::string_view text, std::string_view name) {
+inline std::string_view ParseField(std::string_view text, std::string_view name) {
   while (!text.empty()) {
     const std::string_view word = text.substr(0, text.find(' '));
     if (word.starts_with(name) && word.size() > name.size() && word[name.size()] == '=') {
@@ -22,7 +22,7 @@ inline std::string_view Field(std::string_view text, std::string_view name) {
 }
 
 // 0 where there is none.
-inline std::uint64_t Number(std::string_view text, int base = 10) {
+inline std::uint64_t ParseNumber(std::string_view text, int base = 10) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number, base);
   return number;

@@ -12,17 +12,17 @@
 namespace quorate::txn {
 namespace {
 
-constexpr std::string_view kOutcomePart = "/outcome";
-constexpr std::string_view kEndedPart = "/ended";
+constexpr std::string_view kOutcomeSuffix = "/outcome";
+constexpr std::string_view kEndedSuffix = "/ended";
 
-std::string Below(std::string_view name) {
+std::string LedgerKey(std::string_view name) {
   std::string key;
-  key.reserve(kLedgerPrefix.size() + name.size() + kTransactionIdMax + 3 + kOutcomePart.size());  // for what follows
+  key.reserve(kLedgerPrefix.size() + name.size() + kTransactionIdMax + 3 + kOutcomeSuffix.size());  // for what follows
   key.append(kLedgerPrefix).append(name);
   return key;
 }
 const std::string& ServiceKey() {
-  static const std::string& key = *new std::string(Below("service"));
+  static const std::string& key = *new std::string(LedgerKey("service"));
   return key;
 }
 
@@ -30,10 +30,10 @@ std::string TwoDigits(std::uint32_t attempt) {
   return {static_cast<char>('0' + attempt / 10 % 10), static_cast<char>('0' + attempt % 10)};
 }
 std::string EntryKey(const std::string& id, std::uint32_t attempt) {
-  return Below("t/") + id + "/" + TwoDigits(attempt);
+  return LedgerKey("t/") + id + "/" + TwoDigits(attempt);
 }
 std::string OpenKey(const std::string& id, std::uint32_t attempt) {
-  return Below("open/") + id + "/" + TwoDigits(attempt);
+  return LedgerKey("open/") + id + "/" + TwoDigits(attempt);
 }
 
 std::string Hex(std::uint64_t number) {
@@ -58,66 +58,66 @@ std::vector<std::string> Split(std::string_view list) {
   return words;
 }
 
-std::string IdentityText(const LedgerIdentity& identity) {
+std::string EncodeIdentity(const LedgerIdentity& identity) {
   return "id=" + identity.service + " cluster=" + Hex(identity.cluster) +
-         " restored=" + std::to_string(identity.restored);
+         " restored=" + std::to_string(identity.restore_revision);
 }
 
-Status FromBefore(const std::string& id) {
+Status PredatesRestoreError(const std::string& id) {
   return Status::FailedPrecondition(
       "transaction " + id +
       " was begun before the store was restored: what became of it is for a person to say (quorate dtx resolve)");
 }
 
-Guard Unchanged(const LedgerIdentity& identity) {
-  return {Guard::Is::kUnchanged, ServiceKey(), identity.changed};
+Condition IdentityUnchanged(const LedgerIdentity& identity) {
+  return {Condition::Type::kUnchanged, ServiceKey(), identity.mod_revision};
 }
 
 // What stands there of a transaction that begins.
-void AddBeginning(const BeginArguments& begun, std::uint32_t attempt, StoreTransaction* to) {
-  const std::string key = EntryKey(begun.id, attempt);
-  to->guards.push_back({Guard::Is::kAbsent, key});
-  to->writes.push_back({key, "begun=" + std::to_string(begun.now_ms) + " limit=" + std::to_string(begun.limit_ms) +
-                                 " databases=" + Join(begun.databases)});
-  to->writes.push_back({OpenKey(begun.id, attempt), ""});
+void AddBeginWrites(const BeginArguments& arguments, std::uint32_t attempt, StoreTransaction* transaction) {
+  const std::string key = EntryKey(arguments.id, attempt);
+  transaction->conditions.push_back({Condition::Type::kAbsent, key});
+  transaction->writes.push_back({key, "begun=" + std::to_string(arguments.now_ms) + " limit=" + std::to_string(arguments.deadline_ms) +
+                                 " databases=" + Join(arguments.databases)});
+  transaction->writes.push_back({OpenKey(arguments.id, attempt), ""});
 }
 
 // "AA", "AA/outcome", "AA/ended" behind the id of an entry's key.
-struct EntryPart {
+struct EntryKeyParts {
   std::string id;
   std::uint32_t attempt = 0;
   std::string_view part;
 };
-std::optional<EntryPart> ParseKey(std::string_view key, std::string_view below) {
-  const std::string prefix = Below(below);
+std::optional<EntryKeyParts> ParseKey(std::string_view key, std::string_view directory) {
+  const std::string prefix = LedgerKey(directory);
   if (!key.starts_with(prefix)) return std::nullopt;
   key.remove_prefix(prefix.size());
   const std::size_t slash = key.find('/');
-  if (slash == std::string_view::npos || key.size() < slash + 3 || !MadeAtMs(key.substr(0, slash))) return std::nullopt;
-  EntryPart part{std::string(key.substr(0, slash)), 0, key.substr(slash + 3)};
-  part.attempt = static_cast<std::uint32_t>(Number(key.substr(slash + 1, 2)));
+  if (slash == std::string_view::npos || key.size() < slash + 3 || !IdTimeMs(key.substr(0, slash))) return std::nullopt;
+  EntryKeyParts part{std::string(key.substr(0, slash)), 0, key.substr(slash + 3)};
+  part.attempt = static_cast<std::uint32_t>(ParseNumber(key.substr(slash + 1, 2)));
   if (part.attempt < 1 || TwoDigits(part.attempt) != key.substr(slash + 1, 2)) return std::nullopt;
   return part;
 }
 
-void Fill(std::string_view part, const StoredValue& stored, Entry* entry) {
+void ParseEntryValue(std::string_view part, const StoredValue& stored, Entry* entry) {
   if (part.empty()) {
-    entry->databases = Split(Field(stored.value, "databases"));
-    entry->begun_ms = Number(Field(stored.value, "begun"));
-    entry->limit_ms = Number(Field(stored.value, "limit"));
-    entry->created = stored.created;
-  } else if (part == kOutcomePart) {
+    entry->databases = Split(ParseField(stored.value, "databases"));
+    entry->begin_ms = ParseNumber(ParseField(stored.value, "begun"));
+    entry->deadline_ms = ParseNumber(ParseField(stored.value, "limit"));
+    entry->create_revision = stored.create_revision;
+  } else if (part == kOutcomeSuffix) {
     entry->outcome = stored.value.starts_with("commit") ? Outcome::kCommit : Outcome::kAbort;
-    entry->decided_ms = Number(Field(stored.value, "at"));
-    entry->digest = Field(stored.value, "digest");
-    entry->why = Field(stored.value, "why");
-    entry->decided = stored.changed;
-    entry->by_person = Field(stored.value, "by") == "person";
-  } else if (part == kEndedPart) {
-    entry->ended_ms = Number(Field(stored.value, "at"));
-    entry->found = Split(Field(stored.value, "found"));
-    entry->missing = Split(Field(stored.value, "missing"));
-    entry->noted = stored.changed;
+    entry->decided_ms = ParseNumber(ParseField(stored.value, "at"));
+    entry->digest = ParseField(stored.value, "digest");
+    entry->reason = ParseField(stored.value, "why");
+    entry->decision_revision = stored.mod_revision;
+    entry->by_operator = ParseField(stored.value, "by") == "person";
+  } else if (part == kEndedSuffix) {
+    entry->ended_ms = ParseNumber(ParseField(stored.value, "at"));
+    entry->found_in = Split(ParseField(stored.value, "found"));
+    entry->missing_in = Split(ParseField(stored.value, "missing"));
+    entry->ended_revision = stored.mod_revision;
   }
 }
 
@@ -128,46 +128,46 @@ std::string_view OutcomeName(Outcome outcome) {
   return kNames[static_cast<std::size_t>(outcome)];
 }
 
-std::vector<Entry> ParseEntries(const std::vector<StoredValue>& found) {
+std::vector<Entry> ParseEntries(const std::vector<StoredValue>& values) {
   std::map<std::pair<std::string, std::uint32_t>, Entry> entries;
-  for (const StoredValue& stored : found) {
+  for (const StoredValue& stored : values) {
     const auto key = ParseKey(stored.key, "t/");
     if (!key) continue;
     Entry& entry = entries[{key->id, key->attempt}];
     entry.id = key->id;
     entry.attempt = key->attempt;
-    Fill(key->part, stored, &entry);
+    ParseEntryValue(key->part, stored, &entry);
   }
   std::vector<Entry> all;
   for (auto& [name, entry] : entries) {
-    if (entry.created != 0) all.push_back(std::move(entry));
+    if (entry.create_revision != 0) all.push_back(std::move(entry));
   }
   return all;
 }
 
-std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& found) {
-  for (const StoredValue& stored : found) {
+std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& values) {
+  for (const StoredValue& stored : values) {
     if (stored.key != ServiceKey()) continue;
-    LedgerIdentity identity{std::string(Field(stored.value, "id")), Number(Field(stored.value, "cluster"), 16),
-                            static_cast<Revision>(Number(Field(stored.value, "restored"))), stored.changed};
+    LedgerIdentity identity{std::string(ParseField(stored.value, "id")), ParseNumber(ParseField(stored.value, "cluster"), 16),
+                            static_cast<Revision>(ParseNumber(ParseField(stored.value, "restored"))), stored.mod_revision};
     if (identity.service.size() == 16) return identity;
   }
   return std::nullopt;
 }
 
-KeyRange EntriesOf(const std::string& id) {
-  return {Below("t/") + id + "/", PrefixEnd(Below("t/") + id + "/")};
+KeyRange EntryRangeOf(const std::string& id) {
+  return {LedgerKey("t/") + id + "/", PrefixEnd(LedgerKey("t/") + id + "/")};
 }
-KeyRange AllEntries(const std::string& after) {
-  return {after.empty() ? Below("t/") : PrefixEnd(Below("t/") + after + "/"), PrefixEnd(Below("t/"))};
+KeyRange AllEntriesRange(const std::string& after) {
+  return {after.empty() ? LedgerKey("t/") : PrefixEnd(LedgerKey("t/") + after + "/"), PrefixEnd(LedgerKey("t/"))};
 }
-KeyRange OpenEntries(const std::string& after) {
-  return {after.empty() ? Below("open/") : PrefixEnd(Below("open/") + after + "/"), PrefixEnd(Below("open/"))};
+KeyRange OpenEntriesRange(const std::string& after) {
+  return {after.empty() ? LedgerKey("open/") : PrefixEnd(LedgerKey("open/") + after + "/"), PrefixEnd(LedgerKey("open/"))};
 }
 
-std::vector<std::pair<std::string, std::uint32_t>> ParseOpen(const std::vector<StoredValue>& found) {
+std::vector<std::pair<std::string, std::uint32_t>> ParseOpenKeys(const std::vector<StoredValue>& values) {
   std::vector<std::pair<std::string, std::uint32_t>> open;
-  for (const StoredValue& stored : found) {
+  for (const StoredValue& stored : values) {
     if (const auto key = ParseKey(stored.key, "open/"); key && key->part.empty())
       open.emplace_back(key->id, key->attempt);
   }
@@ -176,38 +176,38 @@ std::vector<std::pair<std::string, std::uint32_t>> ParseOpen(const std::vector<S
 
 // ---- Identify
 
-Identify::Identify(std::uint64_t random) : random_(random) {
-  next_.guards = {{Guard::Is::kAbsent, ServiceKey()}};
-  next_.reads = {{ServiceKey(), ""}};
+IdentifyCall::IdentifyCall(std::uint64_t random) : random_(random) {
+  next_request_.conditions = {{Condition::Type::kAbsent, ServiceKey()}};
+  next_request_.reads = {{ServiceKey(), ""}};
 }
 
-void Identify::Write(const LedgerIdentity& identity) {
+void IdentifyCall::BuildWrite(const LedgerIdentity& identity) {
   identity_ = identity;
   writing_ = true;
-  next_ = {};
-  next_.guards = {identity.changed == 0 ? Guard{Guard::Is::kAbsent, ServiceKey()} : Unchanged(identity)};
-  next_.writes = {{ServiceKey(), IdentityText(identity)}};
-  next_.reads = {{ServiceKey(), ""}};
+  next_request_ = {};
+  next_request_.conditions = {identity.mod_revision == 0 ? Condition{Condition::Type::kAbsent, ServiceKey()} : IdentityUnchanged(identity)};
+  next_request_.writes = {{ServiceKey(), EncodeIdentity(identity)}};
+  next_request_.reads = {{ServiceKey(), ""}};
 }
 
-bool Identify::On(const StoreResponse& response) {
-  if (response.ran == StoreResponse::Ran::kWrites) {
+bool IdentifyCall::OnResponse(const StoreResponse& response) {
+  if (response.executed == StoreResponse::Executed::kWrites) {
     if (writing_) {
-      identity_.changed = response.revision;
+      identity_.mod_revision = response.revision;
       return false;
     }
-    Write({Hex(random_), response.cluster, 0, 0});
+    BuildWrite({Hex(random_), response.cluster, 0, 0});
     return true;
   }
-  std::optional<LedgerIdentity> found = ParseIdentity(response.found);
+  std::optional<LedgerIdentity> found = ParseIdentity(response.values);
   if (!found) {  // it went in between, or somebody wrote something else there: as if there were none
-    Write({Hex(random_), response.cluster, 0, response.found.empty() ? 0 : response.found.front().changed});
+    BuildWrite({Hex(random_), response.cluster, 0, response.values.empty() ? 0 : response.values.front().mod_revision});
     return true;
   }
   if (found->cluster != response.cluster && !QUORATE_BUG(txn_restored_store_trusted)) {
     found->cluster = response.cluster;
-    found->restored = response.revision;
-    Write(*found);
+    found->restore_revision = response.revision;
+    BuildWrite(*found);
     return true;
   }
   identity_ = *std::move(found);
@@ -216,50 +216,50 @@ bool Identify::On(const StoreResponse& response) {
 
 // ---- Begin
 
-Begin::Begin(const LedgerIdentity& identity, BeginArguments arguments)
+BeginCall::BeginCall(const LedgerIdentity& identity, BeginArguments arguments)
     : identity_(identity), arguments_(std::move(arguments)) {
   BuildRequest(1, nullptr);
 }
 
-void Begin::BuildRequest(std::uint32_t attempt, const Entry* former) {
+void BeginCall::BuildRequest(std::uint32_t attempt, const Entry* previous) {
   attempt_ = attempt;
-  next_ = {};
-  next_.guards = {Unchanged(identity_)};
-  AddBeginning(arguments_, attempt, &next_);
-  std::string former_outcome;
-  if (former != nullptr) former_outcome = EntryKey(former->id, former->attempt).append(kOutcomePart);
-  const bool takes_over = former != nullptr && former->outcome == Outcome::kOpen;
+  next_request_ = {};
+  next_request_.conditions = {IdentityUnchanged(identity_)};
+  AddBeginWrites(arguments_, attempt, &next_request_);
+  std::string previous_outcome;
+  if (previous != nullptr) previous_outcome = EntryKey(previous->id, previous->attempt).append(kOutcomeSuffix);
+  const bool takes_over = previous != nullptr && previous->outcome == Outcome::kOpen;
   if (takes_over) {
-    next_.guards.push_back({Guard::Is::kAbsent, former_outcome});
-  } else if (former != nullptr) {
-    next_.guards.push_back({Guard::Is::kUnchanged, former_outcome, former->decided});
+    next_request_.conditions.push_back({Condition::Type::kAbsent, previous_outcome});
+  } else if (previous != nullptr) {
+    next_request_.conditions.push_back({Condition::Type::kUnchanged, previous_outcome, previous->decision_revision});
   }
   if (takes_over) {
-    next_.writes.push_back(
-        {former_outcome, "abort at=" + std::to_string(arguments_.now_ms) + " why=it was begun again"});
-    next_.writes.push_back({OpenKey(former->id, former->attempt), std::nullopt});
+    next_request_.writes.push_back(
+        {previous_outcome, "abort at=" + std::to_string(arguments_.now_ms) + " why=it was begun again"});
+    next_request_.writes.push_back({OpenKey(previous->id, previous->attempt), std::nullopt});
   }
-  next_.reads = {{ServiceKey(), ""}, EntriesOf(arguments_.id)};
+  next_request_.reads = {{ServiceKey(), ""}, EntryRangeOf(arguments_.id)};
 }
 
-bool Begin::On(const StoreResponse& response) {
-  if (response.ran != StoreResponse::Ran::kReads) {
+bool BeginCall::OnResponse(const StoreResponse& response) {
+  if (response.executed != StoreResponse::Executed::kReads) {
     Entry entry;
     entry.id = arguments_.id;
     entry.attempt = attempt_;
     entry.databases = arguments_.databases;
-    entry.begun_ms = arguments_.now_ms;
-    entry.limit_ms = arguments_.limit_ms;
-    entry.created = response.revision;
+    entry.begin_ms = arguments_.now_ms;
+    entry.deadline_ms = arguments_.deadline_ms;
+    entry.create_revision = response.revision;
     result_ = std::move(entry);
     return false;
   }
-  const auto identity = ParseIdentity(response.found);
-  if (!identity || identity->changed != identity_.changed) {
+  const auto identity = ParseIdentity(response.values);
+  if (!identity || identity->mod_revision != identity_.mod_revision) {
     stale_ = true;
     return false;
   }
-  std::vector<Entry> entries = ParseEntries(response.found);
+  std::vector<Entry> entries = ParseEntries(response.values);
   if (entries.empty()) return true;  // it went in between: once more
   Entry& last = entries.back();
   if (last.databases != arguments_.databases) {
@@ -269,8 +269,8 @@ bool Begin::On(const StoreResponse& response) {
   }
   if (!arguments_.retry || last.outcome == Outcome::kCommit) {
     result_ = std::move(last);
-  } else if (last.outcome == Outcome::kOpen && identity_.restored != 0 && last.created <= identity_.restored) {
-    result_ = FromBefore(last.id);
+  } else if (last.outcome == Outcome::kOpen && identity_.restore_revision != 0 && last.create_revision <= identity_.restore_revision) {
+    result_ = PredatesRestoreError(last.id);
   } else if (last.attempt == kAttemptsMax) {
     result_ = Status::FailedPrecondition("transaction " + last.id + " was begun too often: use another id");
   } else {
@@ -282,130 +282,130 @@ bool Begin::On(const StoreResponse& response) {
 
 // ---- Decide
 
-Decide::Decide(const LedgerIdentity& identity, DecideArguments arguments)
+DecideCall::DecideCall(const LedgerIdentity& identity, DecideArguments arguments)
     : identity_(identity), arguments_(std::move(arguments)) {
   BuildRequest();
 }
 
-void Decide::BuildRequest() {
-  next_ = {};
+void DecideCall::BuildRequest() {
+  next_request_ = {};
   const std::string key = EntryKey(arguments_.id, arguments_.attempt);
-  const std::string outcome = key + std::string(kOutcomePart);
-  const auto text = [this](Outcome decided, const std::string& why) {
-    return std::string(OutcomeName(decided)) + " at=" + std::to_string(arguments_.now_ms) +
-           (arguments_.by_person ? " by=person" : "") +
-           (arguments_.digest.empty() ? "" : " digest=" + arguments_.digest) + (why.empty() ? "" : " why=" + why);
+  const std::string outcome = key + std::string(kOutcomeSuffix);
+  const auto text = [this](Outcome decision, const std::string& reason) {
+    return std::string(OutcomeName(decision)) + " at=" + std::to_string(arguments_.now_ms) +
+           (arguments_.by_operator ? " by=person" : "") +
+           (arguments_.digest.empty() ? "" : " digest=" + arguments_.digest) + (reason.empty() ? "" : " why=" + reason);
   };
-  const Write closed{OpenKey(arguments_.id, arguments_.attempt), std::nullopt};
-  next_.guards = {Unchanged(identity_), {Guard::Is::kExists, key}, {Guard::Is::kAbsent, outcome}};
-  if (QUORATE_BUG(txn_repeated_decision_turns_outcome)) next_.guards.pop_back();
-  if (!arguments_.by_person && identity_.restored != 0) {
-    next_.guards.push_back({Guard::Is::kMadeAfter, key, identity_.restored});
+  const Write delete_open_key{OpenKey(arguments_.id, arguments_.attempt), std::nullopt};
+  next_request_.conditions = {IdentityUnchanged(identity_), {Condition::Type::kExists, key}, {Condition::Type::kAbsent, outcome}};
+  if (QUORATE_BUG(txn_repeated_decision_turns_outcome)) next_request_.conditions.pop_back();
+  if (!arguments_.by_operator && identity_.restore_revision != 0) {
+    next_request_.conditions.push_back({Condition::Type::kCreatedAfter, key, identity_.restore_revision});
   }
-  next_.with_program = arguments_.with_program;
-  next_.writes = {{outcome, text(arguments_.wanted, arguments_.why)}};
-  if (!arguments_.by_person) next_.writes.push_back(closed);  // recovery does it, when it has seen the branches
-  if (arguments_.with_program)
-    next_.otherwise = {{outcome, text(Outcome::kAbort, "its compares did not hold")}, closed};
-  if (arguments_.next) AddBeginning(*arguments_.next, 1, &next_);
-  next_.reads = {{ServiceKey(), ""}, EntriesOf(arguments_.id)};
+  next_request_.with_client_txn = arguments_.with_client_txn;
+  next_request_.writes = {{outcome, text(arguments_.requested, arguments_.reason)}};
+  if (!arguments_.by_operator) next_request_.writes.push_back(delete_open_key);  // recovery does it, when it has seen the branches
+  if (arguments_.with_client_txn)
+    next_request_.abort_writes = {{outcome, text(Outcome::kAbort, "its compares did not hold")}, delete_open_key};
+  if (arguments_.begin_next) AddBeginWrites(*arguments_.begin_next, 1, &next_request_);
+  next_request_.reads = {{ServiceKey(), ""}, EntryRangeOf(arguments_.id)};
 }
 
 // A branch of it came back with a restored database: recovery ends that as the person says, and then forgets it.
-void Decide::Adopt() {
+void DecideCall::BuildAdoptRequest() {
   adopted_ = true;
   const std::string now = std::to_string(arguments_.now_ms);
-  next_.guards = {Unchanged(identity_), {Guard::Is::kAbsent, EntryKey(arguments_.id, arguments_.attempt)}};
-  next_.writes.resize(1);  // the outcome
-  next_.writes.push_back(
+  next_request_.conditions = {IdentityUnchanged(identity_), {Condition::Type::kAbsent, EntryKey(arguments_.id, arguments_.attempt)}};
+  next_request_.writes.resize(1);  // the outcome
+  next_request_.writes.push_back(
       {EntryKey(arguments_.id, arguments_.attempt), "begun=" + now + " limit=" + now + " databases="});
 }
 
-bool Decide::On(const StoreResponse& response) {
-  if (response.ran != StoreResponse::Ran::kReads) {
-    compares_failed_ = response.ran == StoreResponse::Ran::kOtherwise;
-    next_begun_ = arguments_.next && !compares_failed_;
-    result_ = compares_failed_ ? Outcome::kAbort : arguments_.wanted;
+bool DecideCall::OnResponse(const StoreResponse& response) {
+  if (response.executed != StoreResponse::Executed::kReads) {
+    compares_failed_ = response.executed == StoreResponse::Executed::kAbortWrites;
+    began_next_ = arguments_.begin_next && !compares_failed_;
+    result_ = compares_failed_ ? Outcome::kAbort : arguments_.requested;
     return false;
   }
-  const auto identity = ParseIdentity(response.found);
-  if (!identity || identity->changed != identity_.changed) {
+  const auto identity = ParseIdentity(response.values);
+  if (!identity || identity->mod_revision != identity_.mod_revision) {
     stale_ = true;
     return false;
   }
-  const std::vector<Entry> entries = ParseEntries(response.found);
+  const std::vector<Entry> entries = ParseEntries(response.values);
   const auto entry = std::find_if(entries.begin(), entries.end(),
-                                  [this](const Entry& one) { return one.attempt == arguments_.attempt; });
-  if (entry == entries.end() && arguments_.by_person) {
-    Adopt();
+                                  [this](const Entry& candidate) { return candidate.attempt == arguments_.attempt; });
+  if (entry == entries.end() && arguments_.by_operator) {
+    BuildAdoptRequest();
     return true;
   }
   if (entry == entries.end()) {
     result_ = Outcome::kExpired;
-  } else if (entry->outcome == Outcome::kOpen && arguments_.next) {  // it may be the next one's id that is taken
-    arguments_.next.reset();
+  } else if (entry->outcome == Outcome::kOpen && arguments_.begin_next) {  // it may be the next one's id that is taken
+    arguments_.begin_next.reset();
     BuildRequest();
     return true;
   } else if (entry->outcome == Outcome::kOpen) {
-    result_ = FromBefore(entry->id);
-  } else if (entry->outcome == Outcome::kCommit && arguments_.wanted == Outcome::kCommit &&
+    result_ = PredatesRestoreError(entry->id);
+  } else if (entry->outcome == Outcome::kCommit && arguments_.requested == Outcome::kCommit &&
              !arguments_.digest.empty() && !entry->digest.empty() && entry->digest != arguments_.digest) {
     result_ = Status(StatusCode::kAlreadyExists,
                      "transaction " + entry->id + " committed something else: this id was used before");
   } else {
     result_ = entry->outcome;
     repeated_ = true;
-    compares_failed_ = entry->outcome == Outcome::kAbort && entry->why == "its compares did not hold";
+    compares_failed_ = entry->outcome == Outcome::kAbort && entry->reason == "its compares did not hold";
   }
   return false;
 }
 
 // ---- The rest
 
-StoreTransaction NeverUsed(const std::string& id) {
+StoreTransaction DeleteUnusedEntry(const std::string& id) {
   const std::string key = EntryKey(id, 1);
-  StoreTransaction never;
-  never.guards = {{Guard::Is::kExists, key}, {Guard::Is::kAbsent, key + std::string(kOutcomePart)}};
-  never.writes = {{key, std::nullopt}, {OpenKey(id, 1), std::nullopt}};
-  return never;
+  StoreTransaction deletion;
+  deletion.conditions = {{Condition::Type::kExists, key}, {Condition::Type::kAbsent, key + std::string(kOutcomeSuffix)}};
+  deletion.writes = {{key, std::nullopt}, {OpenKey(id, 1), std::nullopt}};
+  return deletion;
 }
 
-StoreTransaction NoteEnded(const Entry& entry, std::uint64_t now_ms) {
+StoreTransaction RecordEnded(const Entry& entry, std::uint64_t now_ms) {
   const std::string key = EntryKey(entry.id, entry.attempt);
-  const std::string ended = key + std::string(kEndedPart);
+  const std::string ended = key + std::string(kEndedSuffix);
   StoreTransaction note;
-  note.guards = {
-      {Guard::Is::kExists, key + std::string(kOutcomePart)},
-      entry.noted == 0 ? Guard{Guard::Is::kAbsent, ended} : Guard{Guard::Is::kUnchanged, ended, entry.noted}};
-  note.writes = {{ended, "at=" + std::to_string(now_ms) + (entry.found.empty() ? "" : " found=" + Join(entry.found)) +
-                             (entry.missing.empty() ? "" : " missing=" + Join(entry.missing))}};
+  note.conditions = {
+      {Condition::Type::kExists, key + std::string(kOutcomeSuffix)},
+      entry.ended_revision == 0 ? Condition{Condition::Type::kAbsent, ended} : Condition{Condition::Type::kUnchanged, ended, entry.ended_revision}};
+  note.writes = {{ended, "at=" + std::to_string(now_ms) + (entry.found_in.empty() ? "" : " found=" + Join(entry.found_in)) +
+                             (entry.missing_in.empty() ? "" : " missing=" + Join(entry.missing_in))}};
   return note;
 }
 
-StoreTransaction Close(const Entry& entry) {
+StoreTransaction CloseEntry(const Entry& entry) {
   StoreTransaction close;
-  close.guards = {{Guard::Is::kExists, EntryKey(entry.id, entry.attempt) + std::string(kOutcomePart)}};
+  close.conditions = {{Condition::Type::kExists, EntryKey(entry.id, entry.attempt) + std::string(kOutcomeSuffix)}};
   close.writes = {{OpenKey(entry.id, entry.attempt), std::nullopt}};
   return close;
 }
 
-StoreTransaction Forget(const Entry& entry) {
+StoreTransaction ForgetEntry(const Entry& entry) {
   const std::string key = EntryKey(entry.id, entry.attempt);
   StoreTransaction forget;
-  forget.guards = {{Guard::Is::kUnchanged, key + std::string(kOutcomePart), entry.decided}};
+  forget.conditions = {{Condition::Type::kUnchanged, key + std::string(kOutcomeSuffix), entry.decision_revision}};
   forget.writes = {{key, std::nullopt},
-                   {key + std::string(kOutcomePart), std::nullopt},
-                   {key + std::string(kEndedPart), std::nullopt}};
-  if (entry.by_person) forget.writes.push_back({OpenKey(entry.id, entry.attempt), std::nullopt});
+                   {key + std::string(kOutcomeSuffix), std::nullopt},
+                   {key + std::string(kEndedSuffix), std::nullopt}};
+  if (entry.by_operator) forget.writes.push_back({OpenKey(entry.id, entry.attempt), std::nullopt});
   return forget;
 }
 
 StoreTransaction AcceptRestored(const LedgerIdentity& identity) {
   LedgerIdentity accepted = identity;
-  accepted.restored = 0;
+  accepted.restore_revision = 0;
   StoreTransaction accept;
-  accept.guards = {Unchanged(identity)};
-  accept.writes = {{ServiceKey(), IdentityText(accepted)}};
+  accept.conditions = {IdentityUnchanged(identity)};
+  accept.writes = {{ServiceKey(), EncodeIdentity(accepted)}};
   return accept;
 }
 

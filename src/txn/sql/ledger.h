@@ -33,9 +33,9 @@ inline constexpr std::string_view kLedgerPrefix = "quorate/dtx/";
 
 // ---- What is asked of the store
 
-struct Guard {
-  enum class Is : std::uint8_t { kAbsent, kExists, kUnchanged, kMadeAfter };
-  Is is = Is::kAbsent;
+struct Condition {
+  enum class Type : std::uint8_t { kAbsent, kExists, kUnchanged, kCreatedAfter };
+  Type type = Type::kAbsent;
   std::string key;
   Revision revision = 0;  // kUnchanged: of its last change; kMadeAfter: it was created later than that
 };
@@ -48,23 +48,23 @@ struct KeyRange {
   std::string end;  // empty: `first` alone
 };
 struct StoreTransaction {
-  std::vector<Guard> guards;
-  bool with_program = false;     // its compares must hold as well, and its operations run with `writes`
+  std::vector<Condition> conditions;
+  bool with_client_txn = false;     // its compares must hold as well, and its operations run with `writes`
   std::vector<Write> writes;     // where all holds
-  std::vector<Write> otherwise;  // where the guards hold and the program's compares do not
+  std::vector<Write> abort_writes;  // where the guards hold and the program's compares do not
   std::vector<KeyRange> reads;   // where a guard does not hold
 };
 
 struct StoredValue {
   std::string key;
   std::string value;
-  Revision created = 0;
-  Revision changed = 0;
+  Revision create_revision = 0;
+  Revision mod_revision = 0;
 };
 struct StoreResponse {
-  enum class Ran : std::uint8_t { kWrites, kOtherwise, kReads };
-  Ran ran = Ran::kReads;
-  std::vector<StoredValue> found;  // of `reads`
+  enum class Executed : std::uint8_t { kWrites, kAbortWrites, kReads };
+  Executed executed = Executed::kReads;
+  std::vector<StoredValue> values;  // of `reads`
   std::uint64_t cluster = 0;
   Revision revision = 0;
 };
@@ -74,8 +74,8 @@ struct StoreResponse {
 struct LedgerIdentity {
   std::string service;  // 16 hexadecimal digits
   std::uint64_t cluster = 0;
-  Revision restored = 0;  // what is not newer was there when the store was restored, and nobody has looked yet
-  Revision changed = 0;   // of its key
+  Revision restore_revision = 0;  // what is not newer was there when the store was restored, and nobody has looked yet
+  Revision mod_revision = 0;   // of its key
 };
 
 enum class Outcome : std::uint8_t { kOpen, kCommit, kAbort, kExpired };
@@ -85,31 +85,31 @@ struct Entry {
   std::string id;
   std::uint32_t attempt = 1;
   std::vector<std::string> databases;  // ascending
-  std::uint64_t begun_ms = 0;
-  std::uint64_t limit_ms = 0;  // by the same clock as begun_ms; limit_timers.h decides when it has expired
-  Revision created = 0;
+  std::uint64_t begin_ms = 0;
+  std::uint64_t deadline_ms = 0;  // by the same clock as begun_ms; limit_timers.h decides when it has expired
+  Revision create_revision = 0;
   Outcome outcome = Outcome::kOpen;
   std::uint64_t decided_ms = 0;
   std::string digest;          // of what was decided: 16 hexadecimal digits; empty: nobody asked for it
-  std::string why;             // of an abort, or a person's words
-  Revision decided = 0;        // the revision of the outcome
+  std::string reason;             // of an abort, or a person's words
+  Revision decision_revision = 0;        // the revision of the outcome
   std::uint64_t ended_ms = 0;  // 0: not by recovery
   // Of a person's outcome: the databases in which recovery found a branch to end, and those that held none. The latter
   // may not agree with it: nobody can ask them what became of a branch that has gone.
-  bool by_person = false;
-  std::vector<std::string> found;
-  std::vector<std::string> missing;
-  Revision noted = 0;  // the revision of those
+  bool by_operator = false;
+  std::vector<std::string> found_in;
+  std::vector<std::string> missing_in;
+  Revision ended_revision = 0;  // the revision of those
 };
 // Of any ranges below the prefix, ascending by id and attempt. What is not understood is left out.
-std::vector<Entry> ParseEntries(const std::vector<StoredValue>& found);
-std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& found);
+std::vector<Entry> ParseEntries(const std::vector<StoredValue>& values);
+std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& values);
 
-KeyRange EntriesOf(const std::string& id);
-KeyRange AllEntries(const std::string& after);  // `after`: an id; empty: from the first
-KeyRange OpenEntries(const std::string& after);
+KeyRange EntryRangeOf(const std::string& id);
+KeyRange AllEntriesRange(const std::string& after);  // `after`: an id; empty: from the first
+KeyRange OpenEntriesRange(const std::string& after);
 // Of what OpenEntries gave: id and attempt.
-std::vector<std::pair<std::string, std::uint32_t>> ParseOpen(const std::vector<StoredValue>& found);
+std::vector<std::pair<std::string, std::uint32_t>> ParseOpenKeys(const std::vector<StoredValue>& values);
 
 // ---- Calls
 
@@ -117,22 +117,22 @@ std::vector<std::pair<std::string, std::uint32_t>> ParseOpen(const std::vector<S
 class LedgerCall {
  public:
   virtual ~LedgerCall() = default;
-  const StoreTransaction& next() const { return next_; }
-  virtual bool On(const StoreResponse& response) = 0;
+  const StoreTransaction& next_request() const { return next_request_; }
+  virtual bool OnResponse(const StoreResponse& response) = 0;
 
  protected:
-  StoreTransaction next_;
+  StoreTransaction next_request_;
 };
 
 // Who this ledger is; begins it in a store that has none, and notices a restored store.
-class Identify final : public LedgerCall {
+class IdentifyCall final : public LedgerCall {
  public:
-  explicit Identify(std::uint64_t random);
-  bool On(const StoreResponse& response) override;
+  explicit IdentifyCall(std::uint64_t random);
+  bool OnResponse(const StoreResponse& response) override;
   const LedgerIdentity& identity() const { return identity_; }
 
  private:
-  void Write(const LedgerIdentity& identity);
+  void BuildWrite(const LedgerIdentity& identity);
   std::uint64_t random_;
   LedgerIdentity identity_;
   bool writing_ = false;
@@ -142,20 +142,20 @@ struct BeginArguments {
   std::string id;
   std::vector<std::string> databases;  // ascending, each once
   std::uint64_t now_ms = 0;
-  std::uint64_t limit_ms = 0;
+  std::uint64_t deadline_ms = 0;
   // For an id that others may have begun as well: unless it has committed, an attempt that is this call's alone. One
   // that is open is aborted with it, so that nobody else goes on under the names of its branches.
   bool retry = false;
 };
-class Begin final : public LedgerCall {
+class BeginCall final : public LedgerCall {
  public:
-  Begin(const LedgerIdentity& identity, BeginArguments arguments);
-  bool On(const StoreResponse& response) override;
+  BeginCall(const LedgerIdentity& identity, BeginArguments arguments);
+  bool OnResponse(const StoreResponse& response) override;
   bool stale() const { return stale_; }                    // the identity has changed: identify, and begin anew
   const Result<Entry>& result() const { return result_; }  // ALREADY_EXISTS: the id is used for something else
 
  private:
-  void BuildRequest(std::uint32_t attempt, const Entry* former);
+  void BuildRequest(std::uint32_t attempt, const Entry* previous);
   const LedgerIdentity identity_;
   const BeginArguments arguments_;
   std::uint32_t attempt_ = 1;
@@ -166,35 +166,35 @@ class Begin final : public LedgerCall {
 struct DecideArguments {
   std::string id = {};
   std::uint32_t attempt = 1;
-  Outcome wanted = Outcome::kCommit;  // or kAbort
-  bool with_program = false;
+  Outcome requested = Outcome::kCommit;  // or kAbort
+  bool with_client_txn = false;
   std::string digest = {};
-  std::string why = {};
+  std::string reason = {};
   std::uint64_t now_ms = 0;
-  bool by_person = false;  // also of what was begun before the store was restored, or is not known at all
+  bool by_operator = false;  // also of what was begun before the store was restored, or is not known at all
   // Begun with it, where it is this call that decides and nothing speaks against: a program that has one transaction
   // behind another need not ask for each beginning. Its id is new.
-  std::optional<BeginArguments> next = {};
+  std::optional<BeginArguments> begin_next = {};
 };
-class Decide final : public LedgerCall {
+class DecideCall final : public LedgerCall {
  public:
-  Decide(const LedgerIdentity& identity, DecideArguments arguments);
-  bool On(const StoreResponse& response) override;
+  DecideCall(const LedgerIdentity& identity, DecideArguments arguments);
+  bool OnResponse(const StoreResponse& response) override;
   bool stale() const { return stale_; }
   // kExpired: there is no such transaction, or not any more. `repeated`: it was decided before.
   const Result<Outcome>& result() const { return result_; }
   bool repeated() const { return repeated_; }
   bool compares_failed() const { return compares_failed_; }
   bool adopted() const { return adopted_; }  // the store had not known it; a person's word stands there now
-  bool next_begun() const { return next_begun_; }
+  bool began_next() const { return began_next_; }
 
  private:
   void BuildRequest();
-  void Adopt();
+  void BuildAdoptRequest();
   const LedgerIdentity identity_;
   DecideArguments arguments_;
   bool stale_ = false;
-  bool next_begun_ = false;
+  bool began_next_ = false;
   bool repeated_ = false;
   bool compares_failed_ = false;
   bool adopted_ = false;
@@ -202,10 +202,10 @@ class Decide final : public LedgerCall {
 };
 
 // What recovery and people write besides. Each is one transaction, whose answer says only whether it ran.
-StoreTransaction NeverUsed(const std::string& id);  // was begun, and no database has heard of it, nor will
-StoreTransaction NoteEnded(const Entry& entry, std::uint64_t now_ms);  // unless another note came first
-StoreTransaction Close(const Entry& entry);                            // a person's outcome is carried out everywhere
-StoreTransaction Forget(const Entry& entry);
+StoreTransaction DeleteUnusedEntry(const std::string& id);  // was begun, and no database has heard of it, nor will
+StoreTransaction RecordEnded(const Entry& entry, std::uint64_t now_ms);  // unless another note came first
+StoreTransaction CloseEntry(const Entry& entry);                            // a person's outcome is carried out everywhere
+StoreTransaction ForgetEntry(const Entry& entry);
 StoreTransaction AcceptRestored(const LedgerIdentity& identity);
 
 }  // namespace quorate::txn

@@ -17,20 +17,20 @@ namespace {
 const std::string kId = "1766327211123-a";
 
 struct LedgerTest : testing::Test {
-  LedgerIdentity who() { return ::quorate::txn::Run(&store, Identify(1)).identity(); }
-  Begin Start(const std::string& id, std::vector<std::string> databases = {"a", "b"}, bool retry = false) {
-    return ::quorate::txn::Run(&store, Begin(who(), {id, std::move(databases), 100, 1'000, retry}));
+  LedgerIdentity identity() { return ::quorate::txn::Run(&store, IdentifyCall(1)).identity(); }
+  BeginCall Start(const std::string& id, std::vector<std::string> databases = {"a", "b"}, bool retry = false) {
+    return ::quorate::txn::Run(&store, BeginCall(identity(), {id, std::move(databases), 100, 1'000, retry}));
   }
-  Decide Commit(const std::string& digest = "d1", bool compares_hold = true, std::uint32_t attempt = 1) {
-    return ::quorate::txn::Run(&store, Decide(who(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}), compares_hold);
+  DecideCall Commit(const std::string& digest = "d1", bool compares_hold = true, std::uint32_t attempt = 1) {
+    return ::quorate::txn::Run(&store, DecideCall(identity(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}), compares_hold);
   }
-  Decide Abort(std::uint32_t attempt = 1) {
+  DecideCall Abort(std::uint32_t attempt = 1) {
     return ::quorate::txn::Run(&store,
-                               Decide(who(), {kId, attempt, Outcome::kAbort, false, "", "a statement failed", 200}));
+                               DecideCall(identity(), {kId, attempt, Outcome::kAbort, false, "", "a statement failed", 200}));
   }
   Entry Read() {
     std::vector<StoredValue> found;
-    store.Read(EntriesOf(kId), &found);
+    store.Read(EntryRangeOf(kId), &found);
     const std::vector<Entry> entries = ParseEntries(found);
     return entries.empty() ? Entry() : entries.back();
   }
@@ -39,64 +39,64 @@ struct LedgerTest : testing::Test {
 
 TEST_F(LedgerTest, TheOutcomeStandsWithThePrograms) {
   EXPECT_EQ(Start(kId).result()->outcome, Outcome::kOpen);
-  EXPECT_FALSE(store.Has(kProgramsKey));
-  const Decide decided = Commit();
+  EXPECT_FALSE(store.Has(kClientKey));
+  const DecideCall decided = Commit();
   EXPECT_EQ(*decided.result(), Outcome::kCommit);
   EXPECT_FALSE(decided.repeated());
-  EXPECT_TRUE(store.Has(kProgramsKey));
+  EXPECT_TRUE(store.Has(kClientKey));
   const Entry entry = Read();
   EXPECT_EQ(entry.outcome, Outcome::kCommit);
   EXPECT_THAT(entry.databases, testing::ElementsAre("a", "b"));
-  EXPECT_EQ(entry.limit_ms, 1'000);
+  EXPECT_EQ(entry.deadline_ms, 1'000);
   EXPECT_EQ(entry.digest, "d1");
 }
 
 TEST_F(LedgerTest, ADecisionBeginsTheNextOne) {
   const std::string next = "1766327211124-b";
   const std::string another = "1766327211125-c";
-  const auto decide = [&](const std::string& id, const std::string& then, bool compares_hold = true) {
-    DecideArguments arguments{.id = id, .with_program = true, .digest = "d1", .now_ms = 200};
-    arguments.next = BeginArguments{then, {"a", "b"}, 200, 1'200, false};
-    return ::quorate::txn::Run(&store, Decide(who(), arguments), compares_hold);
+  const auto decide = [&](const std::string& id, const std::string& next_id, bool compares_hold = true) {
+    DecideArguments arguments{.id = id, .with_client_txn = true, .digest = "d1", .now_ms = 200};
+    arguments.begin_next = BeginArguments{next_id, {"a", "b"}, 200, 1'200, false};
+    return ::quorate::txn::Run(&store, DecideCall(identity(), arguments), compares_hold);
   };
   const auto open = [&] {
     std::vector<StoredValue> found;
-    store.Read(OpenEntries(""), &found);
+    store.Read(OpenEntriesRange(""), &found);
     std::vector<std::string> ids;
-    for (const auto& [id, attempt] : ParseOpen(found)) ids.push_back(id);
+    for (const auto& [id, attempt] : ParseOpenKeys(found)) ids.push_back(id);
     return ids;
   };
   ASSERT_TRUE(Start(kId).result().ok());
-  EXPECT_TRUE(decide(kId, next).next_begun());
+  EXPECT_TRUE(decide(kId, next).began_next());
   EXPECT_THAT(open(), testing::ElementsAre(next));
-  EXPECT_FALSE(decide(kId, another).next_begun()) << "it was decided before";
-  EXPECT_FALSE(decide(next, another, false).next_begun()) << "its compares did not hold";
+  EXPECT_FALSE(decide(kId, another).began_next()) << "it was decided before";
+  EXPECT_FALSE(decide(next, another, false).began_next()) << "its compares did not hold";
   EXPECT_THAT(open(), testing::IsEmpty());
   // An id that is taken is no reason not to decide.
   ASSERT_TRUE(Start(another).result().ok());
-  const Decide taken = decide(another, kId);
+  const DecideCall taken = decide(another, kId);
   EXPECT_EQ(*taken.result(), Outcome::kCommit);
-  EXPECT_FALSE(taken.next_begun());
-  EXPECT_EQ(Read().begun_ms, 100);
+  EXPECT_FALSE(taken.began_next());
+  EXPECT_EQ(Read().begin_ms, 100);
 }
 
 TEST_F(LedgerTest, OneThatWasNeverUsedGoesWithoutATrace) {
-  const std::string before = (who(), store.Describe());
+  const std::string before = (identity(), store.Describe());
   ASSERT_TRUE(Start(kId).result().ok());
-  store.Run(NeverUsed(kId));
+  store.Run(DeleteUnusedEntry(kId));
   EXPECT_EQ(store.Describe(), before);
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Abort().result().ok());
-  store.Run(NeverUsed(kId));
+  store.Run(DeleteUnusedEntry(kId));
   EXPECT_EQ(Read().outcome, Outcome::kAbort);
 }
 
 TEST_F(LedgerTest, RepeatingACallChangesNothing) {
   ASSERT_TRUE(Start(kId).result().ok());
-  EXPECT_EQ(Start(kId).result()->begun_ms, 100);
+  EXPECT_EQ(Start(kId).result()->begin_ms, 100);
   ASSERT_TRUE(Commit().result().ok());
   const std::string before = store.Describe();
-  const Decide again = Commit("d1", false);  // its own write has made its compares false
+  const DecideCall again = Commit("d1", false);  // its own write has made its compares false
   EXPECT_EQ(*again.result(), Outcome::kCommit);
   EXPECT_TRUE(again.repeated());
   EXPECT_EQ(*Abort().result(), Outcome::kCommit);
@@ -113,31 +113,31 @@ TEST_F(LedgerTest, AnIdIsForOneThing) {
 
 TEST_F(LedgerTest, ComparesThatDoNotHoldAbortForGood) {
   ASSERT_TRUE(Start(kId).result().ok());
-  const Decide decided = Commit("d1", false);
+  const DecideCall decided = Commit("d1", false);
   EXPECT_EQ(*decided.result(), Outcome::kAbort);
   EXPECT_TRUE(decided.compares_failed());
   EXPECT_EQ(*Commit("d1", true).result(), Outcome::kAbort);
-  EXPECT_FALSE(store.Has(kProgramsKey));
+  EXPECT_FALSE(store.Has(kClientKey));
 }
 
 TEST_F(LedgerTest, WhatIsNotThereIsExpiredAndStaysSo) {
   EXPECT_EQ(*Commit().result(), Outcome::kExpired);
   EXPECT_EQ(*Abort().result(), Outcome::kExpired);
-  EXPECT_FALSE(store.Has(kProgramsKey));
+  EXPECT_FALSE(store.Has(kClientKey));
 }
 
 TEST_F(LedgerTest, APersonDecidesAlsoWhatTheStoreDoesNotKnow) {
-  DecideArguments arguments{.id = kId, .wanted = Outcome::kCommit, .why = "ann: as the books say", .now_ms = 300};
-  EXPECT_EQ(*::quorate::txn::Run(&store, Decide(who(), arguments)).result(), Outcome::kExpired);
-  arguments.by_person = true;
-  const Decide decided = ::quorate::txn::Run(&store, Decide(who(), arguments));
+  DecideArguments arguments{.id = kId, .requested = Outcome::kCommit, .reason = "ann: as the books say", .now_ms = 300};
+  EXPECT_EQ(*::quorate::txn::Run(&store, DecideCall(identity(), arguments)).result(), Outcome::kExpired);
+  arguments.by_operator = true;
+  const DecideCall decided = ::quorate::txn::Run(&store, DecideCall(identity(), arguments));
   EXPECT_EQ(*decided.result(), Outcome::kCommit);
   EXPECT_TRUE(decided.adopted());
   EXPECT_EQ(Read().outcome, Outcome::kCommit);
-  EXPECT_EQ(Read().why, "ann: as the books say");
-  EXPECT_LE(Read().limit_ms, 300) << "recovery goes at it at once";
-  arguments.wanted = Outcome::kAbort;
-  const Decide again = ::quorate::txn::Run(&store, Decide(who(), arguments));
+  EXPECT_EQ(Read().reason, "ann: as the books say");
+  EXPECT_LE(Read().deadline_ms, 300) << "recovery goes at it at once";
+  arguments.requested = Outcome::kAbort;
+  const DecideCall again = ::quorate::txn::Run(&store, DecideCall(identity(), arguments));
   EXPECT_EQ(*again.result(), Outcome::kCommit) << "an outcome is written once";
   EXPECT_FALSE(again.adopted());
 }
@@ -146,7 +146,7 @@ TEST_F(LedgerTest, WhoBeginsAnewGoesOnAloneUnlessItHasCommitted) {
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->attempt, 1);
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->attempt, 2);
   EXPECT_EQ(*Commit("d1", true, 1).result(), Outcome::kAbort) << "whoever was at it before";
-  EXPECT_FALSE(store.Has(kProgramsKey));
+  EXPECT_FALSE(store.Has(kClientKey));
   EXPECT_EQ(*Commit("d1", true, 2).result(), Outcome::kCommit);
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->outcome, Outcome::kCommit);
   // What was open when the store was restored may have been committed in its former life.
@@ -169,8 +169,8 @@ TEST_F(LedgerTest, AnotherAttemptFollowsAnAbortOnRequest) {
 TEST_F(LedgerTest, OpenOnesAreListedUntilTheyAreDecided) {
   const auto open = [this] {
     std::vector<StoredValue> found;
-    store.Read(OpenEntries(""), &found);
-    return ParseOpen(found);
+    store.Read(OpenEntriesRange(""), &found);
+    return ParseOpenKeys(found);
   };
   ASSERT_TRUE(Start(kId).result().ok());
   EXPECT_THAT(open(), testing::ElementsAre(std::pair(kId, 1u)));
@@ -180,85 +180,85 @@ TEST_F(LedgerTest, OpenOnesAreListedUntilTheyAreDecided) {
 
 TEST_F(LedgerTest, AStoreThatWasRestoredDecidesNothingOfItsFormerLife) {
   ASSERT_TRUE(Start(kId).result().ok());
-  const LedgerIdentity before = who();
+  const LedgerIdentity before = identity();
   store.cluster = 8;
-  EXPECT_EQ(who().service, before.service) << "its branches are still its own";
-  EXPECT_NE(who().restored, 0);
+  EXPECT_EQ(identity().service, before.service) << "its branches are still its own";
+  EXPECT_NE(identity().restore_revision, 0);
   EXPECT_EQ(Commit().result().status().code(), StatusCode::kFailedPrecondition);
   const std::string fresh = "1766327211124-b";
   ASSERT_TRUE(Start(fresh).result().ok());
-  EXPECT_EQ(*::quorate::txn::Run(&store, Decide(who(), {fresh, 1, Outcome::kCommit, true, "d", "", 300})).result(),
+  EXPECT_EQ(*::quorate::txn::Run(&store, DecideCall(identity(), {fresh, 1, Outcome::kCommit, true, "d", "", 300})).result(),
             Outcome::kCommit);
   // Until somebody has looked.
-  store.Run(AcceptRestored(who()));
-  EXPECT_EQ(who().restored, 0);
+  store.Run(AcceptRestored(identity()));
+  EXPECT_EQ(identity().restore_revision, 0);
   EXPECT_EQ(*Commit().result(), Outcome::kCommit);
 }
 
 TEST_F(LedgerTest, WhoHasAnOldIdentityIsTold) {
-  const LedgerIdentity old = who();
+  const LedgerIdentity old = identity();
   store.cluster = 8;
-  who();
-  EXPECT_TRUE(::quorate::txn::Run(&store, Begin(old, {kId, {"a"}, 100, 1'000, false})).stale());
-  EXPECT_TRUE(::quorate::txn::Run(&store, Decide(old, {kId, 1, Outcome::kCommit, true, "d", "", 1})).stale());
+  identity();
+  EXPECT_TRUE(::quorate::txn::Run(&store, BeginCall(old, {kId, {"a"}, 100, 1'000, false})).stale());
+  EXPECT_TRUE(::quorate::txn::Run(&store, DecideCall(old, {kId, 1, Outcome::kCommit, true, "d", "", 1})).stale());
 }
 
 // ---- Recovery, where a person is needed
 
 struct RecoveryTest : LedgerTest {
   static constexpr std::size_t kPage = 3;
-  std::vector<Entry> Behind(const std::string& id) {
+  std::vector<Entry> EntriesAfter(const std::string& id) {
     std::vector<StoredValue> found;
-    store.Read(AllEntries(id), &found);
+    store.Read(AllEntriesRange(id), &found);
     return ParseEntries(found);
   }
-  Prepared Branch(const std::string& id) {
-    const BranchName name{who().service, id, 1, "a"};
+  PreparedBranch Branch(const std::string& id) {
+    const BranchName name{identity().service, id, 1, "a"};
     return {PostgresName(name), "", name};
   }
   // One look at the databases, of which a holds `prepared`.
-  std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<Prepared>& prepared, std::uint64_t now_ms) {
+  std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<PreparedBranch>& prepared, std::uint64_t now_ms) {
     std::vector<EndBranchRequest> ends;
-    for (std::vector<RecoveryRequest> requests = recovery->Next(now_ms); !requests.empty(); requests = recovery->Next(now_ms)) {
+    for (std::vector<RecoveryRequest> requests = recovery->TakeRequests(now_ms); !requests.empty(); requests = recovery->TakeRequests(now_ms)) {
       for (const RecoveryRequest& request : requests) {
         RecoveryResponse answer = std::monostate();
-        if (const auto* list = std::get_if<ListPreparedRequest>(&request.what))
-          answer = list->database == "a" ? prepared : std::vector<Prepared>();
-        if (away && std::holds_alternative<ListPreparedRequest>(request.what)) answer = Status::Unavailable("connection refused");
-        if (const auto* note = std::get_if<RecordEndedRequest>(&request.what)) store.Run(NoteEnded(note->entry, now_ms));
-        if (const auto* close = std::get_if<CloseEntryRequest>(&request.what)) store.Run(Close(close->entry));
-        if (std::holds_alternative<ReadEntriesRequest>(request.what) || std::holds_alternative<ListOpenRequest>(request.what)) {
+        if (const auto* list = std::get_if<ListPreparedRequest>(&request.body))
+          answer = list->database == "a" ? prepared : std::vector<PreparedBranch>();
+        if (databases_down && std::holds_alternative<ListPreparedRequest>(request.body)) answer = Status::Unavailable("connection refused");
+        if (const auto* note = std::get_if<RecordEndedRequest>(&request.body)) store.Run(RecordEnded(note->entry, now_ms));
+        if (const auto* close = std::get_if<CloseEntryRequest>(&request.body)) store.Run(CloseEntry(close->entry));
+        if (std::holds_alternative<ReadEntriesRequest>(request.body) || std::holds_alternative<ListOpenRequest>(request.body)) {
           std::vector<StoredValue> found;
-          store.Read(AllEntries(""), &found);
+          store.Read(AllEntriesRange(""), &found);
           std::vector<Entry> entries = ParseEntries(found);
-          if (std::holds_alternative<ListOpenRequest>(request.what))
-            std::erase_if(entries, [](const Entry& one) { return one.outcome != Outcome::kOpen && !one.by_person; });
+          if (std::holds_alternative<ListOpenRequest>(request.body))
+            std::erase_if(entries, [](const Entry& candidate) { return candidate.outcome != Outcome::kOpen && !candidate.by_operator; });
           answer = entries;
         }
-        if (const auto* oldest = std::get_if<ListOldestRequest>(&request.what)) {
-          std::vector<Entry> page = Behind(oldest->after);
+        if (const auto* oldest = std::get_if<ListOldestRequest>(&request.body)) {
+          std::vector<Entry> page = EntriesAfter(oldest->after);
           if (page.size() > kPage) page.resize(kPage);
           answer = page;
         }
-        if (const auto* forget = std::get_if<ForgetEntriesRequest>(&request.what)) {
-          for (const Entry& entry : forget->entries) store.Run(Forget(entry));
+        if (const auto* forget = std::get_if<ForgetEntriesRequest>(&request.body)) {
+          for (const Entry& entry : forget->entries) store.Run(ForgetEntry(entry));
         }
-        if (const auto* expire = std::get_if<ExpireEntryRequest>(&request.what)) expired.push_back(expire->id);
-        if (const auto* end = std::get_if<EndBranchRequest>(&request.what)) ends.push_back(*end);
-        recovery->On(request.ticket, answer, now_ms, now_ms + wall_ahead_ms);
+        if (const auto* expire = std::get_if<ExpireEntryRequest>(&request.body)) expired.push_back(expire->id);
+        if (const auto* end = std::get_if<EndBranchRequest>(&request.body)) ends.push_back(*end);
+        recovery->OnResponse(request.id, answer, now_ms, now_ms + wall_ahead_ms);
       }
     }
     return ends;
   }
-  bool away = false;                 // the databases
+  bool databases_down = false;                 // the databases
   std::uint64_t wall_ahead_ms = 0;   // of the monotonic clock
   std::vector<std::string> expired;  // ids that recovery has asked to abort
 };
 
 TEST_F(RecoveryTest, ABranchThatTheLedgerDoesNotKnowIsShownAndLeftAlone) {
-  Recovery recovery(who().service, 0, {"a"}, {});
+  Recovery recovery(identity().service, 0, {"a"}, {});
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 10'000), testing::IsEmpty());
-  EXPECT_THAT(recovery.reports().at("a").strays, testing::ElementsAre(Branch(kId)));
+  EXPECT_THAT(recovery.reports().at("a").unknown_branches, testing::ElementsAre(Branch(kId)));
 }
 
 TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted) {
@@ -267,7 +267,7 @@ TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted
   ASSERT_TRUE(Commit().result().ok());
   ASSERT_TRUE(Start(aborted).result().ok());
   store.cluster = 8;
-  Recovery recovery(who().service, who().restored, {"a"}, {});
+  Recovery recovery(identity().service, identity().restore_revision, {"a"}, {});
   RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // starts their timers
   const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 10'000);
   ASSERT_EQ(ends.size(), 1);
@@ -280,30 +280,30 @@ TEST_F(RecoveryTest, WhatAPersonDecidesAndADatabaseDoesNotHoldIsReported) {
   const auto resolve = [this](const std::string& id) {
     return *::quorate::txn::Run(
                 &store,
-                Decide(who(),
-                       {.id = id, .wanted = Outcome::kAbort, .why = "ann: x", .now_ms = 5'000, .by_person = true}))
+                DecideCall(identity(),
+                       {.id = id, .requested = Outcome::kAbort, .reason = "ann: x", .now_ms = 5'000, .by_operator = true}))
                 .result();
   };
-  const std::string alone = "1766327211124-b";
+  const std::string single_database_id = "1766327211124-b";
   ASSERT_TRUE(Start(kId).result().ok());
-  ASSERT_TRUE(Start(alone, {"a"}).result().ok());
+  ASSERT_TRUE(Start(single_database_id, {"a"}).result().ok());
   ASSERT_EQ(resolve(kId), Outcome::kAbort);
-  ASSERT_EQ(resolve(alone), Outcome::kAbort);
-  Recovery first(who().service, 0, {"a", "b"}, {});
-  RunRecovery(&first, {Branch(kId), Branch(alone)}, 5'000);  // starts their timers
+  ASSERT_EQ(resolve(single_database_id), Outcome::kAbort);
+  Recovery first(identity().service, 0, {"a", "b"}, {});
+  RunRecovery(&first, {Branch(kId), Branch(single_database_id)}, 5'000);  // starts their timers
   // That it was there is noted before it goes, so that one who follows knows it, too.
-  EXPECT_THAT(RunRecovery(&first, {Branch(kId), Branch(alone)}, 10'000), testing::IsEmpty());
-  EXPECT_THAT(Read().found, testing::ElementsAre("a"));
-  Recovery another(who().service, 0, {"a", "b"}, {});
-  RunRecovery(&another, {Branch(kId), Branch(alone)}, 15'000);
-  EXPECT_THAT(RunRecovery(&another, {Branch(kId), Branch(alone)}, 20'000), testing::SizeIs(2));
+  EXPECT_THAT(RunRecovery(&first, {Branch(kId), Branch(single_database_id)}, 10'000), testing::IsEmpty());
+  EXPECT_THAT(Read().found_in, testing::ElementsAre("a"));
+  Recovery another(identity().service, 0, {"a", "b"}, {});
+  RunRecovery(&another, {Branch(kId), Branch(single_database_id)}, 15'000);
+  EXPECT_THAT(RunRecovery(&another, {Branch(kId), Branch(single_database_id)}, 20'000), testing::SizeIs(2));
   for (std::uint64_t now_ms = 30'000; now_ms <= 50'000; now_ms += 10'000) RunRecovery(&another, {}, now_ms);
-  EXPECT_THAT(Read().missing, testing::ElementsAre("b"));
+  EXPECT_THAT(Read().missing_in, testing::ElementsAre("b"));
   EXPECT_THAT(another.reports().at("b").missing, testing::ElementsAre(kId));
   EXPECT_THAT(another.reports().at("a").missing, testing::IsEmpty());
   std::vector<StoredValue> open;
-  store.Read(OpenEntries(""), &open);
-  EXPECT_EQ(ParseOpen(open).size(), 1) << "the other one is carried out everywhere";
+  store.Read(OpenEntriesRange(""), &open);
+  EXPECT_EQ(ParseOpenKeys(open).size(), 1) << "the other one is carried out everywhere";
 }
 
 TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
@@ -311,8 +311,8 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   ASSERT_TRUE(Abort().result().ok());
   ASSERT_TRUE(Start(kId, {"a", "b"}, true).result().ok());
   ASSERT_TRUE(Commit("d1", true, 2).result().ok());
-  const BranchName name{who().service, kId, 2, "a"};
-  Recovery recovery(who().service, 0, {"a"}, {});
+  const BranchName name{identity().service, kId, 2, "a"};
+  Recovery recovery(identity().service, 0, {"a"}, {});
   RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
   const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
   ASSERT_EQ(ends.size(), 2);
@@ -323,18 +323,18 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
 TEST_F(RecoveryTest, UntilItsLimitATransactionIsItsPrograms) {
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Commit().result().ok());
-  Recovery recovery(who().service, 0, {"a"}, {});
+  Recovery recovery(identity().service, 0, {"a"}, {});
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 999), testing::IsEmpty());
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 999 + 5'000), testing::SizeIs(1));
 }
 
 TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
-  constexpr std::uint64_t kBegunMs = 100'000'000;
-  ASSERT_TRUE(::quorate::txn::Run(&store, Begin(who(), {kId, {"a"}, kBegunMs, kBegunMs + 2'000})).result().ok());
-  for (const std::uint64_t wall_ms : {std::uint64_t{0}, kBegunMs - 30'000, kBegunMs + 30'000, 2 * kBegunMs}) {
+  constexpr std::uint64_t kBeginMs = 100'000'000;
+  ASSERT_TRUE(::quorate::txn::Run(&store, BeginCall(identity(), {kId, {"a"}, kBeginMs, kBeginMs + 2'000})).result().ok());
+  for (const std::uint64_t wall_ms : {std::uint64_t{0}, kBeginMs - 30'000, kBeginMs + 30'000, 2 * kBeginMs}) {
     wall_ahead_ms = wall_ms;
     expired.clear();
-    Recovery recovery(who().service, 0, {"a"}, {});
+    Recovery recovery(identity().service, 0, {"a"}, {});
     RunRecovery(&recovery, {Branch(kId)}, 0);
     EXPECT_EQ(recovery.due_ms(), 2'000);
     RunRecovery(&recovery, {Branch(kId)}, 1'999);
@@ -347,12 +347,12 @@ TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
 TEST(LimitTimers, TimersOfFinishedTransactionsAreDroppedAndOthersKeepRunning) {
   LimitTimers timers;
   Entry slow;
-  slow.limit_ms = 3'600'000;
-  for (std::uint64_t now_ms = 0; now_ms <= slow.limit_ms; now_ms += 1'000) {
+  slow.deadline_ms = 3'600'000;
+  for (std::uint64_t now_ms = 0; now_ms <= slow.deadline_ms; now_ms += 1'000) {
     Entry brief;
     brief.id = std::to_string(now_ms);
     EXPECT_EQ(timers.RemainingMs(brief, now_ms), 0);
-    ASSERT_EQ(timers.RemainingMs(slow, now_ms), slow.limit_ms - now_ms);
+    ASSERT_EQ(timers.RemainingMs(slow, now_ms), slow.deadline_ms - now_ms);
     ASSERT_LE(timers.size(), 1'202);
   }
 }
@@ -362,108 +362,108 @@ TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
     ASSERT_TRUE(Start("1766327211000-" + std::to_string(i), {"a"}).result().ok());
   ASSERT_TRUE(Start(kId, {"a", "typo"}).result().ok());
   ASSERT_TRUE(Commit().result().ok());
-  Recovery recovery(who().service, 0, {"a"}, {.page = kPage});
+  Recovery recovery(identity().service, 0, {"a"}, {.page_size = kPage});
   std::uint64_t now_ms = 0;
   for (; now_ms < 15'000; now_ms += 5'000) RunRecovery(&recovery, {}, now_ms);
   for (; now_ms < 60'000; now_ms += 5'000) {
     ASSERT_THAT(recovery.reports().at("typo").problem, testing::HasSubstr(kId));
     RunRecovery(&recovery, {}, now_ms);
   }
-  store.Run(Forget(Read()));
+  store.Run(ForgetEntry(Read()));
   for (; now_ms < 90'000; now_ms += 5'000) RunRecovery(&recovery, {}, now_ms);
   EXPECT_THAT(recovery.reports(), testing::ElementsAre(testing::Key("a")));
 }
 
 TEST_F(RecoveryTest, OperatorsOutcomeForAnUnknownTransactionIsKeptUntilEveryDatabaseAnswers) {
-  ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = kId, .why = "ann: x", .by_person = true})).adopted());
-  Recovery recovery(who().service, 0, {"a"}, {});
+  ASSERT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {.id = kId, .reason = "ann: x", .by_operator = true})).adopted());
+  Recovery recovery(identity().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
+  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
   EXPECT_EQ(Read().outcome, Outcome::kCommit);
-  away = false;
+  databases_down = false;
   for (int round = 0; round < 3; ++round) RunRecovery(&recovery, {}, now_ms += 5'000);
-  EXPECT_THAT(Behind(""), testing::IsEmpty());
+  EXPECT_THAT(EntriesAfter(""), testing::IsEmpty());
 }
 
 TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
   constexpr std::size_t kDecisionsPerPoll = 5 * kPage;
-  Recovery recovery(who().service, 0, {"a"}, {.interval_ms = 1'000, .retention_ms = 4'000, .page = kPage});
+  Recovery recovery(identity().service, 0, {"a"}, {.interval_ms = 1'000, .retention_ms = 4'000, .page_size = kPage});
   for (std::uint64_t poll = 0; poll < 20; ++poll) {
-    const std::uint64_t now_ms = *MadeAtMs(kId) + poll * 1'000;
+    const std::uint64_t now_ms = *IdTimeMs(kId) + poll * 1'000;
     for (std::size_t i = 0; i < kDecisionsPerPoll; ++i) {
       const std::string id = std::to_string(now_ms) + "-" + std::to_string(i);
       ASSERT_TRUE(Start(id, {"a"}).result().ok());
-      ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = id, .now_ms = now_ms})).result().ok());
+      ASSERT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {.id = id, .now_ms = now_ms})).result().ok());
     }
     RunRecovery(&recovery, {}, now_ms);
   }
-  EXPECT_GE(Behind("").size(), 4 * kDecisionsPerPoll);
-  EXPECT_LE(Behind("").size(), 6 * kDecisionsPerPoll);
+  EXPECT_GE(EntriesAfter("").size(), 4 * kDecisionsPerPoll);
+  EXPECT_LE(EntriesAfter("").size(), 6 * kDecisionsPerPoll);
 }
 
 TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
   ASSERT_TRUE(Start(kId, {"a"}).result().ok());
   ASSERT_TRUE(Commit().result().ok());
-  Recovery recovery(who().service, 0, {"a"}, {});
+  Recovery recovery(identity().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
-  away = false;
+  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
+  databases_down = false;
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&EndBranchRequest::commit, true)));
 }
 
 TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
-  Recovery recovery(who().service, 0, {"a", "b"}, {});
-  std::uint64_t of_a = 0;
-  for (const RecoveryRequest& request : recovery.Next(0)) {
-    const auto* list = std::get_if<ListPreparedRequest>(&request.what);
-    if (list == nullptr) recovery.On(request.ticket, std::vector<Entry>(), 0, 0);
-    if (list != nullptr && list->database == "a") of_a = request.ticket;
-    if (list != nullptr && list->database == "b") recovery.On(request.ticket, std::vector<Prepared>(), 0, 0);
+  Recovery recovery(identity().service, 0, {"a", "b"}, {});
+  std::uint64_t request_id_of_a = 0;
+  for (const RecoveryRequest& request : recovery.TakeRequests(0)) {
+    const auto* list = std::get_if<ListPreparedRequest>(&request.body);
+    if (list == nullptr) recovery.OnResponse(request.id, std::vector<Entry>(), 0, 0);
+    if (list != nullptr && list->database == "a") request_id_of_a = request.id;
+    if (list != nullptr && list->database == "b") recovery.OnResponse(request.id, std::vector<PreparedBranch>(), 0, 0);
   }
   int polls_of_b = 0;
-  for (const RecoveryRequest& request : recovery.Next(60'000)) {
-    const auto* list = std::get_if<ListPreparedRequest>(&request.what);
+  for (const RecoveryRequest& request : recovery.TakeRequests(60'000)) {
+    const auto* list = std::get_if<ListPreparedRequest>(&request.body);
     polls_of_b += list != nullptr && list->database == "b";
   }
   EXPECT_EQ(polls_of_b, 1);
-  recovery.On(of_a, Status::Unavailable("connection refused"), 60'000, 60'000);
+  recovery.OnResponse(request_id_of_a, Status::Unavailable("connection refused"), 60'000, 60'000);
   EXPECT_EQ(recovery.reports().at("a").problem, "connection refused");
 }
 
 // ---- Names
 
 TEST(Report, IsReadAsItIsWritten) {
-  const auto branch = [](const std::string& id) { return Prepared{"x", "", BranchName{"s", id, 1, "orders"}}; };
+  const auto branch = [](const std::string& id) { return PreparedBranch{"x", "", BranchName{"s", id, 1, "orders"}}; };
   std::map<std::string, DatabaseReport> reports;
   reports["orders"].in_doubt = {branch("1766327211123-b"), branch("1766327211100-a")};
-  reports["orders"].strays = {branch("1766327211200-c")};
+  reports["orders"].unknown_branches = {branch("1766327211200-c")};
   reports["orders"].refusal = "permission denied\nto set role";
   reports["stock"].problem = "no answer";
   reports["stock"].missing = {"1766327211200-c"};
-  const Report report = MakeReport("n1", reports);
+  const RecoveryReport report = MakeReport("n1", reports);
   EXPECT_EQ(report.oldest_ms(), 1766327211100u);
-  EXPECT_EQ(report.databases.at(0), (DatabaseLine{"orders", 3, 1766327211100u, 1, "permission denied to set role"}));
-  EXPECT_EQ(report.databases.at(1), (DatabaseLine{"stock", 0, 0, 0, "no answer", 1}));
+  EXPECT_EQ(report.databases.at(0), (DatabaseSummary{"orders", 3, 1766327211100u, 1, "permission denied to set role"}));
+  EXPECT_EQ(report.databases.at(1), (DatabaseSummary{"stock", 0, 0, 0, "no answer", 1}));
   EXPECT_EQ(ParseReport(EncodeReport(report)), report);
   EXPECT_EQ(ParseReport("\n=\ndatabase=\ndatabase=a b why="), ParseReport("database=a"));
-  EXPECT_EQ(ParseReport(""), Report());
+  EXPECT_EQ(ParseReport(""), RecoveryReport());
 }
 
 TEST(Names, AreReadAsTheyAreWritten) {
   const BranchName branch{"0123456789abcdef", kId, 12, "orders.eu"};
-  EXPECT_EQ(ParseXaName(kXaFormat, GlobalPart(branch), branch.database), branch);
+  EXPECT_EQ(ParseXaName(kXaFormat, XaGlobalId(branch), branch.database), branch);
   EXPECT_EQ(ParsePostgresName(PostgresName(branch)), branch);
-  EXPECT_LE(GlobalPart({"0123456789abcdef", std::string(kTransactionIdMax, '1'), kAttemptsMax, ""}).size(), 64);
+  EXPECT_LE(XaGlobalId({"0123456789abcdef", std::string(kTransactionIdMax, '1'), kAttemptsMax, ""}).size(), 64);
   EXPECT_LT(PostgresName({"0123456789abcdef", std::string(kTransactionIdMax, '1'), kAttemptsMax,
                           std::string(kDatabaseNameMax, 'd')})
                 .size(),
             200);
-  EXPECT_EQ(MadeAtMs(MakeTransactionId(1'766'327'211'123, ~0ull)), 1'766'327'211'123);
-  EXPECT_EQ(MadeAtMs(MakeTransactionId(5, 0)), 5);
+  EXPECT_EQ(IdTimeMs(MakeTransactionId(1'766'327'211'123, ~0ull)), 1'766'327'211'123);
+  EXPECT_EQ(IdTimeMs(MakeTransactionId(5, 0)), 5);
 }
 
 TEST(Names, OfOthersAreNotTakenForOurs) {
-  const std::string global = GlobalPart({"0123456789abcdef", kId, 1, "a"});
+  const std::string global = XaGlobalId({"0123456789abcdef", kId, 1, "a"});
   EXPECT_FALSE(ParseXaName(1, global, "a"));
   EXPECT_FALSE(ParseXaName(kXaFormat, global + "1234", "a"));
   EXPECT_FALSE(ParseXaName(kXaFormat, "0123456789abcdef:" + kId + ":01", "a"));
@@ -472,7 +472,7 @@ TEST(Names, OfOthersAreNotTakenForOurs) {
     EXPECT_FALSE(ParsePostgresName(name)) << name;
   }
   for (const char* id : {"", "1766327211123", "1766327211123-", "176632721112x-a", "1766327211123-a b", "-1"}) {
-    EXPECT_FALSE(MadeAtMs(id)) << id;
+    EXPECT_FALSE(IdTimeMs(id)) << id;
   }
 }
 

@@ -11,18 +11,18 @@ constexpr std::uint64_t kUnusedTimerMs = 600'000;
 }  // namespace
 
 std::uint64_t LimitTimers::RemainingMs(const Entry& entry, std::uint64_t now_ms) {
-  Timer& timer = timers_.try_emplace({entry.id, entry.created}, Timer{now_ms}).first->second;
-  timer.used_ms = now_ms;
-  const std::uint64_t elapsed_ms = now_ms - timer.started_ms;
+  Timer& timer = timers_.try_emplace({entry.id, entry.create_revision}, Timer{now_ms}).first->second;
+  timer.last_used_ms = now_ms;
+  const std::uint64_t elapsed_ms = now_ms - timer.start_ms;
   DropUnused(now_ms);
-  const std::uint64_t limit_ms = entry.limit_ms - std::min(entry.limit_ms, entry.begun_ms);
+  const std::uint64_t limit_ms = entry.deadline_ms - std::min(entry.deadline_ms, entry.begin_ms);
   return limit_ms - std::min(limit_ms, elapsed_ms);
 }
 
 void LimitTimers::DropUnused(std::uint64_t now_ms) {
   if (now_ms < next_sweep_ms_) return;
   next_sweep_ms_ = now_ms + kUnusedTimerMs;
-  std::erase_if(timers_, [now_ms](const auto& timer) { return timer.second.used_ms + kUnusedTimerMs < now_ms; });
+  std::erase_if(timers_, [now_ms](const auto& timer) { return timer.second.last_used_ms + kUnusedTimerMs < now_ms; });
 }
 
 }  // namespace quorate::txn

@@ -28,8 +28,8 @@ class LimitTimers {
 
  private:
   struct Timer {
-    std::uint64_t started_ms = 0;
-    std::uint64_t used_ms = 0;
+    std::uint64_t start_ms = 0;
+    std::uint64_t last_used_ms = 0;
   };
   void DropUnused(std::uint64_t now_ms);
 

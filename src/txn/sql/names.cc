@@ -11,12 +11,12 @@ namespace {
 constexpr std::size_t kTimeDigits = 13;  // until the year 2286
 constexpr std::size_t kServiceDigits = 16;
 
-bool IsWord(char c) {
+bool IsIdCharacter(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '_';
 }
 
 template <class Number>
-std::optional<Number> ParseWhole(std::string_view text) {
+std::optional<Number> ParseInteger(std::string_view text) {
   Number number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
@@ -34,36 +34,36 @@ std::string MakeTransactionId(std::uint64_t wall_ms, std::uint64_t random) {
   return time + "-" + tail;
 }
 
-std::optional<std::uint64_t> MadeAtMs(std::string_view id) {
+std::optional<std::uint64_t> IdTimeMs(std::string_view id) {
   if (id.size() < kTimeDigits + 2 || id.size() > kTransactionIdMax || id[kTimeDigits] != '-') return std::nullopt;
-  if (!std::all_of(id.begin(), id.end(), IsWord) ||
+  if (!std::all_of(id.begin(), id.end(), IsIdCharacter) ||
       !std::all_of(id.begin(), id.begin() + kTimeDigits, [](char c) { return c >= '0' && c <= '9'; })) {
     return std::nullopt;
   }
-  return ParseWhole<std::uint64_t>(id.substr(0, kTimeDigits));
+  return ParseInteger<std::uint64_t>(id.substr(0, kTimeDigits));
 }
 
 bool IsDatabaseName(std::string_view name) {
   return !name.empty() && name.size() <= kDatabaseNameMax &&
-         std::all_of(name.begin(), name.end(), [](char c) { return IsWord(c) || c == '.'; });
+         std::all_of(name.begin(), name.end(), [](char c) { return IsIdCharacter(c) || c == '.'; });
 }
 
-std::string DigestOf(std::string_view decided) {
+std::string DigestOf(std::string_view content) {
   std::uint64_t hash = 14695981039346656037u;  // FNV-1a
-  for (const char byte : decided) hash = (hash ^ static_cast<unsigned char>(byte)) * 1099511628211u;
+  for (const char byte : content) hash = (hash ^ static_cast<unsigned char>(byte)) * 1099511628211u;
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text(16, '0');
   for (std::size_t i = text.size(); i-- > 0; hash >>= 4) text[i] = kDigits[hash & 15];
   return text;
 }
 
-std::string GlobalPart(const BranchName& branch) {
+std::string XaGlobalId(const BranchName& branch) {
   return branch.service + ":" + branch.transaction + ":" + std::to_string(branch.attempt);
 }
 
 std::string PostgresName(const BranchName& branch) {
   std::string name = std::to_string(kXaFormat) + "_";
-  AppendBase64(GlobalPart(branch), &name);
+  AppendBase64(XaGlobalId(branch), &name);
   name += '_';
   AppendBase64(branch.database, &name);
   return name;
@@ -74,11 +74,11 @@ std::optional<BranchName> ParseXaName(std::int64_t format, std::string_view glob
   const std::size_t last = global.rfind(':');
   if (last <= kServiceDigits || !IsDatabaseName(qualifier)) return std::nullopt;
   const std::string_view id = global.substr(kServiceDigits + 1, last - kServiceDigits - 1);
-  const auto attempt = ParseWhole<std::uint32_t>(global.substr(last + 1));
-  if (!MadeAtMs(id) || !attempt || *attempt < 1 || *attempt > kAttemptsMax) return std::nullopt;
+  const auto attempt = ParseInteger<std::uint32_t>(global.substr(last + 1));
+  if (!IdTimeMs(id) || !attempt || *attempt < 1 || *attempt > kAttemptsMax) return std::nullopt;
   BranchName branch{std::string(global.substr(0, kServiceDigits)), std::string(id), *attempt, std::string(qualifier)};
   // One spelling alone is ours: "01" would be ended under a name that the database does not have.
-  if (GlobalPart(branch) != global) return std::nullopt;
+  if (XaGlobalId(branch) != global) return std::nullopt;
   return branch;
 }
 
@@ -86,7 +86,7 @@ std::optional<BranchName> ParsePostgresName(std::string_view name) {
   const std::size_t first = name.find('_');
   const std::size_t second = first == std::string_view::npos ? first : name.find('_', first + 1);
   if (second == std::string_view::npos) return std::nullopt;
-  const auto format = ParseWhole<std::int64_t>(name.substr(0, first));
+  const auto format = ParseInteger<std::int64_t>(name.substr(0, first));
   std::string global;
   std::string qualifier;
   std::string error;

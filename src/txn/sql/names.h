@@ -22,7 +22,7 @@ inline constexpr std::uint32_t kAttemptsMax = 99;
 // Milliseconds since 1970, a dash, then 1 to 22 letters, digits, '-' or '_'.
 std::string MakeTransactionId(std::uint64_t wall_ms, std::uint64_t random);
 // When it was made; nothing: it is no id.
-std::optional<std::uint64_t> MadeAtMs(std::string_view id);
+std::optional<std::uint64_t> IdTimeMs(std::string_view id);
 // Letters, digits, '-', '_' and '.'.
 bool IsDatabaseName(std::string_view name);
 
@@ -35,9 +35,9 @@ struct BranchName {
 };
 
 // 16 hexadecimal digits that tell what is to be decided from anything else. No secret hangs on it.
-std::string DigestOf(std::string_view decided);
+std::string DigestOf(std::string_view content);
 
-std::string GlobalPart(const BranchName& branch);    // XA's gtrid; the qualifier, bqual, is the database
+std::string XaGlobalId(const BranchName& branch);    // XA's gtrid; the qualifier, bqual, is the database
 std::string PostgresName(const BranchName& branch);  // what PREPARE TRANSACTION takes
 std::optional<BranchName> ParseXaName(std::int64_t format, std::string_view global, std::string_view qualifier);
 std::optional<BranchName> ParsePostgresName(std::string_view name);

@@ -19,28 +19,28 @@ std::string OneLine(std::string text) {
 
 }  // namespace
 
-std::uint64_t Report::oldest_ms() const {
+std::uint64_t RecoveryReport::oldest_ms() const {
   std::uint64_t oldest = 0;
-  for (const DatabaseLine& database : databases) {
+  for (const DatabaseSummary& database : databases) {
     if (database.oldest_ms != 0 && (oldest == 0 || database.oldest_ms < oldest)) oldest = database.oldest_ms;
   }
   return oldest;
 }
 
-Report MakeReport(std::string by, const std::map<std::string, DatabaseReport>& reports) {
-  Report report{OneLine(std::move(by)), {}};
-  for (const auto& [name, of] : reports) {
-    DatabaseLine line{name,
+RecoveryReport MakeReport(std::string reporter, const std::map<std::string, DatabaseReport>& reports) {
+  RecoveryReport report{OneLine(std::move(reporter)), {}};
+  for (const auto& [name, database] : reports) {
+    DatabaseSummary line{name,
                       0,
                       0,
-                      of.strays.size() + of.awaiting_operator.size(),
-                      OneLine(of.problem.empty() ? of.refusal : of.problem),
-                      of.missing.size()};
-    for (const auto* branches : {&of.in_doubt, &of.strays, &of.awaiting_operator}) {
+                      database.unknown_branches.size() + database.awaiting_operator.size(),
+                      OneLine(database.problem.empty() ? database.refusal : database.problem),
+                      database.missing.size()};
+    for (const auto* branches : {&database.in_doubt, &database.unknown_branches, &database.awaiting_operator}) {
       line.prepared += branches->size();
-      for (const Prepared& branch : *branches) {
-        const std::uint64_t made = branch.name ? MadeAtMs(branch.name->transaction).value_or(0) : 0;
-        if (made != 0 && (line.oldest_ms == 0 || made < line.oldest_ms)) line.oldest_ms = made;
+      for (const PreparedBranch& branch : *branches) {
+        const std::uint64_t id_time_ms = branch.name ? IdTimeMs(branch.name->transaction).value_or(0) : 0;
+        if (id_time_ms != 0 && (line.oldest_ms == 0 || id_time_ms < line.oldest_ms)) line.oldest_ms = id_time_ms;
       }
     }
     report.databases.push_back(std::move(line));
@@ -48,28 +48,28 @@ Report MakeReport(std::string by, const std::map<std::string, DatabaseReport>& r
   return report;
 }
 
-std::string EncodeReport(const Report& report) {
-  std::string text = "by=" + report.by + "\n";
-  for (const DatabaseLine& line : report.databases) {
+std::string EncodeReport(const RecoveryReport& report) {
+  std::string text = "by=" + report.reporter + "\n";
+  for (const DatabaseSummary& line : report.databases) {
     text += "database=" + line.name + " prepared=" + std::to_string(line.prepared) +
-            " oldest=" + std::to_string(line.oldest_ms) + " for-people=" + std::to_string(line.for_people) +
+            " oldest=" + std::to_string(line.oldest_ms) + " for-people=" + std::to_string(line.needs_operator) +
             (line.missing == 0 ? "" : " missing=" + std::to_string(line.missing)) +
             (line.problem.empty() ? "" : " why=" + line.problem) + "\n";
   }
   return text;
 }
 
-Report ParseReport(std::string_view text) {
-  Report report;
+RecoveryReport ParseReport(std::string_view text) {
+  RecoveryReport report;
   while (!text.empty()) {
     const std::string_view line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), line.size() + 1));
-    if (line.starts_with("by=")) report.by = line.substr(3);
-    const std::string_view name = Field(line, "database");
+    if (line.starts_with("by=")) report.reporter = line.substr(3);
+    const std::string_view name = ParseField(line, "database");
     if (!IsDatabaseName(name)) continue;
-    report.databases.push_back({std::string(name), Number(Field(line, "prepared")), Number(Field(line, "oldest")),
-                                Number(Field(line, "for-people")), std::string(Field(line, "why")),
-                                Number(Field(line, "missing"))});
+    report.databases.push_back({std::string(name), ParseNumber(ParseField(line, "prepared")), ParseNumber(ParseField(line, "oldest")),
+                                ParseNumber(ParseField(line, "for-people")), std::string(ParseField(line, "why")),
+                                ParseNumber(ParseField(line, "missing"))});
   }
   return report;
 }

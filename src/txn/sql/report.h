@@ -17,24 +17,24 @@ namespace quorate::txn {
 
 inline constexpr std::string_view kReportKey = "quorate/dtx/recovering";
 
-struct DatabaseLine {
+struct DatabaseSummary {
   std::string name;
   std::uint64_t prepared = 0;    // branches of ours that have not ended
   std::uint64_t oldest_ms = 0;   // when the oldest of their transactions was made; 0: there is none
-  std::uint64_t for_people = 0;  // of those: what recovery does not end by itself, since something was restored
+  std::uint64_t needs_operator = 0;  // of those: what recovery does not end by itself, since something was restored
   std::string problem;           // why the database, or a branch, does not do as it should
   std::uint64_t missing = 0;     // transactions that a person has decided, and of which it held nothing
-  friend bool operator==(const DatabaseLine&, const DatabaseLine&) = default;
+  friend bool operator==(const DatabaseSummary&, const DatabaseSummary&) = default;
 };
-struct Report {
-  std::string by;  // who recovers
-  std::vector<DatabaseLine> databases;
+struct RecoveryReport {
+  std::string reporter;  // who recovers
+  std::vector<DatabaseSummary> databases;
   std::uint64_t oldest_ms() const;  // of all; 0: none
-  friend bool operator==(const Report&, const Report&) = default;
+  friend bool operator==(const RecoveryReport&, const RecoveryReport&) = default;
 };
 
-Report MakeReport(std::string by, const std::map<std::string, DatabaseReport>& reports);
-std::string EncodeReport(const Report& report);
-Report ParseReport(std::string_view text);
+RecoveryReport MakeReport(std::string reporter, const std::map<std::string, DatabaseReport>& reports);
+std::string EncodeReport(const RecoveryReport& report);
+RecoveryReport ParseReport(std::string_view text);
 
 }  // namespace quorate::txn

@@ -10,34 +10,34 @@ namespace quorate::txn {
 
 // Make: Add(Guard | Write | KeyRange, Request*), of which a KeyRange is read where a condition does not hold;
 // AddProgram(Request*); Nest(Request*), which gives a transaction that runs there, too.
-template <class Make, class Request>
-void FillRequest(const StoreTransaction& transaction, const Make& make, Request* to) {
-  for (const Guard& guard : transaction.guards) make.Add(guard, to);
-  for (const Write& write : transaction.writes) make.Add(write, to);
-  if (transaction.with_program) {
-    make.AddProgram(to);
+template <class Builder, class Request>
+void FillRequest(const StoreTransaction& transaction, const Builder& builder, Request* request) {
+  for (const Condition& condition : transaction.conditions) builder.Add(condition, request);
+  for (const Write& write : transaction.writes) builder.Add(write, request);
+  if (transaction.with_client_txn) {
+    builder.AddProgram(request);
     // Either a guard does not hold or a compare of the program's. Only the store can tell which, in the same breath.
-    to = make.Nest(to);
-    for (const Guard& guard : transaction.guards) make.Add(guard, to);
-    for (const Write& write : transaction.otherwise) make.Add(write, to);
+    request = builder.Nest(request);
+    for (const Condition& condition : transaction.conditions) builder.Add(condition, request);
+    for (const Write& write : transaction.abort_writes) builder.Add(write, request);
   }
-  for (const KeyRange& range : transaction.reads) make.Add(range, to);
+  for (const KeyRange& range : transaction.reads) builder.Add(range, request);
 }
 
 // Read: Succeeded(answer), Nested(answer), AddFound(answer, StoreAnswer*). Cluster and revision are left to the caller.
-template <class Read, class Response>
-StoreResponse ParseResponse(const StoreTransaction& transaction, const Read& read, const Response& response) {
+template <class Parser, class Response>
+StoreResponse ParseResponse(const StoreTransaction& transaction, const Parser& parser, const Response& response) {
   StoreResponse result;
-  result.ran = StoreResponse::Ran::kWrites;
-  if (read.Succeeded(response)) return result;
+  result.executed = StoreResponse::Executed::kWrites;
+  if (parser.Succeeded(response)) return result;
   const Response* inner = &response;
-  if (transaction.with_program) {
-    inner = &read.Nested(response);
-    result.ran = StoreResponse::Ran::kOtherwise;
-    if (read.Succeeded(*inner)) return result;
+  if (transaction.with_client_txn) {
+    inner = &parser.Nested(response);
+    result.executed = StoreResponse::Executed::kAbortWrites;
+    if (parser.Succeeded(*inner)) return result;
   }
-  result.ran = StoreResponse::Ran::kReads;
-  read.AddFound(*inner, &result);
+  result.executed = StoreResponse::Executed::kReads;
+  parser.AddFound(*inner, &result);
   return result;
 }
 

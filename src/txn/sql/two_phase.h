@@ -33,9 +33,9 @@ enum class Step : std::uint8_t {
   kRollBack,  // a database: whatever there is
 };
 enum class StepResult : std::uint8_t {
-  kYes,
-  kNo,        // of kDecide and kAbort: the ledger refuses, whoever asks
-  kOnlyRead,  // of kPrepare: there is nothing to end
+  kOk,
+  kRefused,        // of kDecide and kAbort: the ledger refuses, whoever asks
+  kReadOnly,  // of kPrepare: there is nothing to end
   kUnknown,   // no answer: it may have happened
 };
 struct StepRequest {
@@ -44,13 +44,13 @@ struct StepRequest {
   friend bool operator==(const StepRequest&, const StepRequest&) = default;
 };
 
-class TwoPhase {
+class TwoPhaseCommit {
  public:
   // `named`: the branches have their names without the ledger's answer, so that databases work while it is on its way.
-  explicit TwoPhase(const std::vector<std::string>& databases, bool named = false);
+  explicit TwoPhaseCommit(const std::vector<std::string>& databases, bool names_known = false);
 
-  std::vector<StepRequest> Next();  // what to do now; each is answered once
-  void On(const StepRequest& request, StepResult result);
+  std::vector<StepRequest> TakeRequests();  // what to do now; each is answered once
+  void OnResult(const StepRequest& request, StepResult result);
   // Of kDecide and kAbort: what the ledger holds.
   void OnOutcome(const StepRequest& request, Outcome outcome);
   // Nobody is to wait any longer: what is not decided is to be aborted, and a lost answer stays unknown.
@@ -58,24 +58,24 @@ class TwoPhase {
 
   // kOpen: not told yet, or (when over) nobody knows: the ledger will.
   Outcome outcome() const { return outcome_; }
-  bool over() const { return waiting_ == 0 && orders_.empty(); }
+  bool done() const { return in_flight_ == 0 && requests_.empty(); }
   std::string Describe() const;  // equal where the future is: for models
 
  private:
-  enum class Branch : std::uint8_t { kNew, kWorking, kWorked, kPreparing, kPrepared, kGone };
-  void Put(Step step, const std::string& database = {});
-  void Work();
-  void OnBegun(bool begun);
+  enum class BranchState : std::uint8_t { kNew, kWorking, kWorked, kPreparing, kPrepared, kFinished };
+  void Enqueue(Step step, const std::string& database = {});
+  void StartWork();
+  void OnBeginResult(bool ok);
   void OnNoOutcome(Step step, StepResult result);
   void Fail();
-  void GoOn();
-  void EndAll(bool commit);
+  void Advance();
+  void EndPreparedBranches(bool commit);
 
-  std::map<std::string, Branch> branches_;
-  std::vector<StepRequest> orders_;
-  std::size_t waiting_ = 0;
+  std::map<std::string, BranchState> branches_;
+  std::vector<StepRequest> requests_;
+  std::size_t in_flight_ = 0;
   Outcome outcome_ = Outcome::kOpen;
-  bool begun_ = false;
+  bool has_begun_ = false;
   bool failed_ = false;    // it is not to commit
   bool deciding_ = false;  // the ledger was asked to commit: only it knows now
   bool aborting_ = false;

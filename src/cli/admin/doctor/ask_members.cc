@@ -11,39 +11,39 @@ namespace quorate::cli::doctor {
 namespace {
 
 constexpr std::size_t kAddressesMax = 64;
-constexpr std::size_t kQuotedMax = 200;  // of an answer that is no vitals
+constexpr std::size_t kExcerptBytesMax = 200;  // of an answer that is no vitals
 
-Reply FetchHealthReports(const std::string& url, bool named, ConnectionArguments how) {
-  using Kind = Reply::Kind;
-  how.endpoints = url;
-  how.space.clear();
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(how);
-  if (!endpoints.ok()) return {url, named, Kind::kSilence, endpoints.status().message()};
-  const Result<std::string> response = HttpGet(endpoints->front(), "/vitals", how.timeout_seconds);
+ProbeResult FetchHealthReports(const std::string& url, bool user_specified, ConnectionArguments connection) {
+  using Kind = ProbeResult::Kind;
+  connection.endpoints = url;
+  connection.space.clear();
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(connection);
+  if (!endpoints.ok()) return {url, user_specified, Kind::kNoResponse, endpoints.status().message()};
+  const Result<std::string> response = HttpGet(endpoints->front(), "/vitals", connection.timeout_seconds);
   if (!response.ok()) {
     const bool tls = response.status().code() == StatusCode::kUnauthenticated;
-    return {url, named, tls ? Kind::kTls : Kind::kSilence, response.status().message()};
+    return {url, user_specified, tls ? Kind::kTlsError : Kind::kNoResponse, response.status().message()};
   }
   const std::string_view body = HttpBody(*response);
-  if (auto reports = health::DecodeHealthReports(body)) return {url, named, Kind::kHealthReport, "", *std::move(reports)};
-  const std::string words(body.substr(0, kQuotedMax));
-  if (response->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
-  if (response->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
-  if (words.find("HTTPS") != std::string::npos || words.find("TLS") != std::string::npos)
-    return {url, named, Kind::kTls, words};
-  return {url, named, Kind::kStranger, response->substr(0, std::min(response->find('\r'), kQuotedMax))};
+  if (auto reports = health::DecodeHealthReports(body)) return {url, user_specified, Kind::kHealthReport, "", *std::move(reports)};
+  const std::string excerpt(body.substr(0, kExcerptBytesMax));
+  if (response->starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
+  if (response->starts_with("HTTP/1.1 421")) return {url, user_specified, Kind::kUnknownServer, excerpt};  // --host-whitelist
+  if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
+    return {url, user_specified, Kind::kTlsError, excerpt};
+  return {url, user_specified, Kind::kUnknownServer, response->substr(0, std::min(response->find('\r'), kExcerptBytesMax))};
 }
 
 // The client addresses of the members that have not answered for themselves.
-std::set<std::string> UrlsOfUnprobedMembers(const std::vector<Reply>& replies) {
+std::set<std::string> UrlsOfUnprobedMembers(const std::vector<ProbeResult>& probes) {
   std::set<ReplicaId> answered;
-  for (const Reply& reply : replies) {
-    if (!reply.reports.empty()) answered.insert(reply.reports.front().id);
+  for (const ProbeResult& probe : probes) {
+    if (!probe.reports.empty()) answered.insert(probe.reports.front().id);
   }
   std::set<std::string> urls;
-  for (const Reply& reply : replies) {
-    for (const health::HealthReport& member : reply.reports) {
-      for (const health::MemberStatus& member : member.members) {
+  for (const ProbeResult& probe : probes) {
+    for (const health::HealthReport& report : probe.reports) {
+      for (const health::MemberStatus& member : report.members) {
         if (!answered.contains(member.id) && member.client_url.starts_with("http")) urls.insert(member.client_url);
       }
     }
@@ -53,55 +53,55 @@ std::set<std::string> UrlsOfUnprobedMembers(const std::vector<Reply>& replies) {
 
 }  // namespace
 
-std::vector<Reply> ProbeMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
-                              const ConnectionArguments& how) {
+std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls, const std::vector<std::string>& local_urls,
+                              const ConnectionArguments& connection) {
   std::set<std::string> probed_urls;
-  std::vector<std::future<Reply>> open;
-  std::vector<Reply> replies;
-  const auto start_probe = [&](const std::string& url, bool by_user) {
+  std::vector<std::future<ProbeResult>> in_flight;
+  std::vector<ProbeResult> probes;
+  const auto start_probe = [&](const std::string& url, bool user_specified) {
     if (probed_urls.size() == kAddressesMax || !probed_urls.insert(url).second) return;
-    open.push_back(std::async(std::launch::async, FetchHealthReports, url, by_user, how));
+    in_flight.push_back(std::async(std::launch::async, FetchHealthReports, url, user_specified, connection));
   };
   const auto collect = [&] {
-    for (std::future<Reply>& reply : std::exchange(open, {})) replies.push_back(reply.get());
+    for (std::future<ProbeResult>& probe : std::exchange(in_flight, {})) probes.push_back(probe.get());
   };
-  for (const std::string& url : named) start_probe(url, true);
-  for (const std::string& url : own) start_probe(url, false);
+  for (const std::string& url : user_urls) start_probe(url, true);
+  for (const std::string& url : local_urls) start_probe(url, false);
   collect();
-  for (const std::string& url : UrlsOfUnprobedMembers(replies)) start_probe(url, false);
+  for (const std::string& url : UrlsOfUnprobedMembers(probes)) start_probe(url, false);
   collect();
-  return replies;
+  return probes;
 }
 
-void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies) {
-  const Result<std::vector<client::Endpoint>> standard = Endpoints(how);
-  if (!standard.ok()) return;
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection, std::vector<ProbeResult>* probes) {
+  const Result<std::vector<client::Endpoint>> default_endpoints = Endpoints(connection);
+  if (!default_endpoints.ok()) return;
   std::vector<std::string> urls;
   for (const health::MemberStatus& member : local.report.members) {
     const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
-    client::Endpoint usual = standard->front();  // on this machine; a lone server has no peer address
-    if (peer.ok()) usual.port = peer->front().port - 1;
-    if (member.id == local.report.id) urls.push_back(usual.Url());
-    if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, usual.port, usual.tls}.Url());
+    client::Endpoint default_endpoint = default_endpoints->front();  // on this machine; a lone server has no peer address
+    if (peer.ok()) default_endpoint.port = peer->front().port - 1;
+    if (member.id == local.report.id) urls.push_back(default_endpoint.Url());
+    if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, default_endpoint.port, default_endpoint.tls}.Url());
   }
-  for (Reply& reply : ProbeMembers({}, urls, how)) {
-    const bool ours = reply.reports.empty() ? reply.kind != Reply::Kind::kStranger
-                                           : reply.reports.front().cluster == local.report.cluster;
+  for (ProbeResult& probe : ProbeMembers({}, urls, connection)) {
+    const bool same_cluster = probe.reports.empty() ? probe.kind != ProbeResult::Kind::kUnknownServer
+                                           : probe.reports.front().cluster == local.report.cluster;
     const bool known =
-        std::any_of(replies->begin(), replies->end(), [&](const Reply& one) { return one.url == reply.url; });
-    if (ours && !known) replies->push_back(std::move(reply));
+        std::any_of(probes->begin(), probes->end(), [&](const ProbeResult& existing) { return existing.url == probe.url; });
+    if (same_cluster && !known) probes->push_back(std::move(probe));
   }
 }
 
-void KnockAtPeers(double seconds, LocalMember* local) {
-  std::vector<std::future<void>> knocks;  // waited for when they go
+void ProbePeerPorts(double timeout_seconds, LocalMember* local) {
+  std::vector<std::future<void>> probes;  // waited for when they go
   for (health::MemberStatus& member : local->report.members) {
     if (member.id == local->report.id) continue;
-    knocks.push_back(std::async(std::launch::async, [&member, seconds] {
+    probes.push_back(std::async(std::launch::async, [&member, timeout_seconds] {
       const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
-      const Status listens = peer.ok() ? Knock(peer->front(), seconds) : peer.status();
-      member.reached = listens.ok();
-      member.problem = listens.message();
+      const Status status = peer.ok() ? Knock(peer->front(), timeout_seconds) : peer.status();
+      member.reachable = status.ok();
+      member.problem = status.message();
     }));
   }
 }

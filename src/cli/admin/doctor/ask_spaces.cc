@@ -8,8 +8,8 @@
 namespace quorate::cli::doctor {
 namespace {
 
-Result<v1::ListSpacesResponse> SpacesAt(const ConnectionArguments& how) {
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(how);
+Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connection) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
   if (!client.ok()) return client.status();
   v1::ListSpacesRequest request;
   request.set_serializable(true);
@@ -20,20 +20,20 @@ Result<v1::ListSpacesResponse> SpacesAt(const ConnectionArguments& how) {
 
 }  // namespace
 
-Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments how) {
-  const std::string only = std::exchange(how.space, {});
+Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection) {
+  const std::string selected_space = std::exchange(connection.space, {});
   // Who hears the most knows the most.
-  const Reply* best = nullptr;
-  for (const Reply& reply : facts.replies) {
-    if (reply.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &reply;
+  const ProbeResult* best = nullptr;
+  for (const ProbeResult& probe : facts.probes) {
+    if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
   }
-  if (best == nullptr || only == coord::kDefaultSpace || (best->reports.front().spaces == 0 && only.empty()))
+  if (best == nullptr || selected_space == coord::kDefaultSpace || (best->reports.front().spaces == 0 && selected_space.empty()))
     return health::Findings();
-  how.endpoints = best->url;
+  connection.endpoints = best->url;
   for (const health::MemberStatus& member : best->reports.front().members) {  // that may be the admin port
-    if (member.id == best->reports.front().id && !best->named) how.endpoints = member.client_url;
+    if (member.id == best->reports.front().id && !best->user_specified) connection.endpoints = member.client_url;
   }
-  Result<v1::ListSpacesResponse> list = SpacesAt(how);
+  Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
     return health::Findings{{health::Severity::kNote,
                              health::Check::kSpaces,
@@ -41,13 +41,13 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
                              "the spaces were not looked at: " + list.status().message(),
                              {{"Ask a client port, as root", "quorate doctor --user root"}}}};
   }
-  if (only.empty()) return server::spaces::CheckSpaces(*list, facts.wall_ms);
-  v1::ListSpacesResponse one;
+  if (selected_space.empty()) return server::spaces::CheckSpaces(*list, facts.wall_ms);
+  v1::ListSpacesResponse selected;
   for (const v1::SpaceInfo& space : list->spaces()) {
-    if (space.settings().name() == only) *one.add_spaces() = space;
+    if (space.settings().name() == selected_space) *selected.add_spaces() = space;
   }
-  if (one.spaces().empty()) return coord::errors::NoSuchSpace(only);
-  return server::spaces::CheckSpaces(one, facts.wall_ms);
+  if (selected.spaces().empty()) return coord::errors::NoSuchSpace(selected_space);
+  return server::spaces::CheckSpaces(selected, facts.wall_ms);
 }
 
 }  // namespace quorate::cli::doctor

@@ -23,7 +23,7 @@ constexpr const char* kPackagedConfig = "/etc/quorate/quorate.toml";
 
 struct DoctorArguments {
   ConnectionArguments connection;
-  bool endpoints_named = false;
+  bool endpoints_given = false;
   std::string data_dir;
   std::string config_file;
   std::string backups;
@@ -32,39 +32,39 @@ struct DoctorArguments {
 };
 
 // The settings of this machine's member, as `quorate serve` would read them; nothing where there is no file.
-Result<std::optional<server::ServeConfig>> OwnSettings(const DoctorArguments& arguments) {
+Result<std::optional<server::ServeConfig>> LoadLocalConfig(const DoctorArguments& arguments) {
   std::string file = arguments.config_file;
-  const bool target_given = arguments.endpoints_named || !arguments.data_dir.empty() || !file.empty();
+  const bool target_given = arguments.endpoints_given || !arguments.data_dir.empty() || !file.empty();
   if (!target_given && ::access(kPackagedConfig, R_OK) == 0) file = kPackagedConfig;
   if (file.empty()) return std::optional<server::ServeConfig>();
   Settings settings;
-  RETURN_IF_ERROR(FillSettings(file, &settings));
+  RETURN_IF_ERROR(LoadSettings(file, &settings));
   Result<server::ServeConfig> config = server::Validate(settings.flags);
   if (!config.ok()) return config.status();
   return std::optional(*std::move(config));
 }
 
 // The admin port answers whatever becomes of certificates.
-std::vector<std::string> OwnUrls(const server::ServeConfig& config) {
+std::vector<std::string> LocalMemberUrls(const server::ServeConfig& config) {
   if (config.listen_admin.port == 0) return config.advertise_etcd;
   return {server::ClientAddress{config.listen_admin}.ToUrl()};
 }
 
-bool AnyMemberResponded(const std::vector<Reply>& replies) {
-  return std::any_of(replies.begin(), replies.end(), [](const Reply& reply) { return !reply.reports.empty(); });
+bool AnyMemberResponded(const std::vector<ProbeResult>& probes) {
+  return std::any_of(probes.begin(), probes.end(), [](const ProbeResult& probe) { return !probe.reports.empty(); });
 }
 
 void InspectLocalMember(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
   LocalMember local = ReadDataDirectory(arguments.data_dir.empty() ? config->data_dir : arguments.data_dir);
-  if (!arguments.endpoints_named && !AnyMemberResponded(facts->replies))
-    ProbeDefaultClientPorts(local, arguments.connection, &facts->replies);
-  const bool answered = AnyMemberResponded(facts->replies);
+  if (!arguments.endpoints_given && !AnyMemberResponded(facts->probes))
+    ProbeDefaultClientPorts(local, arguments.connection, &facts->probes);
+  const bool answered = AnyMemberResponded(facts->probes);
   // Who is not root need not be, while the member speaks for itself.
   if (answered && arguments.data_dir.empty() && local.state == LocalMember::State::kUnreadable) return;
-  if (!answered) KnockAtPeers(arguments.connection.timeout_seconds, &local);
-  health::CertificateSurvey survey;
-  if (config) survey.AddMember(config->etcd_tls, config->peer_tls);
-  local.report.certificates = survey.Scan();
+  if (!answered) ProbePeerPorts(arguments.connection.timeout_seconds, &local);
+  health::CertificateScanner scanner;
+  if (config) scanner.AddMember(config->etcd_tls, config->peer_tls);
+  local.report.certificates = scanner.Scan();
   local.report.wall_ms = facts->wall_ms;
   facts->local = std::move(local);
 }
@@ -72,63 +72,63 @@ void InspectLocalMember(const DoctorArguments& arguments, const std::optional<se
 Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   if (!endpoints.ok()) return endpoints.status();
-  const Result<std::optional<server::ServeConfig>> settings = OwnSettings(arguments);
+  const Result<std::optional<server::ServeConfig>> settings = LoadLocalConfig(arguments);
   if (!settings.ok()) return settings.status();
   const std::optional<server::ServeConfig>& config = *settings;
-  const bool on_machine = config || !arguments.data_dir.empty();
-  std::vector<std::string> named;
-  if (arguments.endpoints_named || !on_machine) {
-    for (const client::Endpoint& endpoint : *endpoints) named.push_back(endpoint.Url());
+  const bool inspect_local = config || !arguments.data_dir.empty();
+  std::vector<std::string> user_urls;
+  if (arguments.endpoints_given || !inspect_local) {
+    for (const client::Endpoint& endpoint : *endpoints) user_urls.push_back(endpoint.Url());
   }
 
   Facts facts;
   facts.wall_ms = env::PosixClock().WallNs() / 1'000'000;
-  facts.replies = ProbeMembers(named, config ? OwnUrls(*config) : std::vector<std::string>(), arguments.connection);
+  facts.probes = ProbeMembers(user_urls, config ? LocalMemberUrls(*config) : std::vector<std::string>(), arguments.connection);
   if (const auto& tls = endpoints->front().tls) {
-    health::CertificateSurvey survey;
-    survey.Add(tls->options(), "--cert", "--cacert");
-    facts.certificates = survey.Scan();
+    health::CertificateScanner scanner;
+    scanner.Add(tls->options(), "--cert", "--cacert");
+    facts.certificates = scanner.Scan();
   }
-  if (on_machine) InspectLocalMember(arguments, config, &facts);
+  if (inspect_local) InspectLocalMember(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
   Result<health::Findings> spaces = DiagnoseSpaces(facts, arguments.connection);
   if (!spaces.ok()) return spaces.status();
   facts.spaces = *std::move(spaces);
   if (arguments.connection.space.empty()) return facts;
-  for (Reply& reply : facts.replies) {
-    for (health::HealthReport& member : reply.reports) member.access.KeepOnly(arguments.connection.space);
+  for (ProbeResult& probe : facts.probes) {
+    for (health::HealthReport& report : probe.reports) report.access.KeepOnly(arguments.connection.space);
   }
   return facts;
 }
 
 // An election is no reason to wake anybody.
-bool MayBeAnElection(const Facts& facts) {
+bool ElectionMayBeInProgress(const Facts& facts) {
   if (health::VerdictOf(facts.spaces) == "critical") return true;
-  return std::any_of(facts.replies.begin(), facts.replies.end(), [](const Reply& reply) {
-    return !reply.reports.empty() && !health::ClusterHealth({reply.reports.front()}).best().leader &&
-           reply.reports.front().leaderless_seconds == 0;
+  return std::any_of(facts.probes.begin(), facts.probes.end(), [](const ProbeResult& probe) {
+    return !probe.reports.empty() && !health::ClusterHealth({probe.reports.front()}).best_report().leader &&
+           probe.reports.front().leaderless_seconds == 0;
   });
 }
 
 int RunDoctor(const DoctorArguments& arguments) {
-  Standards standards{arguments.backup_age_seconds};
+  DiagnoseOptions options{arguments.backup_age_seconds};
   const std::vector<std::string>& checks = health::CheckNames();
   for (const std::string_view check : SplitList(arguments.ignore)) {
     if (std::find(checks.begin(), checks.end(), check) == checks.end()) {
       return FailToRun(
           "doctor", health::Concat("--ignore: there is no check \"", check, "\"; there are ", health::FormatNames(checks)));
     }
-    standards.ignored.emplace_back(check);
+    options.ignored_checks.emplace_back(check);
   }
   Result<Facts> facts = GatherFacts(arguments);
-  if (facts.ok() && MayBeAnElection(*facts)) {
+  if (facts.ok() && ElectionMayBeInProgress(*facts)) {
     ::sleep(1);
     facts = GatherFacts(arguments);
   }
   if (!facts.ok()) return FailToRun("doctor", facts.status().message());
-  const Opinion opinion = DiagnoseFacts(*facts, standards);
-  std::fputs((arguments.connection.json ? AsJsonLine(opinion) : ForPeople(opinion)).c_str(), stdout);
-  return opinion.findings.empty() ? kExitGood : static_cast<int>(opinion.findings.front().severity);
+  const Diagnosis diagnosis = DiagnoseFacts(*facts, options);
+  std::fputs((arguments.connection.json ? FormatAsJsonLine(diagnosis) : FormatAsText(diagnosis)).c_str(), stdout);
+  return diagnosis.findings.empty() ? kExitGood : static_cast<int>(diagnosis.findings.front().severity);
 }
 
 }  // namespace
@@ -156,7 +156,7 @@ void AddDoctor(CLI::App& app, Action* action) {
       "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
       "  quorate doctor --data-dir /var/lib/quorate");
   command->callback([arguments, command, action] {
-    arguments->endpoints_named = command->count("--endpoints") > 0;
+    arguments->endpoints_given = command->count("--endpoints") > 0;
     *action = [arguments] { return doctor::RunDoctor(*arguments); };
   });
 }

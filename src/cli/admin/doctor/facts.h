@@ -16,22 +16,22 @@ namespace quorate::cli::doctor {
 namespace health = server::health;
 
 // What came of asking at one address.
-struct Reply {
-  enum class Kind : std::uint8_t { kHealthReport, kSilence, kTls, kStarting, kStranger };
+struct ProbeResult {
+  enum class Kind : std::uint8_t { kHealthReport, kNoResponse, kTlsError, kStarting, kUnknownServer };
   std::string url;
-  bool named = false;  // by the user; else by the member table, or by the settings of this machine's member
-  Kind kind = Kind::kSilence;
-  std::string why = {};                     // there are no vitals
+  bool user_specified = false;  // by the user; else by the member table, or by the settings of this machine's member
+  Kind kind = Kind::kNoResponse;
+  std::string error = {};                     // there are no vitals
   std::vector<health::HealthReport> reports = {};  // its own first
 };
 
 // The member of this machine, by its files.
 struct LocalMember {
-  enum class State : std::uint8_t { kWhole, kUnreadable, kEmpty, kDamaged, kRolledBack };
-  State state = State::kWhole;
-  std::string why;           // it is unreadable or damaged
-  bool runs = false;         // a process holds the directory
-  std::string foreign_file;  // one that is root's in a directory that is not
+  enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack };
+  State state = State::kIntact;
+  std::string error;           // it is unreadable or damaged
+  bool running = false;         // a process holds the directory
+  std::string root_owned_file;  // one that is root's in a directory that is not
   health::HealthReport report;     // what files can say of them; a seat is reached if something listens on its peer port
 };
 
@@ -44,7 +44,7 @@ struct BackupFolder {
 
 struct Facts {
   std::int64_t wall_ms = 0;
-  std::vector<Reply> replies;
+  std::vector<ProbeResult> probes;
   std::vector<health::Certificate> certificates;  // of the command itself
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;

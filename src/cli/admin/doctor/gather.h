@@ -15,19 +15,19 @@ namespace quorate::cli::doctor {
 
 // ask_members.cc: asks `named` and `own` (URLs; the second of this machine's member), then whom their answers name.
 // `how` has the files for TLS and the time limit of each of the two rounds.
-std::vector<Reply> ProbeMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
-                              const ConnectionArguments& how);
+std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls, const std::vector<std::string>& local_urls,
+                              const ConnectionArguments& connection);
 // A directory knows only peer addresses; clients are mostly served one port below. What is not of its cluster is left
 // out.
-void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies);
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection, std::vector<ProbeResult>* probes);
 // Where something listens on the others' peer ports.
-void KnockAtPeers(double seconds, LocalMember* local);
+void ProbePeerPorts(double timeout_seconds, LocalMember* local);
 
 // read_machine.cc
 LocalMember ReadDataDirectory(const std::string& path);
 BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
 // What is wrong with the fleet's spaces, or with the one that `how` names.
-Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments how);
+Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection);
 
 }  // namespace quorate::cli::doctor

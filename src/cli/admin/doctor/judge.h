@@ -13,16 +13,16 @@
 
 namespace quorate::cli::doctor {
 
-struct Standards {
+struct DiagnoseOptions {
   std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
-  std::vector<std::string> ignored = {};  // checks of which only what is critical is told
+  std::vector<std::string> ignored_checks = {};  // checks of which only what is critical is told
 };
 
-struct Opinion {
+struct Diagnosis {
   std::string summary;
   health::Findings findings;  // worst first
 };
 
-Opinion DiagnoseFacts(const Facts& facts, const Standards& standards);
+Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options);
 
 }  // namespace quorate::cli::doctor

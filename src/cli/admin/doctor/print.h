@@ -10,7 +10,7 @@
 namespace quorate::cli::doctor {
 
 // The verdict in one line; then a paragraph for each finding, with each command on a line of its own.
-std::string ForPeople(const Opinion& opinion);
-std::string AsJsonLine(const Opinion& opinion);
+std::string FormatAsText(const Diagnosis& diagnosis);
+std::string FormatAsJsonLine(const Diagnosis& diagnosis);
 
 }  // namespace quorate::cli::doctor

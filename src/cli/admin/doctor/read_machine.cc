@@ -23,26 +23,26 @@ namespace {
 namespace fs = std::filesystem;
 
 // By the lock itself: the process id in the file may be stale, or a container's.
-bool IsFileLocked(const std::string& lock) {
-  const int file = ::open(lock.c_str(), O_RDONLY | O_CLOEXEC);
+bool IsFileLocked(const std::string& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return false;
   const bool locked = ::flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   ::close(file);
   return locked;
 }
 
-bool IsRoots(const fs::path& path) {
+bool IsOwnedByRoot(const fs::path& path) {
   struct stat file {};
   return ::stat(path.c_str(), &file) == 0 && file.st_uid == 0;
 }
 
 // What a start as root leaves behind.
-std::string ForeignFileIn(const std::string& directory) {
-  if (IsRoots(directory)) return "";
+std::string FindRootOwnedFile(const std::string& directory) {
+  if (IsOwnedByRoot(directory)) return "";
   std::error_code error;
-  fs::recursive_directory_iterator at(directory, fs::directory_options::skip_permission_denied, error);
-  for (; !error && at != fs::recursive_directory_iterator(); at.increment(error)) {
-    if (at->path().filename() != "lost+found" && IsRoots(at->path())) return at->path();
+  fs::recursive_directory_iterator entry(directory, fs::directory_options::skip_permission_denied, error);
+  for (; !error && entry != fs::recursive_directory_iterator(); entry.increment(error)) {
+    if (entry->path().filename() != "lost+found" && IsOwnedByRoot(entry->path())) return entry->path();
   }
   return "";
 }
@@ -54,16 +54,16 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
   const std::ifstream file(directory + "/cluster", std::ios::binary);
   if (!file) {
     const int reason = errno;
-    local->why = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
+    local->error = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
     if (reason != ENOENT) return State::kUnreadable;
-    if (!health::SetAsideIn(directory).empty()) return State::kRolledBack;
+    if (!health::FindArchiveFolder(directory).empty()) return State::kRolledBack;
     return has_log ? State::kDamaged : State::kEmpty;
   }
   std::ostringstream content;
   content << file.rdbuf();
   const Result<server::ClusterFile> cluster = server::DecodeClusterFile(content.str());
   if (!cluster.ok()) {
-    local->why = cluster.status().message();
+    local->error = cluster.status().message();
     return State::kDamaged;
   }
   health::HealthReport& report = local->report;
@@ -77,13 +77,13 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     if (member.id == cluster->self) report.name = member.name;
   }
   std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kWhole;
-  local->why = "its log, the folder \"wal\", is gone";
+  if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kIntact;
+  local->error = "its log, the folder \"wal\", is gone";
   return State::kDamaged;
 }
 
 // By its name where that says it: a copy is as old as what it is a copy of.
-std::int64_t SavedAt(const fs::path& snapshot, const struct stat& file) {
+std::int64_t BackupUnixTime(const fs::path& snapshot, const struct stat& file) {
   std::tm time{};
   const std::string name = snapshot.filename();
   return ::strptime(name.c_str(), "quorate-%Y%m%dT%H%M%S", &time) != nullptr ? ::timegm(&time) : file.st_mtime;
@@ -96,8 +96,8 @@ LocalMember ReadDataDirectory(const std::string& path) {
   local.report.name = "this machine's member";
   local.report.data_dir = path;
   local.report.disk = health::DiskSpaceAt(path);
-  local.runs = IsFileLocked(path + "/lock");
-  local.foreign_file = ForeignFileIn(path);
+  local.running = IsFileLocked(path + "/lock");
+  local.root_owned_file = FindRootOwnedFile(path);
   local.state = ReadIdentity(path, &local);
   return local;
 }
@@ -106,13 +106,13 @@ BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms) {
   BackupFolder folder;
   folder.path = path;
   std::error_code error;
-  for (fs::directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
+  for (fs::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) {
     struct stat file {};
-    const bool snapshot = at->path().extension() == ".snap" || at->path().extension() == ".db";
-    if (!snapshot || ::stat(at->path().c_str(), &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) continue;
-    const std::int64_t age = wall_ms / 1000 - SavedAt(at->path(), file);
+    const bool snapshot = entry->path().extension() == ".snap" || entry->path().extension() == ".db";
+    if (!snapshot || ::stat(entry->path().c_str(), &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) continue;
+    const std::int64_t age = wall_ms / 1000 - BackupUnixTime(entry->path(), file);
     if (!folder.newest.empty() && age >= folder.age_seconds) continue;
-    folder.newest = at->path();
+    folder.newest = entry->path();
     folder.age_seconds = age;
   }
   if (error) folder.error = error.message();

@@ -13,12 +13,12 @@ namespace quorate::cli {
 
 struct BackupPlan {
   std::string folder;
-  std::int64_t every_seconds = 0;  // 0: once
+  std::int64_t interval_seconds = 0;  // 0: once
   std::size_t keep_count = 0;            // 0: all
 };
 
 // Their paths, the oldest first.
-std::vector<std::string> BackupsIn(const std::string& folder);
+std::vector<std::string> ListBackups(const std::string& folder);
 // `save` and this give an exit status. A schedule outlasts failures, and ends with SIGTERM or Ctrl-C.
 int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save);
 

@@ -72,7 +72,7 @@ class Progress {
 void NoteSpaces(const std::vector<replica::SnapshotRow>& rows, std::vector<std::string>* names) {
   for (const replica::SnapshotRow& row : rows) {
     if (row.table != static_cast<std::uint8_t>(store::Table::kSpace)) continue;
-    const std::optional<coord::Space> one = coord::SpaceIn(row.value.view());
+    const std::optional<coord::Space> one = coord::DecodeSpaceRow(row.value.view());
     if (one && one->phase == coord::Space::Phase::kServing) names->push_back(one->name);
   }
 }
@@ -104,7 +104,7 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
     RETURN_IF_ERROR(saved.Add(piece.blob()));
     NoteSpaces(saved.TakeRows(), &others);
     if (too_little()) return Status(StatusCode::kCancelled, "there are other spaces");
-    const Status added = file.Add(piece.blob());
+    const Status added = file.Append(piece.blob());
     if (added.ok() && arguments.plan.folder.empty()) progress.Show(saved.offset(), piece.remaining_bytes());
     return added;
   });
@@ -115,7 +115,7 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
   if (!others.empty()) {
     std::ranges::sort(others);
     std::fprintf(stderr, "warning: this is the space default alone. --all-spaces saves these too: %s\n",
-                 server::SomeNames(others).c_str());
+                 server::AbbreviateNames(others).c_str());
   }
   const std::string hash = replica::SnapshotDigestText(saved.digest());
   if (arguments.connection.json) {
@@ -230,10 +230,10 @@ Result<SeenFile> ReadOurFile(const std::string& path, KeyCount* count) {
   return SeenFile{*reader.header(), reader.offset(), reader.digest()};
 }
 
-int ShowParts(const StatusArguments& arguments, const std::vector<server::SpacePart>& parts) {
+int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceFilePart>& parts) {
   Table table({"SPACE", "REVISION", "KEYS", "BYTES", "LOG ENTRIES", "TIME"});
   std::vector<JsonObject> spaces;
-  for (server::SpacePart part : parts) {
+  for (server::SpaceFilePart part : parts) {
     std::uint64_t entries = 0;
     KeyCount count;
     Status read = server::WalkPartLog(arguments.file, part, [&entries](const consensus::Entry&) {
@@ -241,7 +241,7 @@ int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceP
       return Status();
     });
     const std::uint64_t bytes = part.snapshot_bytes + std::exchange(part.log_bytes, 0);
-    const Result<server::OldState> state = read.ok() ? server::FromPart(arguments.file, part, {}) : read;
+    const Result<server::SourceState> state = read.ok() ? server::FromPart(arguments.file, part, {}) : read;
     if (!state.ok()) return Fail("snapshot status", state.status());
     read = state->walk([&count](const std::vector<replica::SnapshotRow>& rows) {
       count.Add(rows);
@@ -259,7 +259,7 @@ int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceP
 }
 
 int ShowStatus(const StatusArguments& arguments) {
-  const Result<std::vector<server::SpacePart>> parts = server::PartsOf(arguments.file);
+  const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(arguments.file);
   if (!parts.ok()) return Fail("snapshot status", parts.status());
   if (!parts->empty()) return ShowParts(arguments, *parts);
   KeyCount count;
@@ -293,7 +293,7 @@ int ShowStatus(const StatusArguments& arguments) {
 Status SaveEtcdSnapshot(client::EtcdClient& client, const std::string& path) {
   IncomingFile file(path);
   RETURN_IF_ERROR(file.Open());
-  const auto add = [&file](const etcdserverpb::SnapshotResponse& piece) { return file.Add(piece.blob()); };
+  const auto add = [&file](const etcdserverpb::SnapshotResponse& piece) { return file.Append(piece.blob()); };
   RETURN_IF_ERROR(client.Snapshot(add, true));
   const auto saved = server::etcd_file::EtcdFileReader::Open(path + ".part");
   RETURN_IF_ERROR(saved.status());
@@ -319,7 +319,7 @@ void AddSnapshot(CLI::App& app, Action* action) {
   CLI::Option* to =
       save->add_option("--to", saving->plan.folder, "in place of FILE: a folder, for quorate-<UTC time>.snap");
   to->type_name("FOLDER");
-  save->add_option("--every", saving->plan.every_seconds, "go on, and save one this often: 1h")
+  save->add_option("--every", saving->plan.interval_seconds, "go on, and save one this often: 1h")
       ->check(CLI::Range(1, 366 * 86'400))
       ->needs(to);
   save->add_option("--keep", saving->plan.keep_count, "remove all but the newest so many (default: remove none)")

@@ -79,7 +79,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
     std::fprintf(stderr,
                  "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
                  "back from its own backup.\n",
-                 server::SomeNames(report.spaces_left_out).c_str());
+                 server::AbbreviateNames(report.spaces_left_out).c_str());
   }
   if (arguments.json) {
     JsonObject line;
@@ -94,7 +94,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
   std::printf("restored member %s of the new cluster %s in %s: the state of revision %lld, now revision %lld\n",
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
-  if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::SomeNames(report.spaces).c_str());
+  if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::AbbreviateNames(report.spaces).c_str());
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
                                  : "Restore the same for each member, with its --name and --data-dir. Then start them, "
                                    "with your other settings:");

@@ -25,23 +25,23 @@ struct VerifyArguments {
 int RunVerify(const VerifyArguments& arguments) {
   std::string file = arguments.file;
   if (std::error_code ignored; std::filesystem::is_directory(file, ignored)) {
-    const std::vector<std::string> backups = BackupsIn(file);
+    const std::vector<std::string> backups = ListBackups(file);
     if (backups.empty()) return Fail("snapshot verify", Status::NotFound("there is no backup in " + file));
     file = backups.back();
   }
-  const Result<server::VerifiedSnapshot> found = server::VerifySnapshot(file, arguments.scratch);
-  if (!found.ok()) return Fail("snapshot verify", found.status());
-  const std::string made = found->created_wall_ns == 0 ? "-" : FormatTime(found->created_wall_ns);
+  const Result<server::VerifiedSnapshot> verified = server::VerifySnapshot(file, arguments.scratch);
+  if (!verified.ok()) return Fail("snapshot verify", verified.status());
+  const std::string created_at = verified->created_wall_ns == 0 ? "-" : FormatTime(verified->created_wall_ns);
   if (arguments.json) {
     JsonObject line;
-    line.AddBytes("file", file).Add("revision", std::int64_t{found->revision}).Add("time", made);
-    if (found->spaces != 0) line.Add("spaces", found->spaces);
-    PrintLine(line.Add("keys", found->keys).Add("value_bytes", found->value_bytes).Add("leases", found->leases).Line());
+    line.AddBytes("file", file).Add("revision", std::int64_t{verified->revision}).Add("time", created_at);
+    if (verified->spaces != 0) line.Add("spaces", verified->spaces);
+    PrintLine(line.Add("keys", verified->keys).Add("value_bytes", verified->value_bytes).Add("leases", verified->leases).Line());
   } else {
-    PrintLine(file + " was restored and read: revision " + std::to_string(found->revision) + ", keys " +
-              std::to_string(found->keys) + ", bytes of values " + std::to_string(found->value_bytes) + ", leases " +
-              std::to_string(found->leases) + ", made " + made +
-              (found->spaces == 0 ? "" : ", spaces " + std::to_string(found->spaces)));
+    PrintLine(file + " was restored and read: revision " + std::to_string(verified->revision) + ", keys " +
+              std::to_string(verified->keys) + ", bytes of values " + std::to_string(verified->value_bytes) + ", leases " +
+              std::to_string(verified->leases) + ", made " + created_at +
+              (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)));
   }
   return kExitGood;
 }

@@ -29,7 +29,7 @@ namespace {
 
 struct BackupArguments {
   std::string name;
-  std::string other_name;  // --of, --as
+  std::string alternate_name;  // --of, --as
   v1::SpaceRequest settings;
   std::string file;
   std::vector<std::string> files;
@@ -41,13 +41,13 @@ struct BackupArguments {
   bool deleted = false, replace = false, dry_run = false;
 };
 
-struct FoundState {
-  server::OldState state;
+struct RestoreSource {
+  server::SourceState state;
   v1::SpaceRequest settings;  // that it had
 };
 
-v1::SpaceRequest FormerSettings(const coord::Space& row) {
-  v1::SpaceRequest settings = server::spaces::InfoOf(row, {}, {}).settings();
+v1::SpaceRequest OriginalSettings(const coord::Space& row) {
+  v1::SpaceRequest settings = server::spaces::MakeSpaceInfo(row, {}, {}).settings();
   if (row.version == 0) settings.clear_quota_bytes();  // only name and protocol were known
   return settings;
 }
@@ -77,65 +77,65 @@ class BackupCommand {
       return Status::InvalidArgument("say from what: FILE, --deleted or --from-data-dir");
     }
     RETURN_IF_ERROR(MakeScratch());
-    Result<FoundState> found = arguments_.deleted         ? FromDeleted()
+    Result<RestoreSource> source = arguments_.deleted         ? FromDeleted()
                                : arguments_.files.empty() ? FromDirectory()
                                                           : FromFiles();
-    return found.ok() ? RestoreAs(arguments_.name, *std::move(found), spaces_, arguments_.replace) : found.status();
+    return source.ok() ? RestoreAs(arguments_.name, *std::move(source), spaces_, arguments_.replace) : source.status();
   }
 
   Status Copy() {
-    const Result<std::unique_ptr<client::EtcdClient>> there = MakeClient(arguments_.destination);
-    RETURN_IF_ERROR(there.status());
-    SpacesClient destination(**there, spaces_.json());
+    const Result<std::unique_ptr<client::EtcdClient>> destination_client = MakeClient(arguments_.destination);
+    RETURN_IF_ERROR(destination_client.status());
+    SpacesClient destination(**destination_client, spaces_.json());
     RETURN_IF_ERROR(destination.List().status());
     RETURN_IF_ERROR(MakeScratch());
-    const std::string file = NewPath();
+    const std::string file = NewScratchPath();
     RETURN_IF_ERROR(SaveTo(file).status());
-    Result<FoundState> found = FromSnapshot(file, {});
-    RETURN_IF_ERROR(found.status());
-    ClearPorts(&found->settings);
-    found->settings.clear_nodes();
-    found->settings.clear_copies();
-    found->settings.clear_across_zones();
-    return RestoreAs(OtherName(), *std::move(found), destination, arguments_.replace);
+    Result<RestoreSource> source = FromSnapshot(file, {});
+    RETURN_IF_ERROR(source.status());
+    ClearPorts(&source->settings);
+    source->settings.clear_nodes();
+    source->settings.clear_copies();
+    source->settings.clear_across_zones();
+    return RestoreAs(AlternateName(), *std::move(source), destination, arguments_.replace);
   }
 
   Status Recover() {
     const Result<v1::SpaceInfo> space = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(space.status());
     RETURN_IF_ERROR(MakeScratch());
-    RETURN_IF_ERROR(CheckLost(*space));
-    const auto reach = [](const FoundState& one) {
-      return std::pair(one.state.header.meta.ballot.number, one.state.header.meta.last);
+    RETURN_IF_ERROR(CheckMajorityLost(*space));
+    const auto log_position = [](const RestoreSource& candidate) {
+      return std::pair(candidate.state.header.meta.ballot.number, candidate.state.header.meta.last);
     };
-    std::optional<FoundState> best;
+    std::optional<RestoreSource> best;
     for (const v1::SpaceInfo::Copy& replica : space->copies()) {
       if (replica.role() == "unreachable" || replica.role() == "broken") continue;
-      const std::string file = NewPath();
+      const std::string file = NewScratchPath();
       const Status saved = SaveTo(file, replica.node()).status();
-      Result<FoundState> found = saved.ok() ? FromSnapshot(file, {}) : saved;
-      if (!found.ok() && (replica.role() == "follower" || replica.role() == "leader")) return found.status();
-      if (!found.ok() || !found->state.header.meta.last) continue;
+      Result<RestoreSource> source = saved.ok() ? FromSnapshot(file, {}) : saved;
+      if (!source.ok() && (replica.role() == "follower" || replica.role() == "leader")) return source.status();
+      if (!source.ok() || !source->state.header.meta.last) continue;
       std::fprintf(stderr, "%s has it up to revision %lld.\n", replica.node().c_str(),
-                   static_cast<long long>(found->state.header.revision));
-      if (!best || reach(*found) > reach(*best)) best = *std::move(found);
+                   static_cast<long long>(source->state.header.revision));
+      if (!best || log_position(*source) > log_position(*best)) best = *std::move(source);
     }
     if (!best)
       return Status::FailedPrecondition("no copy of it answers: restore a backup (quorate space restore --replace)");
     std::fputs("May be missing: what the lost copies acknowledged after that.\n", stderr);
     if (arguments_.dry_run) return spaces_.Print(*space, "Nothing was changed.\n");
-    const Result<v1::SpaceInfo> now = spaces_.Describe(arguments_.name);
-    RETURN_IF_ERROR(now.ok() ? CheckLost(*now) : now.status());
+    const Result<v1::SpaceInfo> current = spaces_.Describe(arguments_.name);
+    RETURN_IF_ERROR(current.ok() ? CheckMajorityLost(*current) : current.status());
     return RestoreAs(arguments_.name, *std::move(best), spaces_, /*replace=*/true);
   }
 
  private:
   // A node that is only slow has no role in `space`, so the group itself is asked too.
-  Status CheckLost(const v1::SpaceInfo& space) {
-    const auto votes = [](const v1::SpaceInfo::Copy& replica) {
+  Status CheckMajorityLost(const v1::SpaceInfo& space) {
+    const auto is_voting = [](const v1::SpaceInfo::Copy& replica) {
       return replica.role() == "leader" || replica.role() == "follower";
     };
-    if (2 * std::ranges::count_if(space.copies(), votes) <= space.copies_size() && !SaveTo(NewPath()).ok()) return {};
+    if (2 * std::ranges::count_if(space.copies(), is_voting) <= space.copies_size() && !SaveTo(NewScratchPath()).ok()) return {};
     return Status::FailedPrecondition("no majority is lost: most copies of space " + arguments_.name +
                                       " answer. Nothing was changed");
   }
@@ -144,9 +144,9 @@ class BackupCommand {
     env::AsioExecutor executor;
     return env::PosixDisk::Open(scratch_.path(), executor).status();  // for its owner alone
   }
-  std::string NewPath() { return scratch_.path() + "/" + std::to_string(++paths_); }
-  const std::string& OtherName() const {
-    return arguments_.other_name.empty() ? arguments_.name : arguments_.other_name;
+  std::string NewScratchPath() { return scratch_.path() + "/" + std::to_string(++scratch_file_count_); }
+  const std::string& AlternateName() const {
+    return arguments_.alternate_name.empty() ? arguments_.name : arguments_.alternate_name;
   }
 
   Result<v1::BackupParts> SaveTo(const std::string& path, const std::string& survivor = {}) {
@@ -157,63 +157,63 @@ class BackupCommand {
     return SaveSpaces(spaces_.client(), request, path);
   }
 
-  static Result<FoundState> With(Result<server::OldState> state, const std::optional<coord::Space>& row) {
+  static Result<RestoreSource> MakeSource(Result<server::SourceState> state, const std::optional<coord::Space>& row) {
     if (!state.ok()) return state.status();
-    return FoundState{*std::move(state), row ? FormerSettings(*row) : v1::SpaceRequest()};
+    return RestoreSource{*std::move(state), row ? OriginalSettings(*row) : v1::SpaceRequest()};
   }
 
   // `of` empty: the only one, or that of the new name.
-  Result<FoundState> FromSnapshot(const std::string& path, const std::string& of) {
-    const Result<std::vector<server::SpacePart>> parts = server::PartsOf(path);
+  Result<RestoreSource> FromSnapshot(const std::string& path, const std::string& source_name) {
+    const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(path);
     if (!parts.ok()) return parts.status();
-    server::RestoreOptions plain;
-    plain.file = path;
-    if (parts->empty() && of.empty()) return With(server::FromFile(plain), std::nullopt);
+    server::RestoreOptions options;
+    options.file = path;
+    if (parts->empty() && source_name.empty()) return MakeSource(server::FromFile(options), std::nullopt);
     if (parts->empty()) return Status::InvalidArgument("--of: " + path + " is no file of several spaces");
     std::vector<std::string> names;
-    for (const server::SpacePart& part : *parts) {
-      if (part.name() == OtherName() || (of.empty() && parts->size() == 1))
-        return With(server::FromPart(path, part, NewPath()), part.space);
+    for (const server::SpaceFilePart& part : *parts) {
+      if (part.name() == AlternateName() || (source_name.empty() && parts->size() == 1))
+        return MakeSource(server::FromPart(path, part, NewScratchPath()), part.space);
       names.push_back(part.name());
     }
     std::ranges::sort(names);
-    return Status::NotFound(path + " has no space " + OtherName() + ": --of names one of " + server::SomeNames(names));
+    return Status::NotFound(path + " has no space " + AlternateName() + ": --of names one of " + server::AbbreviateNames(names));
   }
 
-  Result<FoundState> FromFiles() {
+  Result<RestoreSource> FromFiles() {
     std::error_code ignored;
     if (arguments_.files.size() == 1 && !std::filesystem::is_directory(arguments_.files.front(), ignored)) {
-      return FromSnapshot(arguments_.files.front(), arguments_.other_name);
+      return FromSnapshot(arguments_.files.front(), arguments_.alternate_name);
     }
     server::RestoreOptions etcd;
     etcd.etcd_directories = arguments_.files;
     etcd.progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
-    return With(server::FromEtcd(etcd, NewPath()), std::nullopt);
+    return MakeSource(server::ReadEtcdState(etcd, NewScratchPath()), std::nullopt);
   }
 
-  Result<FoundState> FromDirectory() {
-    const Result<server::OldSpace> space = server::SpaceInDirectory(arguments_.data_dir, OtherName(), scratch_.path());
-    return space.ok() ? With(space->open(), space->row) : space.status();
+  Result<RestoreSource> FromDirectory() {
+    const Result<server::SourceSpace> space = server::ReadSpaceFromDirectory(arguments_.data_dir, AlternateName(), scratch_.path());
+    return space.ok() ? MakeSource(space->open(), space->row) : space.status();
   }
 
-  Result<FoundState> FromDeleted() {
-    const Result<v1::BackupParts> all = DeletedSpaces(spaces_.client());
-    if (!all.ok()) return all.status();
-    for (const v1::BackupPart& part : all->parts()) {
-      if (arguments_.id.empty() ? part.name() != OtherName() : Hex(part.space_id()) != arguments_.id) continue;
-      v1::BackupParts one;
-      *one.add_parts() = part;
-      const std::string file = NewPath();
-      RETURN_IF_ERROR(Download(spaces_.client(), one, file));
+  Result<RestoreSource> FromDeleted() {
+    const Result<v1::BackupParts> deleted = ListDeletedSpaces(spaces_.client());
+    if (!deleted.ok()) return deleted.status();
+    for (const v1::BackupPart& part : deleted->parts()) {
+      if (arguments_.id.empty() ? part.name() != AlternateName() : Hex(part.space_id()) != arguments_.id) continue;
+      v1::BackupParts selected;
+      *selected.add_parts() = part;
+      const std::string file = NewScratchPath();
+      RETURN_IF_ERROR(Download(spaces_.client(), selected, file));
       return FromSnapshot(file, {});
     }
     return Status::NotFound("no node that answers keeps such a space: see quorate space deleted");
   }
 
-  Status RestoreAs(const std::string& name, FoundState found, SpacesClient& spaces, bool replace) const {
-    const Revision old = found.state.header.revision;
-    Revision bump = found.state.newest ? 0 : server::kDefaultBump;
-    if (found.settings.name() != name) ClearPorts(&found.settings);
+  Status RestoreAs(const std::string& name, RestoreSource source, SpacesClient& spaces, bool replace) const {
+    const Revision old_revision = source.state.header.revision;
+    Revision bump = source.state.is_complete ? 0 : server::kDefaultBump;
+    if (source.settings.name() != name) ClearPorts(&source.settings);
     const v1::SpaceRequest& requested = arguments_.settings;
     const Result<v1::SpaceInfo> existing = spaces.Describe(name);
     if (existing.ok()) {
@@ -223,92 +223,92 @@ class BackupCommand {
         return Status::InvalidArgument(
             "it gets the ports of the space that it replaces: quorate space update changes them");
       }
-      found.settings = existing->settings();
-      bump = server::kDefaultBump + std::max(existing->revision(), old) - old;
+      source.settings = existing->settings();
+      bump = server::kDefaultBump + std::max(existing->revision(), old_revision) - old_revision;
     } else if (existing.status().code() != StatusCode::kNotFound) {
       return existing.status();
     }
     bump = arguments_.bump.value_or(bump);
-    if (!requested.nodes().empty()) found.settings.clear_copies();
-    found.settings.MergeFrom(requested);
-    found.settings.set_name(name);
-    v1::PlantRequest first;
-    *first.mutable_settings() = found.settings;
-    first.set_replace(replace);
-    const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), first, found.state, bump);
+    if (!requested.nodes().empty()) source.settings.clear_copies();
+    source.settings.MergeFrom(requested);
+    source.settings.set_name(name);
+    v1::PlantRequest request;
+    *request.mutable_settings() = source.settings;
+    request.set_replace(replace);
+    const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), request, source.state, bump);
     if (!space.ok()) return space.status();
     // Until it has closed, it takes writes through a node whose table is behind.
     if (existing.ok() && !existing->leader().empty()) {
-      const std::string former = fleet::ReplacedName(name, GroupId(existing->id()));
-      if (!spaces.AwaitEnd(former, existing->id()))
-        std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", former.c_str());
+      const std::string replaced_name = fleet::ReplacedName(name, GroupId(existing->id()));
+      if (!spaces.WaitForDeletion(replaced_name, existing->id()))
+        std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", replaced_name.c_str());
     }
     return spaces.Print(
         *space,
-        "Space " + name + " serves on " + NodesOf(*space) + ": the state of revision " + std::to_string(old) +
-            ", now revision " + std::to_string(old + bump) + "\n" +
+        "Space " + name + " serves on " + ReplicaNodeNames(*space) + ": the state of revision " + std::to_string(old_revision) +
+            ", now revision " + std::to_string(old_revision + bump) + "\n" +
             (space->state() == "serving" ? "" : "It does not have all its copies yet: see quorate space describe\n"));
   }
 
   const BackupArguments& arguments_;
   SpacesClient& spaces_;
-  const server::Part scratch_;
-  int paths_ = 0;
+  const server::ScratchDirectory scratch_;
+  int scratch_file_count_ = 0;
 };
 
 Status ListDeleted(SpacesClient& spaces) {
-  const Result<v1::BackupParts> all = DeletedSpaces(spaces.client());
-  if (!all.ok()) return all.status();
+  const Result<v1::BackupParts> deleted = ListDeletedSpaces(spaces.client());
+  if (!deleted.ok()) return deleted.status();
   Table table({"NAME", "ID", "DELETED", "KEPT ON"});
-  for (const v1::BackupPart& part : all->parts()) {
+  for (const v1::BackupPart& part : deleted->parts()) {
     table.Add({part.name(), Hex(part.space_id()),
                FormatTime(static_cast<std::int64_t>(part.deleted_unix_ms() * 1'000'000)), part.node()});
   }
-  return spaces.Print(*all, table.Text());
+  return spaces.Print(*deleted, table.Text());
 }
 
 }  // namespace
 
-void AddBackups(CLI::App& space, Action* action) {
+void AddBackupCommands(CLI::App& space, Action* action) {
   constexpr int kBackupTimeoutSeconds = 120;  // a large state is opened before its last piece is answered
-  const auto all = std::make_shared<BackupArguments>();
-  all->destination.timeout_seconds = kBackupTimeoutSeconds;
+  const auto arguments = std::make_shared<BackupArguments>();
+  arguments->destination.timeout_seconds = kBackupTimeoutSeconds;
   const auto add = [&](const char* name, const char* help, Status (BackupCommand::*run)()) -> CLI::App& {
-    CLI::App& command = AddCommand(space, name, help, action, [all, run](SpacesClient& spaces) {
+    CLI::App& command = AddCommand(space, name, help, action, [arguments, run](SpacesClient& spaces) {
       CatchInterrupts();
-      return (BackupCommand(*all, spaces).*run)();
+      return (BackupCommand(*arguments, spaces).*run)();
     });
     command.get_option("--timeout")->default_val(kBackupTimeoutSeconds);
-    command.add_option("NAME", all->name, "of the space")->required();
+    command.add_option("NAME", arguments->name, "of the space")->required();
     return command;
   };
   add("save", "Save one space, with its settings, to a file.", &BackupCommand::Save)
-      .add_option("FILE", all->file, "where to; written to FILE.part first")
+      .add_option("FILE", arguments->file, "where to; written to FILE.part first")
       ->required();
 
   CLI::App& restore = add("restore", "Make a space of a backup, a deleted space or an etcd.", &BackupCommand::Restore);
-  restore.add_option("FILE", all->files, "a snapshot, also one of etcd; or the data directories of a stopped etcd");
-  CLI::Option* deleted = restore.add_flag("--deleted", all->deleted, "from what its last deletion has left");
-  restore.add_option("--id", all->id, "of an earlier one, as `space deleted` shows it")->needs(deleted);
-  restore.add_option("--from-data-dir", all->data_dir, "from the copy in a stopped node's directory");
-  restore.add_option("--of", all->other_name, "the name that it had there (default: NAME)");
+  restore.add_option("FILE", arguments->files, "a snapshot, also one of etcd; or the data directories of a stopped etcd");
+  CLI::Option* deleted = restore.add_flag("--deleted", arguments->deleted, "from what its last deletion has left");
+  restore.add_option("--id", arguments->id, "of an earlier one, as `space deleted` shows it")->needs(deleted);
+  restore.add_option("--from-data-dir", arguments->data_dir, "from the copy in a stopped node's directory");
+  restore.add_option("--of", arguments->alternate_name, "the name that it had there (default: NAME)");
 
   CLI::App& copy = add("copy", "Copy a space, as it is now, to another cluster.", &BackupCommand::Copy);
-  copy.add_option("--to", all->destination.endpoints, "endpoints of that cluster, between commas")->required();
-  copy.add_option("--as", all->other_name, "its name there (default: NAME)");
-  AddSecurityOptions(copy, "dest-", &all->destination);
+  copy.add_option("--to", arguments->destination.endpoints, "endpoints of that cluster, between commas")->required();
+  copy.add_option("--as", arguments->alternate_name, "its name there (default: NAME)");
+  AddSecurityOptions(copy, "dest-", &arguments->destination);
 
   CLI::App& recover = add("recover", "Go on from one copy of a space when most are lost.", &BackupCommand::Recover);
-  recover.add_flag("--dry-run", all->dry_run, "only say what the copies have");
+  recover.add_flag("--dry-run", arguments->dry_run, "only say what the copies have");
 
   for (CLI::App* command : {&restore, &copy, &recover}) {
     if (command != &recover)
-      command->add_flag("--replace", all->replace, "delete the space of that name once this one is whole");
-    AddSettings(*command, &all->settings);
+      command->add_flag("--replace", arguments->replace, "delete the space of that name once this one is whole");
+    AddSettingsOptions(*command, &arguments->settings);
     command
-        ->add_option("--bump-revision", all->bump, "by how much the revision is raised (default: a thousand million)")
+        ->add_option("--bump-revision", arguments->bump, "by how much the revision is raised (default: a thousand million)")
         ->check(CLI::Range(Revision{0}, Revision{1} << 62));
-    command->add_option("--scratch", all->scratch, "a folder with room for twice the space")
+    command->add_option("--scratch", arguments->scratch, "a folder with room for twice the space")
         ->envname("TMPDIR")
         ->capture_default_str();
   }

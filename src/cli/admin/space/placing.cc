@@ -16,32 +16,32 @@ constexpr std::chrono::milliseconds kMovePollInterval(50);
 constexpr int kStalledPollsMax = 200;
 
 Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
-  v1::SpaceResponse now;
+  v1::SpaceResponse response;
   for (;; std::this_thread::sleep_for(kMovePollInterval)) {
-    Status begun = spaces.Write("Move", move, &now);
+    Status begin_status = spaces.Write("Move", move, &response);
     // Not by its code: a full disk has the same, and does not pass.
-    if (begun.message().find("other copies are moving") == std::string::npos) return begun;
+    if (begin_status.message().find("other copies are moving") == std::string::npos) return begin_status;
   }
 }
 
 // A large copy takes as long as it takes, while its leader and its node are there.
 Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
-  for (int stuck = 0; stuck < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
-    const Result<v1::SpaceInfo> now = spaces.Describe(move.name());
-    if (!now.ok()) return now.status();
-    const auto there = std::find_if(now->copies().begin(), now->copies().end(),
+  for (int stalled_polls = 0; stalled_polls < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
+    const Result<v1::SpaceInfo> space = spaces.Describe(move.name());
+    if (!space.ok()) return space.status();
+    const auto target = std::find_if(space->copies().begin(), space->copies().end(),
                                     [&](const auto& replica) { return replica.node() == move.to(); });
-    if (there == now->copies().end() || now->state() == "deleting") break;
-    if (move.leader() ? now->leader() == move.to() : now->state() == "serving" || now->state() == "degraded")
+    if (target == space->copies().end() || space->state() == "deleting") break;
+    if (move.leader() ? space->leader() == move.to() : space->state() == "serving" || space->state() == "degraded")
       return Status::Ok();
     if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
-    stuck = now->state() == "moving" && there->role() != "unreachable" && there->role() != "broken" ? 0 : stuck + 1;
+    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken" ? 0 : stalled_polls + 1;
   }
   return Status::FailedPrecondition("the move to " + move.to() + " does not get on: quorate space describe " +
                                     move.name());
 }
 
-Status MoveOne(const v1::SpaceMove& move, SpacesClient& spaces) {
+Status RunMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   if (move.leader() == !move.from().empty()) return Status::InvalidArgument("say what moves: --from NODE, or --leader");
   RETURN_IF_ERROR(BeginMove(move, spaces));
   RETURN_IF_ERROR(AwaitMove(move, spaces));
@@ -57,38 +57,38 @@ Status ShowBalancePlan(SpacesClient& spaces) {
 }
 
 bool IsDeleted(const std::string& name, SpacesClient& spaces) {
-  const Result<v1::SpaceInfo> now = spaces.Describe(name);
-  return now.ok() ? now->state() == "deleting" : now.status().code() == StatusCode::kNotFound;
+  const Result<v1::SpaceInfo> space = spaces.Describe(name);
+  return space.ok() ? space->state() == "deleting" : space.status().code() == StatusCode::kNotFound;
 }
 
 // Leaders are planned when the copies have arrived: some have changed by then. The fleet lives on meanwhile, so a move
 // that is refused holds up no other.
-Status MakeBalance(SpacesClient& spaces) {
-  v1::BalanceResponse done;
-  int left_out = 0;
-  const auto pass_over = [&](const v1::SpaceMove& move, const Status& status) {
+Status RunBalance(SpacesClient& spaces) {
+  v1::BalanceResponse started;
+  int skipped = 0;
+  const auto skip_if_refused = [&](const v1::SpaceMove& move, const Status& status) {
     if (status.code() != StatusCode::kNotFound && status.code() != StatusCode::kFailedPrecondition) return status;
     if (IsDeleted(move.name(), spaces)) return Status::Ok();
     std::fprintf(stderr, "%s: %s\n", move.name().c_str(), status.message().c_str());
-    ++left_out;
+    ++skipped;
     return Status::Ok();
   };
-  for (const bool leaders : {false, true}) {
+  for (const bool include_leaders : {false, true}) {
     v1::BalanceResponse plan;
     RETURN_IF_ERROR(spaces.Read("Balance", v1::ListSpacesRequest(), &plan));
-    const int first = done.moves_size();
+    const int first = started.moves_size();
     for (const v1::SpaceMove& move : plan.moves()) {
-      if (move.leader() && !leaders) break;
+      if (move.leader() && !include_leaders) break;
       if (!spaces.json()) RETURN_IF_ERROR(spaces.Print(move, MoveText(move)));
-      const Status begun = BeginMove(move, spaces);
-      if (begun.ok()) *done.add_moves() = move;
-      RETURN_IF_ERROR(pass_over(move, begun));
+      const Status begin_status = BeginMove(move, spaces);
+      if (begin_status.ok()) *started.add_moves() = move;
+      RETURN_IF_ERROR(skip_if_refused(move, begin_status));
     }
-    for (int i = first; i < done.moves_size(); ++i)
-      RETURN_IF_ERROR(pass_over(done.moves(i), AwaitMove(done.moves(i), spaces)));
+    for (int i = first; i < started.moves_size(); ++i)
+      RETURN_IF_ERROR(skip_if_refused(started.moves(i), AwaitMove(started.moves(i), spaces)));
   }
-  if (left_out != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(left_out));
-  return spaces.Print(done, "The nodes carry alike.\n");
+  if (skipped != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(skipped));
+  return spaces.Print(started, "The nodes carry alike.\n");
 }
 
 Status ShowNodes(const v1::FleetPolicyRequest& change, SpacesClient& spaces) {
@@ -121,14 +121,14 @@ void AddNodes(CLI::App& space, Action* action) {
 
 }  // namespace
 
-void AddPlacing(CLI::App& space, Action* action) {
-  const auto dry = std::make_shared<bool>(false);
+void AddPlacementCommands(CLI::App& space, Action* action) {
+  const auto dry_run = std::make_shared<bool>(false);
   AddCommand(space, "balance", "Spread copies and leaders by load and size, and show each move.", action,
-             [dry](SpacesClient& spaces) { return *dry ? ShowBalancePlan(spaces) : MakeBalance(spaces); })
-      .add_flag("--dry-run", *dry, "only show what it would move");
+             [dry_run](SpacesClient& spaces) { return *dry_run ? ShowBalancePlan(spaces) : RunBalance(spaces); })
+      .add_flag("--dry-run", *dry_run, "only show what it would move");
   const auto request = std::make_shared<v1::SpaceMove>();
   CLI::App& move = AddCommand(space, "move", "Move one copy, or let another lead.", action,
-                              [request](SpacesClient& spaces) { return MoveOne(*request, spaces); });
+                              [request](SpacesClient& spaces) { return RunMove(*request, spaces); });
   move.add_option("NAME", *request->mutable_name(), "of the space")->required();
   move.add_option("--from", *request->mutable_from(), "the node that gives its copy up");
   move.add_option("--to", *request->mutable_to(), "the node that gets it")->required();

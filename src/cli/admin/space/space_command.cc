@@ -13,16 +13,16 @@ namespace quorate::cli::space {
 namespace {
 
 Status CreateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
-  v1::SpaceResponse made;
-  RETURN_IF_ERROR(spaces.Write("Create", request, &made));
-  return spaces.Print(made.space(), "Space " + request.name() + " created, with " + made.space().settings().protocol() +
-                                       " on " + NodesOf(made.space()) + "\n");
+  v1::SpaceResponse response;
+  RETURN_IF_ERROR(spaces.Write("Create", request, &response));
+  return spaces.Print(response.space(), "Space " + request.name() + " created, with " + response.space().settings().protocol() +
+                                       " on " + ReplicaNodeNames(response.space()) + "\n");
 }
 
 Status UpdateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
-  v1::SpaceResponse now;
-  RETURN_IF_ERROR(spaces.Write("Update", request, &now));
-  return spaces.Print(now.space(), SpaceText(now.space()));
+  v1::SpaceResponse response;
+  RETURN_IF_ERROR(spaces.Write("Update", request, &response));
+  return spaces.Print(response.space(), SpaceText(response.space()));
 }
 
 Status DescribeSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
@@ -41,19 +41,19 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
   if (request.confirm().empty()) {
     std::fprintf(stderr,
                  "%s\nThis deletes the space with all its keys and users. Type its name: ", SpaceText(*space).c_str());
-    const std::optional<Result<std::string>> typed = ReadLine();
-    if (typed && typed->ok()) request.set_confirm(std::string(Trim(**typed)));
-    const Result<v1::SpaceInfo> now = spaces.Describe(request.name());
-    if (!now.ok()) return now.status();
-    if (now->id() != space->id())
+    const std::optional<Result<std::string>> input = ReadStdinLine();
+    if (input && input->ok()) request.set_confirm(std::string(Trim(**input)));
+    const Result<v1::SpaceInfo> current = spaces.Describe(request.name());
+    if (!current.ok()) return current.status();
+    if (current->id() != space->id())
       return Status::FailedPrecondition("nothing was deleted: another space has that name now");
   }
-  v1::SpaceResponse left;
-  RETURN_IF_ERROR(spaces.Write("Delete", request, &left));
-  if (!spaces.AwaitEnd(request.name(), space->id())) {  // so that the next command can use the name
+  v1::SpaceResponse response;
+  RETURN_IF_ERROR(spaces.Write("Delete", request, &response));
+  if (!spaces.WaitForDeletion(request.name(), space->id())) {  // so that the next command can use the name
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
-    return spaces.Print(left,
+    return spaces.Print(response,
                        "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
   }
   return spaces.Print(v1::SpaceResponse(),
@@ -66,17 +66,17 @@ void AddSpace(CLI::App& app, Action* action) {
   CLI::App& space = *app.add_subcommand("space", "Independent keyspaces on one cluster, and where their copies are.");
   space.require_subcommand(1);
   const auto request = std::make_shared<v1::SpaceRequest>();
-  const auto of_one = [&](const char* name, const char* help,
+  const auto add_named_command = [&](const char* name, const char* help,
                           Status (*run)(const v1::SpaceRequest&, SpacesClient&)) -> CLI::App& {
     CLI::App& command =
         AddCommand(space, name, help, action, [request, run](SpacesClient& spaces) { return run(*request, spaces); });
     command.add_option("NAME", *request->mutable_name(), "of the space: small letters, digits and dashes")->required();
     return command;
   };
-  AddSettings(of_one("create", "Make a space.", CreateSpace), request.get());
+  AddSettingsOptions(add_named_command("create", "Make a space.", CreateSpace), request.get());
   AddCommand(space, "list", "Show all spaces, with leader, copies, size and load.", action, ListSpaces);
-  of_one("describe", "Show one space and each of its copies.", DescribeSpace);
-  AddSettings(of_one("update", "Change a space's copies, quota or ports while it serves.", UpdateSpace), request.get());
+  add_named_command("describe", "Show one space and each of its copies.", DescribeSpace);
+  AddSettingsOptions(add_named_command("update", "Change a space's copies, quota or ports while it serves.", UpdateSpace), request.get());
 
   const auto deletion = std::make_shared<v1::DeleteSpaceRequest>();
   CLI::App& remove = AddCommand(space, "delete", "Delete a space. A snapshot of it stays for a day.", action,
@@ -85,8 +85,8 @@ void AddSpace(CLI::App& app, Action* action) {
   remove.add_option("--confirm", *deletion->mutable_confirm(), "its name once more; without it, it is asked for");
   remove.add_flag_callback(
       "--force", [deletion] { deletion->set_force(true); }, "also without a majority of its copies");
-  AddPlacing(space, action);
-  AddBackups(space, action);
+  AddPlacementCommands(space, action);
+  AddBackupCommands(space, action);
 }
 
 }  // namespace quorate::cli::space

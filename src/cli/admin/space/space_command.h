@@ -7,7 +7,7 @@
 namespace quorate::cli::space {
 
 void AddSpace(CLI::App& app, Action* action);
-void AddBackups(CLI::App& space, Action* action);
-void AddPlacing(CLI::App& space, Action* action);
+void AddBackupCommands(CLI::App& space, Action* action);
+void AddPlacementCommands(CLI::App& space, Action* action);
 
 }  // namespace quorate::cli::space

@@ -8,7 +8,7 @@
 namespace quorate::cli::space {
 namespace {
 
-std::string InUnits(std::uint64_t bytes) {
+std::string FormatBinarySize(std::uint64_t bytes) {
   constexpr std::uint64_t kKi = 1024;
   for (const char* unit : {" B", " KiB", " MiB"}) {
     if (bytes < kKi || (bytes < 10 * kKi && bytes % kKi != 0)) return std::to_string(bytes) + unit;
@@ -22,7 +22,7 @@ std::string OrDash(const std::string& text) {
 }
 
 std::string QuotaText(const v1::SpaceInfo& space) {
-  return space.settings().quota_bytes() == 0 ? "none" : InUnits(space.settings().quota_bytes());
+  return space.settings().quota_bytes() == 0 ? "none" : FormatBinarySize(space.settings().quota_bytes());
 }
 
 std::string StateText(const v1::SpaceInfo& space) {
@@ -31,7 +31,7 @@ std::string StateText(const v1::SpaceInfo& space) {
 
 }  // namespace
 
-std::string NodesOf(const v1::SpaceInfo& space) {
+std::string ReplicaNodeNames(const v1::SpaceInfo& space) {
   std::string names;
   for (const auto& replica : space.copies()) names.append(names.empty() ? "" : ",").append(replica.node());
   return OrDash(names);
@@ -39,9 +39,9 @@ std::string NodesOf(const v1::SpaceInfo& space) {
 
 std::string SpaceText(const v1::SpaceInfo& space) {
   const v1::SpaceRequest& settings = space.settings();
-  Table facts({"space", settings.name()});
-  const auto add = [&facts](const char* name, const std::string& value) {
-    if (!value.empty()) facts.Add({name, Printable(value)});
+  Table properties({"space", settings.name()});
+  const auto add = [&properties](const char* name, const std::string& value) {
+    if (!value.empty()) properties.Add({name, Printable(value)});
   };
   add("id", Hex(space.id()));
   add("created", FormatTime(space.created_unix_ms() * 1'000'000));
@@ -49,7 +49,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   add("protocol", settings.protocol());
   add("copies", std::to_string(settings.copies()) + (settings.across_zones() ? ", each in another zone" : ""));
   add("only on", settings.nodes());
-  add("size", InUnits(space.size_bytes()));
+  add("size", FormatBinarySize(space.size_bytes()));
   add("quota", QuotaText(space));
   add("revision", std::to_string(space.revision()));
   add("load", std::to_string(space.load()) + " a second");
@@ -62,7 +62,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
     replicas.Add({OrDash(replica.node()), replica.role(), std::to_string(replica.applied()),
                 replica.asleep() ? "asleep" : Printable(replica.trouble())});
   }
-  return facts.Text() + "\n" + replicas.Text();
+  return properties.Text() + "\n" + replicas.Text();
 }
 
 std::string SpacesTable(const v1::ListSpacesResponse& list) {
@@ -70,7 +70,7 @@ std::string SpacesTable(const v1::ListSpacesResponse& list) {
   Table table({"SPACE", "STATE", "PROTOCOL", "LEADER", "COPIES", "SIZE", "QUOTA", "LOAD", "PORT"});
   for (const v1::SpaceInfo& space : list.spaces()) {
     table.Add({space.settings().name(), StateText(space), space.settings().protocol(), OrDash(space.leader()),
-               NodesOf(space), InUnits(space.size_bytes()), QuotaText(space), std::to_string(space.load()) + "/s",
+               ReplicaNodeNames(space), FormatBinarySize(space.size_bytes()), QuotaText(space), std::to_string(space.load()) + "/s",
                OrDash(space.settings().listen())});
   }
   return table.Text();
@@ -80,7 +80,7 @@ std::string NodesTable(const v1::ListSpacesResponse& list) {
   Table table({"NODE", "STATE", "ZONE", "COPIES", "LEADS", "SIZE", "LOAD"});
   for (const auto& node : list.nodes()) {
     table.Add({OrDash(node.name()), node.state(), OrDash(node.zone()), std::to_string(node.copies()),
-               std::to_string(node.leaders()), InUnits(node.size_bytes()), std::to_string(node.load()) + "/s"});
+               std::to_string(node.leaders()), FormatBinarySize(node.size_bytes()), std::to_string(node.load()) + "/s"});
   }
   const std::string when = list.replace_after_ms() == 0
                                ? "only when it is removed"

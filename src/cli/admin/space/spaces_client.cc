@@ -16,7 +16,7 @@ std::string SpacesPath(const char* method) {
   return std::string("/quorate.v1.Spaces/") + method;
 }
 
-Status InOwnWords(const Status& status) {
+Status ExplainUnimplemented(const Status& status) {
   if (status.code() != StatusCode::kUnimplemented) return status;
   return Status::FailedPrecondition(
       "this member does not know spaces, or this is not its client port: spaces take Quorate 0.5 or later on all "
@@ -27,12 +27,12 @@ Status InOwnWords(const Status& status) {
 
 Status SpacesClient::Read(const char* method, const google::protobuf::Message& request,
                           google::protobuf::Message* response) {
-  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kRead));
+  return ExplainUnimplemented(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kRead));
 }
 
 Status SpacesClient::Write(const char* method, const google::protobuf::Message& request,
                            google::protobuf::Message* response) {
-  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
+  return ExplainUnimplemented(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
 }
 
 Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
@@ -55,12 +55,12 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
   return response;
 }
 
-bool SpacesClient::AwaitEnd(const std::string& name, std::uint64_t id) {
+bool SpacesClient::WaitForDeletion(const std::string& name, std::uint64_t id) {
   constexpr int kPollsMax = 200;
   for (int poll = 0; poll < kPollsMax; ++poll) {
-    const Result<v1::SpaceInfo> now = Describe(name);
-    if (!now.ok()) return now.status().code() == StatusCode::kNotFound;
-    if (now->id() != id) return true;
+    const Result<v1::SpaceInfo> space = Describe(name);
+    if (!space.ok()) return space.status().code() == StatusCode::kNotFound;
+    if (space->id() != id) return true;
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
   return false;
@@ -79,39 +79,39 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
   command.remove_option(command.get_option("--space"));  // these are asked in default, whatever QUORATE_SPACE says
-  const Action act = [arguments, run = std::move(run), typed = std::string("space ") + name] {
+  const Action run_action = [arguments, run = std::move(run), command_name = std::string("space ") + name] {
     arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
-    if (!client.ok()) return FailToRun(typed, client.status().message());
+    if (!client.ok()) return FailToRun(command_name, client.status().message());
     SpacesClient spaces(**client, arguments->json);
     const Status status = run(spaces);
-    return status.ok() ? kExitGood : Fail(typed, status);
+    return status.ok() ? kExitGood : Fail(command_name, status);
   };
-  command.callback([action, act] { *action = act; });
+  command.callback([action, run_action] { *action = run_action; });
   return command;
 }
 
-void AddSettings(CLI::App& command, v1::SpaceRequest* request) {
-  const auto text = [&](const char* flag, std::string* (v1::SpaceRequest::*field)(), const char* help) {
+void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
+  const auto add_string_option = [&](const char* flag, std::string* (v1::SpaceRequest::*field)(), const char* help) {
     command.add_option_function<std::string>(
         flag, [request, field](const std::string& given) { *(request->*field)() = given; }, help);
   };
-  text("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
+  add_string_option("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
   command
       .add_option_function<std::uint32_t>(
           "--copies", [request](std::uint32_t replicas) { request->set_copies(replicas); }, "how many (default: 3)")
       ->check(CLI::Range(1, 9));
-  text("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
+  add_string_option("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
   command.add_flag_function(
       "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
       "no two copies in one zone");
   command.add_option_function<std::int64_t>(
       "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
       "of keys and their history; 0 for none (default: the cluster's)");
-  text("--listen", &v1::SpaceRequest::mutable_listen, ":PORT that every node opens for its etcd clients; '' for none");
-  text("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
-  text("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
-  text("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");
+  add_string_option("--listen", &v1::SpaceRequest::mutable_listen, ":PORT that every node opens for its etcd clients; '' for none");
+  add_string_option("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
+  add_string_option("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
+  add_string_option("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");
 }
 
 }  // namespace quorate::cli::space

@@ -21,7 +21,7 @@ class SpacesClient {
   Result<v1::SpaceInfo> Describe(const std::string& name);
   Result<v1::ListSpacesResponse> List();
   // Until the space `id` no longer has that name. False: it still has it after ten seconds, or nobody tells.
-  bool AwaitEnd(const std::string& name, std::uint64_t id);
+  bool WaitForDeletion(const std::string& name, std::uint64_t id);
   // With --json the message as the gateway writes it, else the text.
   Status Print(const google::protobuf::Message& message, const std::string& text) const;
 
@@ -37,6 +37,6 @@ class SpacesClient {
 CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
                      std::function<Status(SpacesClient&)> run);
 // `request` outlives the command line.
-void AddSettings(CLI::App& command, v1::SpaceRequest* request);
+void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request);
 
 }  // namespace quorate::cli::space

@@ -24,7 +24,7 @@ Status CallBackupsService(client::EtcdClient& client, const char* method, const 
 }
 
 // Under whatever name, and by the word of the cluster's majority.
-bool IsGone(SpacesClient& spaces, std::uint64_t id) {
+bool IsSpaceGone(SpacesClient& spaces, std::uint64_t id) {
   v1::ListSpacesResponse list;
   return spaces.Read("List", v1::ListSpacesRequest(), &list).ok() &&
          std::ranges::none_of(list.spaces(), [id](const v1::SpaceInfo& space) { return space.id() == id; });
@@ -32,21 +32,21 @@ bool IsGone(SpacesClient& spaces, std::uint64_t id) {
 
 Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& name, std::uint64_t id) {
   using std::chrono::steady_clock;
-  constexpr std::chrono::seconds kToServe(120), kToGrow(30);
-  const auto begun = steady_clock::now();
+  constexpr std::chrono::seconds kServingTimeout(120), kReplicationTimeout(30);
+  const auto start = steady_clock::now();
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {
-    Result<v1::SpaceInfo> now = spaces.Describe(name);
-    const auto waited = steady_clock::now() - begun;
-    if (now.ok() && now->id() == id && now->state() != "restoring" && !now->leader().empty()) {
-      if (now->state() == "serving" || waited > kToGrow) return now;
-      if (now->state() != "degraded") continue;
+    Result<v1::SpaceInfo> current = spaces.Describe(name);
+    const auto waited = steady_clock::now() - start;
+    if (current.ok() && current->id() == id && current->state() != "restoring" && !current->leader().empty()) {
+      if (current->state() == "serving" || waited > kReplicationTimeout) return current;
+      if (current->state() != "degraded") continue;
       const Result<v1::ListSpacesResponse> list = spaces.List();
-      const auto up = [](const auto& node) { return node.state() == "up"; };
-      if (list.ok() && std::ranges::count_if(list->nodes(), up) <= now->copies_size()) return now;
-    } else if ((!now.ok() || now->id() != id) && IsGone(spaces, id)) {
+      const auto is_up = [](const auto& node) { return node.state() == "up"; };
+      if (list.ok() && std::ranges::count_if(list->nodes(), is_up) <= current->copies_size()) return current;
+    } else if ((!current.ok() || current->id() != id) && IsSpaceGone(spaces, id)) {
       return Status(StatusCode::kAborted, "the restore of space " + name +
                                               " was given up: its node was lost, or it was deleted. Begin again");
-    } else if (waited > kToServe || Interrupted() != 0) {
+    } else if (waited > kServingTimeout || Interrupted() != 0) {
       return Status::FailedPrecondition("all of space " + name +
                                         " has arrived, and it does not serve yet: see quorate space list");
     }
@@ -61,16 +61,16 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
   for (const v1::BackupPart& part : parts.parts()) {
     v1::ReadPartRequest request;
     *request.mutable_part() = part;
-    for (v1::PartPiece piece; !piece.last(); request.set_offset(request.offset() + piece.data().size())) {
-      const Status read = CallBackupsService(client, "Read", request, &piece);
+    for (v1::PartPiece chunk; !chunk.last(); request.set_offset(request.offset() + chunk.data().size())) {
+      const Status read = CallBackupsService(client, "Read", request, &chunk);
       if (!read.ok()) return {read.code(), "space " + part.name() + ": " + read.message()};
-      RETURN_IF_ERROR(file.Add(piece.data()));
+      RETURN_IF_ERROR(file.Append(chunk.data()));
     }
   }
-  const Result<std::vector<server::SpacePart>> arrived = server::PartsOf(path + ".part");
-  RETURN_IF_ERROR(arrived.status());
-  if (std::ssize(*arrived) != parts.parts_size()) return Status::DataLoss("what arrived is cut off");
-  for (server::SpacePart part : *arrived) {
+  const Result<std::vector<server::SpaceFilePart>> received = server::ReadSpaceFileParts(path + ".part");
+  RETURN_IF_ERROR(received.status());
+  if (std::ssize(*received) != parts.parts_size()) return Status::DataLoss("what arrived is cut off");
+  for (server::SpaceFilePart part : *received) {
     part.log_bytes = 0;
     RETURN_IF_ERROR(server::FromPart(path + ".part", part, {}).status());
   }
@@ -88,15 +88,15 @@ Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequ
   }
 }
 
-Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client) {
+Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client) {
   v1::BackupParts parts;
   RETURN_IF_ERROR(CallBackupsService(client, "Deleted", v1::DeletedRequest(), &parts));
   std::map<std::uint64_t, v1::BackupPart> best;
   std::map<std::uint64_t, std::uint64_t> deleted;  // a node that was away has saved it later
   for (const v1::BackupPart& part : parts.parts()) {
     if (part.last_index() >= best[part.space_id()].last_index()) best[part.space_id()] = part;
-    std::uint64_t& first = deleted.emplace(part.space_id(), UINT64_MAX).first->second;
-    first = std::min(first, part.deleted_unix_ms());
+    std::uint64_t& earliest = deleted.emplace(part.space_id(), UINT64_MAX).first->second;
+    earliest = std::min(earliest, part.deleted_unix_ms());
   }
   std::multimap<std::uint64_t, std::uint64_t, std::greater<>> by_time;
   for (const auto& [id, time] : deleted) by_time.emplace(time, id);
@@ -105,18 +105,18 @@ Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client) {
   return parts;
 }
 
-Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first, const server::OldState& state,
+Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request, const server::SourceState& state,
                             Revision bump) {
-  v1::PlantRequest next;
+  v1::PlantRequest chunk_request;
   v1::PlantResponse response;
   const auto send = [&](std::string_view bytes) {
-    if (next.space_id() == 0) {
-      RETURN_IF_ERROR(CallBackupsService(client, "Plant", first, &response));
-      next.set_space_id(response.space_id());
+    if (chunk_request.space_id() == 0) {
+      RETURN_IF_ERROR(CallBackupsService(client, "Plant", first_request, &response));
+      chunk_request.set_space_id(response.space_id());
     }
-    for (; !bytes.empty(); bytes.remove_prefix(next.data().size())) {
-      next.set_data(std::string(bytes.substr(0, kRestoreChunkBytes)));
-      RETURN_IF_ERROR(CallBackupsService(client, "Plant", next, &response));
+    for (; !bytes.empty(); bytes.remove_prefix(chunk_request.data().size())) {
+      chunk_request.set_data(std::string(bytes.substr(0, kRestoreChunkBytes)));
+      RETURN_IF_ERROR(CallBackupsService(client, "Plant", chunk_request, &response));
     }
     return Status();
   };
@@ -124,7 +124,7 @@ Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRe
   header.meta.last = std::max(header.meta.last, LogIndex(1));
   RETURN_IF_ERROR(server::WriteRestored(state, header, bump, {}, send).status());
   SpacesClient spaces(client, false);
-  return WaitForReplicas(spaces, first.settings().name(), next.space_id());
+  return WaitForReplicas(spaces, first_request.settings().name(), chunk_request.space_id());
 }
 
 }  // namespace quorate::cli::space

@@ -16,10 +16,10 @@ Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequ
 Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const std::string& path);
 
 // One for each space, from the node that has most of it; the last deleted first.
-Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client);
+Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client);
 
 // `first` has the settings. Done when the space serves and has all its copies, or they do not get on.
-Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first, const server::OldState& state,
+Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request, const server::SourceState& state,
                             Revision bump);
 
 }  // namespace quorate::cli::space

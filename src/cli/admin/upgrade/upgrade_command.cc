@@ -22,7 +22,7 @@
 namespace quorate::cli {
 namespace {
 
-constexpr double kRestartSeconds = 300;
+constexpr double kRestartTimeoutSeconds = 300;
 
 struct UpgradeArguments : ConnectionArguments {
   double wait_seconds = 0;
@@ -32,9 +32,9 @@ struct UpgradeArguments : ConnectionArguments {
 // Until all are well, or --wait is over. `restarting` is not well in its former life: a command may return before the
 // member has even stopped.
 Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
-  const auto until = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
   for (;;) {
-    Result<Rollout> rollout = SurveyRollout(arguments);
+    Result<Rollout> rollout = FetchRollout(arguments);
     if (rollout.ok() && restarting != nullptr) {
       for (Rollout::Member& member : rollout->members) {
         const bool same = member.name == restarting->name && member.incarnation == restarting->incarnation;
@@ -42,8 +42,8 @@ Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollou
       }
     }
     const StatusCode code = rollout.status().code();
-    const bool hopeless = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
-    if ((rollout.ok() && rollout->Unwell() == nullptr) || hopeless || std::chrono::steady_clock::now() >= until)
+    const bool permanent_error = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
+    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error || std::chrono::steady_clock::now() >= deadline)
       return rollout;
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
@@ -51,23 +51,23 @@ Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollou
 
 Status CheckAllHealthy(const Result<Rollout>& rollout) {
   if (!rollout.ok()) return rollout.status();
-  const Rollout::Member* unwell = rollout->Unwell();
-  return unwell == nullptr ? Status::Ok()
-                           : Status::FailedPrecondition(PastedWord(unwell->name) + " " + unwell->problem);
+  const Rollout::Member* unhealthy = rollout->FirstUnhealthy();
+  return unhealthy == nullptr ? Status::Ok()
+                           : Status::FailedPrecondition(QuoteForShell(unhealthy->name) + " " + unhealthy->problem);
 }
 
-std::string TimeOfRise(const Rollout& rollout) {
-  return FormatTime(env::PosixClock().WallNs() + static_cast<std::int64_t>(*rollout.rises_in_seconds * 1e9));
+std::string LevelRiseTime(const Rollout& rollout) {
+  return FormatTime(env::PosixClock().WallNs() + static_cast<std::int64_t>(*rollout.level_rise_in_seconds * 1e9));
 }
 
-std::string NextStep(const Rollout& rollout) {
-  if (const Rollout::Member* unwell = rollout.Unwell())
-    return "Not safe: stop no other member before " + PastedWord(unwell->name) + " is well.";
-  const Rollout::Member* behind = rollout.Behind();
+std::string NextStepText(const Rollout& rollout) {
+  if (const Rollout::Member* unhealthy = rollout.FirstUnhealthy())
+    return "Not safe: stop no other member before " + QuoteForShell(unhealthy->name) + " is well.";
+  const Rollout::Member* outdated = rollout.FirstOutdated();
   const auto voters =
-      std::count_if(rollout.members.begin(), rollout.members.end(), [](const auto& one) { return one.votes; });
-  return (behind == nullptr ? "Safe: all run the same version, and any one member may be stopped."
-                            : "Safe: upgrade " + PastedWord(behind->name) + " next.") +
+      std::count_if(rollout.members.begin(), rollout.members.end(), [](const auto& member) { return member.is_voter; });
+  return (outdated == nullptr ? "Safe: all run the same version, and any one member may be stopped."
+                            : "Safe: upgrade " + QuoteForShell(outdated->name) + " next.") +
          (voters < 3 ? " With fewer than three voters, clients wait while one is away." : "") +
          (std::ranges::any_of(rollout.members, &Rollout::Member::needed_by_spaces)
               ? " Spaces with fewer than three copies wait while one of their nodes is away."
@@ -75,32 +75,32 @@ std::string NextStep(const Rollout& rollout) {
 }
 
 std::string RollbackText(const Rollout& rollout) {
-  if (rollout.level == 0) return "Way back: open until a day after the last member was upgraded.";
-  const std::string builds = "Way back: to builds that know feature level " + std::to_string(rollout.level);
-  if (rollout.rises_in_seconds)
-    return builds + ", until " + TimeOfRise(rollout) + AsTyped(" or quorate upgrade finish.");
-  const bool begun = std::any_of(rollout.members.begin(), rollout.members.end(),
-                                 [&](const auto& one) { return one.knows > rollout.level; });
-  return builds + (begun ? ", until a day after the last member was upgraded." : "; no rise is waiting.");
+  if (rollout.feature_level == 0) return "Way back: open until a day after the last member was upgraded.";
+  const std::string builds = "Way back: to builds that know feature level " + std::to_string(rollout.feature_level);
+  if (rollout.level_rise_in_seconds)
+    return builds + ", until " + LevelRiseTime(rollout) + WithProgramName(" or quorate upgrade finish.");
+  const bool upgrade_started = std::any_of(rollout.members.begin(), rollout.members.end(),
+                                 [&](const auto& member) { return member.max_feature_level > rollout.feature_level; });
+  return builds + (upgrade_started ? ", until a day after the last member was upgraded." : "; no rise is waiting.");
 }
 
 void PrintRollout(const Rollout& rollout, bool json) {
   Table table({"NAME", "QUORATE", "KNOWS LEVEL", "STATE"});
   std::vector<JsonObject> members;
   for (const Rollout::Member& member : rollout.members) {
-    const std::string healthy_text = member.leads ? "well, leads" : "well";
-    table.Add({PastedWord(member.name), member.version.empty() ? "?" : PastedWord(member.version),
-               member.knows == 0 ? "?" : std::to_string(member.knows), member.problem.empty() ? healthy_text : member.problem});
-    JsonObject& one = members.emplace_back().AddBytes("name", member.name).AddBytes("version", member.version);
-    one.Add("knows_level", std::uint64_t{member.knows})
-        .Add("is_leader", member.leads)
+    const std::string healthy_text = member.is_leader ? "well, leads" : "well";
+    table.Add({QuoteForShell(member.name), member.version.empty() ? "?" : QuoteForShell(member.version),
+               member.max_feature_level == 0 ? "?" : std::to_string(member.max_feature_level), member.problem.empty() ? healthy_text : member.problem});
+    JsonObject& entry = members.emplace_back().AddBytes("name", member.name).AddBytes("version", member.version);
+    entry.Add("knows_level", std::uint64_t{member.max_feature_level})
+        .Add("is_leader", member.is_leader)
         .AddBytes("trouble", member.problem);
   }
-  if (!json) return PrintLine(table.Text() + NextStep(rollout) + "\n" + RollbackText(rollout));
+  if (!json) return PrintLine(table.Text() + NextStepText(rollout) + "\n" + RollbackText(rollout));
   JsonObject line;
-  line.Add("safe", rollout.Unwell() == nullptr).Add("feature_level", std::uint64_t{rollout.level});
-  if (rollout.Unwell() == nullptr && rollout.Behind() != nullptr) line.AddBytes("next", rollout.Behind()->name);
-  if (rollout.rises_in_seconds) line.Add("way_back_until", TimeOfRise(rollout));
+  line.Add("safe", rollout.FirstUnhealthy() == nullptr).Add("feature_level", std::uint64_t{rollout.feature_level});
+  if (rollout.FirstUnhealthy() == nullptr && rollout.FirstOutdated() != nullptr) line.AddBytes("next", rollout.FirstOutdated()->name);
+  if (rollout.level_rise_in_seconds) line.Add("way_back_until", LevelRiseTime(rollout));
   PrintLine(line.Add("members", members).Line());
 }
 
@@ -108,37 +108,37 @@ int CheckUpgrade(const UpgradeArguments& arguments) {
   const Result<Rollout> rollout = WaitUntilHealthy(arguments);
   if (!rollout.ok()) return Fail("upgrade check", rollout.status());
   PrintRollout(*rollout, arguments.json);
-  return rollout->Unwell() == nullptr ? kExitGood : kExitRefused;
+  return rollout->FirstUnhealthy() == nullptr ? kExitGood : kExitRefused;
 }
 
 Status RunForMember(const std::vector<std::string>& command, const Rollout::Member& member) {
-  std::fprintf(stderr, "upgrading %s\n", PastedWord(member.name).c_str());
+  std::fprintf(stderr, "upgrading %s\n", QuoteForShell(member.name).c_str());
   Subprocess process(command, {"UPGRADE_NAME=" + member.name, "UPGRADE_HOST=" + member.host});
   if (!process.error().empty()) return Status::FailedPrecondition(process.error());
   const int exit = process.WaitForEnd();
   if (exit == 0) return Status::Ok();
-  return Status::FailedPrecondition("the command for " + PastedWord(member.name) + " ended with status " +
+  return Status::FailedPrecondition("the command for " + QuoteForShell(member.name) + " ended with status " +
                                     std::to_string(exit));
 }
 
 int RunUpgrade(const UpgradeArguments& arguments) {
   if (arguments.command->empty())
     return FailToRun("upgrade run", "say behind -- the command that upgrades and restarts one member");
-  const auto stop = [](const Status& why) {
-    return Fail("upgrade run", {why.code(), why.message() + "; no further member is touched"});
+  const auto stop = [](const Status& reason) {
+    return Fail("upgrade run", {reason.code(), reason.message() + "; no further member is touched"});
   };
-  std::vector<std::string> done;
-  for (Result<Rollout> rollout = SurveyRollout(arguments);;) {
+  std::vector<std::string> upgraded;
+  for (Result<Rollout> rollout = FetchRollout(arguments);;) {
     if (const Status health = CheckAllHealthy(rollout); !health.ok()) return stop(health);
-    const auto next = std::find_if(rollout->members.begin(), rollout->members.end(), [&done](const auto& one) {
-      return std::find(done.begin(), done.end(), one.name) == done.end();
+    const auto next = std::find_if(rollout->members.begin(), rollout->members.end(), [&upgraded](const auto& member) {
+      return std::find(upgraded.begin(), upgraded.end(), member.name) == upgraded.end();
     });
     if (next == rollout->members.end()) {
       PrintRollout(*rollout, arguments.json);
       return kExitGood;
     }
-    if (const Status ran = RunForMember(*arguments.command, *next); !ran.ok()) return stop(ran);
-    done.push_back(next->name);
+    if (const Status status = RunForMember(*arguments.command, *next); !status.ok()) return stop(status);
+    upgraded.push_back(next->name);
     rollout = WaitUntilHealthy(arguments, &*next);
   }
 }
@@ -147,13 +147,13 @@ int RunUpgrade(const UpgradeArguments& arguments) {
 int FinishUpgrade(const UpgradeArguments& arguments) {
   const Result<Rollout> rollout = WaitUntilHealthy(arguments);
   if (!rollout.ok()) return Fail("upgrade finish", rollout.status());
-  const std::uint32_t common = rollout->CommonLevel();
+  const std::uint32_t common = rollout->CommonFeatureLevel();
   for (const Rollout::Member& member : rollout->members) {
-    const bool blocks_rise = common != 0 && common <= rollout->level && &member == rollout->Behind();
-    if (member.knows != 0 && !blocks_rise) continue;
-    const std::string why =
+    const bool blocks_rise = common != 0 && common <= rollout->feature_level && &member == rollout->FirstOutdated();
+    if (member.max_feature_level != 0 && !blocks_rise) continue;
+    const std::string reason =
         member.problem.empty() ? "runs an older build, or has --feature-level-max: upgrade it first" : member.problem;
-    return Fail("upgrade finish", Status::FailedPrecondition(PastedWord(member.name) + " " + why));
+    return Fail("upgrade finish", Status::FailedPrecondition(QuoteForShell(member.name) + " " + reason));
   }
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return FailToRun("upgrade finish", client.status().message());
@@ -165,10 +165,10 @@ int FinishUpgrade(const UpgradeArguments& arguments) {
   if (!raised.ok()) return Fail("upgrade finish", raised);
   const std::uint64_t level = response.feature_level();
   if (arguments.json) {
-    PrintLine(JsonObject().Add("feature_level", level).Add("raised", level > rollout->level).Line());
+    PrintLine(JsonObject().Add("feature_level", level).Add("raised", level > rollout->feature_level).Line());
   } else {
     PrintLine("The cluster is at feature level " + std::to_string(level) +
-              (level > rollout->level ? " now. Builds that do not know it start no more."
+              (level > rollout->feature_level ? " now. Builds that do not know it start no more."
                                       : " already: the highest that its builds and their --feature-level-max allow."));
   }
   return kExitGood;
@@ -196,7 +196,7 @@ void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* t
           "Exit status 1 when a member is away, behind or has an alarm.\n"
           "Example:\n"
           "  quorate upgrade check --wait 5m && systemctl restart quorate");
-  add("run", "Run a command for each member in turn; stop when one is unwell.", RunUpgrade, kRestartSeconds)
+  add("run", "Run a command for each member in turn; stop when one is unwell.", RunUpgrade, kRestartTimeoutSeconds)
       ->footer(
           "The command behind -- restarts the member UPGRADE_NAME on UPGRADE_HOST. The next\n"
           "follows when that one is back and all are well; the leader is the last.\n"

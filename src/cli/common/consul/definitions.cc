@@ -28,46 +28,46 @@ Result<std::set<std::string>> FilesIn(const std::string& folder) {
   return files;
 }
 
-Status FaultIn(const std::string& file, std::string_view text, const char* at, const std::string& what) {
-  return Status::InvalidArgument(file + ":" + std::to_string(1 + std::count(text.data(), at, '\n')) + ": " + what);
+Status ErrorAtLine(const std::string& file, std::string_view text, const char* at, const std::string& message) {
+  return Status::InvalidArgument(file + ":" + std::to_string(1 + std::count(text.data(), at, '\n')) + ": " + message);
 }
 
 // `part` of `text` is one of `kind`, or a list of them.
 Status AddDefinitions(const std::string& file, std::string_view text, std::string_view part, const std::string& kind,
-                      std::vector<Defined>* all) {
+                      std::vector<AgentDefinition>* definitions) {
   Input input(part);
   if (!input.root()) return Status::Ok();
-  for (const Value& one :
+  for (const Value& item :
        input.root().kind() == json::Kind::kArray ? input.root().Items() : std::vector{input.root()}) {
-    Result<Defined> defined = Define(kind, one.raw(), one["token"].Text());
-    if (!defined.ok()) return FaultIn(file, text, one.raw().data(), defined.status().message());
-    for (const Defined& other : *all) {
-      if (other.kind != kind || coord::consul::Lower(other.id) != coord::consul::Lower(defined->id)) continue;
-      return FaultIn(file, text, one.raw().data(),
+    Result<AgentDefinition> definition = ParseDefinition(kind, item.raw(), item["token"].Text());
+    if (!definition.ok()) return ErrorAtLine(file, text, item.raw().data(), definition.status().message());
+    for (const AgentDefinition& other : *definitions) {
+      if (other.kind != kind || coord::consul::Lower(other.id) != coord::consul::Lower(definition->id)) continue;
+      return ErrorAtLine(file, text, item.raw().data(),
                      other.file + " has the " + kind + " " + other.id + " too: give each its own id");
     }
-    all->emplace_back(*std::move(defined)).file = file;
+    definitions->emplace_back(*std::move(definition)).file = file;
   }
   return Status::Ok();
 }
 
-Status ReadDefinitionsFile(const std::string& file, std::vector<Defined>* all) {
+Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions) {
   const Result<std::string> text = env::ReadTextFile(file);
   RETURN_IF_ERROR(text.status());
   json::Document document{*text, {}};
   const std::vector<json::Node>& nodes = document.nodes;
   if (std::string error; !json::ScanWhole(&document, &error)) {
-    return FaultIn(file, *text, text->data() + (nodes.empty() ? 0 : nodes.back().begin),
+    return ErrorAtLine(file, *text, text->data() + (nodes.empty() ? 0 : nodes.back().begin),
                    "no JSON from here on: " + error);
   }
   if (nodes[0].kind != json::Kind::kObject)
-    return FaultIn(file, *text, text->data(), R"(write it like {"service": {...}})");
+    return ErrorAtLine(file, *text, text->data(), R"(write it like {"service": {...}})");
   // Key by key, since people write "service" several times.
   for (std::size_t at = 1; at < nodes.size(); at = nodes[at + 1].next) {
     const std::string key = coord::consul::Lower(json::Unescape(document.TextOf(nodes[at])));
     const std::string kind = key.ends_with('s') ? key.substr(0, key.size() - 1) : key;
     if (kind == "service" || kind == "check") {
-      RETURN_IF_ERROR(AddDefinitions(file, *text, document.TextOf(nodes[at + 1]), kind, all));
+      RETURN_IF_ERROR(AddDefinitions(file, *text, document.TextOf(nodes[at + 1]), kind, definitions));
     } else {
       LogWarn(Printable((file + ": \"").append(key).append("\" is passed over: only services and checks are read")));
     }
@@ -83,44 +83,44 @@ void AppendJsonFields(Value from, std::initializer_list<const char*> names, std:
 
 }  // namespace
 
-Result<Defined> Define(const std::string& kind, std::string_view body, const std::string& token) {
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token) {
   if (kind == "check") {
     const Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(body);
     RETURN_IF_ERROR(check.status());
-    return Defined{kind, std::string(body), token, check->id, {*check}};
+    return AgentDefinition{kind, std::string(body), token, check->id, {*check}};
   }
-  const Result<frontend::consul::Registration> whole = frontend::consul::ParseAgentService(body);
-  RETURN_IF_ERROR(whole.status());
-  return Defined{kind, std::string(body), token, whole->service.id, whole->checks};
+  const Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(body);
+  RETURN_IF_ERROR(registration.status());
+  return AgentDefinition{kind, std::string(body), token, registration->service.id, registration->checks};
 }
 
-Result<std::vector<Defined>> ReadDefinitions(const std::vector<std::string>& paths) {
-  std::vector<Defined> all;
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths) {
+  std::vector<AgentDefinition> definitions;
   for (const std::string& path : paths) {
-    std::error_code unreadable;
+    std::error_code ignored;
     const Result<std::set<std::string>> files =
-        std::filesystem::is_directory(path, unreadable) ? FilesIn(path) : std::set{path};
+        std::filesystem::is_directory(path, ignored) ? FilesIn(path) : std::set{path};
     RETURN_IF_ERROR(files.status());
     for (const std::string& file : *files) {
       if (file == path || coord::consul::Lower(file).ends_with(".json")) {
-        RETURN_IF_ERROR(ReadDefinitionsFile(file, &all));
+        RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
       } else if (file.ends_with(".hcl")) {
         LogWarn(Printable(file) + " is passed over: write its services and checks as JSON");
       }
     }
   }
-  std::ranges::stable_partition(all, [](const Defined& defined) { return defined.kind == "service"; });
-  return all;
+  std::ranges::stable_partition(definitions, [](const AgentDefinition& definition) { return definition.kind == "service"; });
+  return definitions;
 }
 
-Result<std::vector<Defined>> ReadChecksOfConsul(const std::string& directory) {
-  std::vector<Defined> all;
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory) {
+  std::vector<AgentDefinition> definitions;
   std::error_code error;
   if (!std::filesystem::exists(directory + "/node-id", error)) {
     return Status::InvalidArgument(directory +
                                    " is no data directory of Consul, or cannot be read: it shows no node-id");
   }
-  if (!std::filesystem::exists(directory + "/checks", error)) return all;
+  if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
   const Result<std::set<std::string>> files = FilesIn(directory + "/checks");
   RETURN_IF_ERROR(files.status());
   for (const std::string& file : *files) {
@@ -135,15 +135,15 @@ Result<std::vector<Defined>> ReadChecksOfConsul(const std::string& directory) {
                  "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
                  "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},
                 &body);
-    Result<Defined> defined = Define("check", body + "}", stored["Token"].Text());
-    if (!defined.ok()) {
-      LogWarn(Printable(file + " is passed over: " + defined.status().message()));
+    Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
+    if (!definition.ok()) {
+      LogWarn(Printable(file + " is passed over: " + definition.status().message()));
       continue;
     }
-    defined->checks.front().node = stored["Check"]["Node"].Text();
-    all.emplace_back(*std::move(defined)).file = file;
+    definition->checks.front().node = stored["Check"]["Node"].Text();
+    definitions.emplace_back(*std::move(definition)).file = file;
   }
-  return all;
+  return definitions;
 }
 
 }  // namespace quorate::cli::consul

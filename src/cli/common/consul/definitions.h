@@ -14,19 +14,19 @@
 namespace quorate::cli::consul {
 
 // What /v1/agent/KIND/register is sent.
-struct Defined {
+struct AgentDefinition {
   std::string kind;  // "service" or "check"
   std::string body, token;
   std::string id = {};
   std::vector<coord::consul::Check> checks = {};
   std::string file = {};
 };
-Result<Defined> Define(const std::string& kind, std::string_view body, const std::string& token);
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token);
 
 // Of files, and of the *.json in folders; services first. What else they have is logged as passed over.
-Result<std::vector<Defined>> ReadDefinitions(const std::vector<std::string>& paths);
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths);
 
 // Of a data directory of Consul. These checks know their node.
-Result<std::vector<Defined>> ReadChecksOfConsul(const std::string& directory);
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory);
 
 }  // namespace quorate::cli::consul

@@ -19,54 +19,54 @@
 
 namespace quorate::cli::consul {
 
-struct ServersArguments {
+struct ServerPoolArguments {
   ConnectionArguments connection;  // its endpoints and TLS
   std::string token_file;
 };
 
-struct Question {
-  net::HttpRequest request;
+struct ServerRequest {
+  net::HttpRequest http;
   std::uint64_t timeout_ns = 15 * kNsPerSecond;  // at each server
-  bool repeatable = true;
+  bool idempotent = true;
 };
 
 // The body of a 200. Any other answer fails with the server's words: a 4xx as INVALID_ARGUMENT or PERMISSION_DENIED.
 Result<std::string> BodyOf(Result<net::HttpReply> reply);
 
-class Servers {
+class ServerPool {
  public:
   using Id = std::uint64_t;
 
-  Servers(env::AsioExecutor& executor, net::Reactor& reactor) : executor_(executor), reactor_(reactor) {}
+  ServerPool(env::AsioExecutor& executor, net::Reactor& reactor) : executor_(executor), reactor_(reactor) {}
   // Once. `node`, if there is one, is the agent in whose name all is asked.
-  Status Open(const ServersArguments& arguments, const std::string& node = {});
+  Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
   // Of what follows /v1/. The empty token is that of the file.
-  Question Get(const std::string& path) const;
-  Question Put(const std::string& path, std::string body, const std::string& token = {}) const;
+  ServerRequest MakeGet(const std::string& path) const;
+  ServerRequest MakePut(const std::string& path, std::string body, const std::string& token = {}) const;
 
-  Id Send(Question question, net::HttpClient::Done done);
-  void Cancel(Id id) { open_.erase(id); }
-  Result<net::HttpReply> Await(Question question);  // turns the loop meanwhile; not from a handler
+  Id Send(ServerRequest request, net::HttpClient::Done done);
+  void Cancel(Id id) { pending_.erase(id); }
+  Result<net::HttpReply> SendAndWait(ServerRequest request);  // turns the loop meanwhile; not from a handler
 
  private:
   struct PendingRequest {
-    Question question;
+    ServerRequest request;
     net::HttpClient::Done done;
     std::size_t server = 0, failures = 0;
     std::unique_ptr<net::HttpClient::Call> call = nullptr;
   };
 
-  void Send(Id id, PendingRequest& pending, std::size_t server);
+  void SendTo(Id id, PendingRequest& pending, std::size_t server);
   void OnReply(Id id, Result<net::HttpReply> reply);
-  void GiveUp(std::size_t server, Id cause);
+  void FailOver(std::size_t server, Id cause);
 
   env::AsioExecutor& executor_;
   net::Reactor& reactor_;
   std::string token_, node_;
   std::vector<net::HttpClient> clients_;
   std::size_t current_ = 0;
-  std::map<Id, PendingRequest> open_;
+  std::map<Id, PendingRequest> pending_;
   Id last_id_ = 0;
 };
 

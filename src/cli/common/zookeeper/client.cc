@@ -27,20 +27,20 @@ Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments) {
   }
   const Result<std::vector<client::Endpoint>> servers = client::ParseEndpoints(arguments.endpoints, *tls);
   RETURN_IF_ERROR(servers.status());
-  const Result<client::ClientOptions> who = OptionsOf(arguments);
-  RETURN_IF_ERROR(who.status());
-  return Ensemble{*servers, who->user.empty() ? "" : who->user + ":" + who->password,
+  const Result<client::ClientOptions> credentials = OptionsOf(arguments);
+  RETURN_IF_ERROR(credentials.status());
+  return Ensemble{*servers, credentials->user.empty() ? "" : credentials->user + ":" + credentials->password,
                   std::chrono::ceil<Milliseconds>(std::chrono::nanoseconds(arguments.timeout_ns()))};
 }
 
 Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
   std::string failures;
   for (const client::Endpoint& server : ensemble.servers) {
-    Result<std::unique_ptr<Link>> link = Link::Dial(server, ensemble.timeout);
-    Status status = link.status();
-    if (link.ok()) {
-      auto client = std::make_unique<Client>(*std::move(link));
-      status = client->Greet(ensemble.login);
+    Result<std::unique_ptr<Connection>> connection = Connection::Dial(server, ensemble.timeout);
+    Status status = connection.status();
+    if (connection.ok()) {
+      auto client = std::make_unique<Client>(*std::move(connection));
+      status = client->Handshake(ensemble.login);
       if (status.ok()) return client;
     }
     failures += (failures.empty() ? "" : "; ") + status.message();
@@ -49,31 +49,31 @@ Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
 }
 
 Client::~Client() {
-  if (timeout_.count() <= 0 || unanswered_ != 0) return;
+  if (session_timeout_.count() <= 0 || pending_replies_ != 0) return;
   BeginRequest(Op::kCloseSession);
-  (void)Next();  // else it expires
+  (void)NextReply();  // else it expires
 }
 
-Status Client::Greet(const std::string& login) {
+Status Client::Handshake(const std::string& login) {
   const std::string no_password(frontend::zookeeper::kPasswordBytes, '\0');
   JuteWriter(&request_).Int(0).Long(0).Int(kRequestedSessionTimeoutMs).Long(0).Buffer(no_password).Bool(false);
   EndRequest();
-  RETURN_IF_ERROR(link_->Send(std::exchange(output_, {})));
-  const Result<std::string> welcome = link_->Receive();
-  RETURN_IF_ERROR(welcome.status());
-  JuteReader in(*welcome);
+  RETURN_IF_ERROR(connection_->Send(std::exchange(output_, {})));
+  const Result<std::string> connect_response = connection_->Receive();
+  RETURN_IF_ERROR(connect_response.status());
+  JuteReader in(*connect_response);
   in.Int();  // the protocol's version
-  timeout_ = Milliseconds(in.Int());
-  if (timeout_.count() <= 0) return Garbled();
+  session_timeout_ = Milliseconds(in.Int());
+  if (session_timeout_.count() <= 0) return MalformedReplyError();
   if (login.empty()) return Status::Ok();
   BeginRequest(Op::kAuth).Int(0).Buffer("digest").Buffer(login);
-  const Result<Reply> reply = Next();
-  return reply.ok() && reply->code != Code::kOk ? link_->Failure("it refuses the user") : reply.status();
+  const Result<Reply> reply = NextReply();
+  return reply.ok() && reply->code != Code::kOk ? connection_->Failure("it refuses the user") : reply.status();
 }
 
 JuteWriter Client::BeginRequest(Op op) {
   EndRequest();
-  ++unanswered_;
+  ++pending_replies_;
   xid_ = xid_ % std::numeric_limits<std::int32_t>::max() + 1;
   return JuteWriter(&request_).Int(op == Op::kPing ? frontend::zookeeper::kPingXid : xid_).Int(op);
 }
@@ -82,10 +82,10 @@ void Client::EndRequest() {
   if (!request_.empty()) JuteWriter(&output_).Buffer(std::exchange(request_, {}));
 }
 
-Result<Client::Reply> Client::Next() {
+Result<Client::Reply> Client::NextReply() {
   EndRequest();
-  if (!output_.empty()) spoke_ = std::chrono::steady_clock::now();
-  RETURN_IF_ERROR(link_->Send(std::exchange(output_, {})));
+  if (!output_.empty()) last_send_ = std::chrono::steady_clock::now();
+  RETURN_IF_ERROR(connection_->Send(std::exchange(output_, {})));
   for (Reply reply;;) {
     const Result<bool> is_reply = ReadFrame(&reply);
     RETURN_IF_ERROR(is_reply.status());
@@ -94,36 +94,36 @@ Result<Client::Reply> Client::Next() {
 }
 
 Result<bool> Client::ReadFrame(Reply* reply) {
-  const Result<std::string> frame = link_->Receive();
+  const Result<std::string> frame = connection_->Receive();
   RETURN_IF_ERROR(frame.status());
   JuteReader in(*frame);
-  const bool event = in.Int() == frontend::zookeeper::kEventXid;
-  seen_ = std::max<Revision>(seen_, in.Long());
+  const bool is_event = in.Int() == frontend::zookeeper::kEventXid;
+  last_zxid_ = std::max<Revision>(last_zxid_, in.Long());
   reply->code = static_cast<Code>(in.Int());
-  if (event) {
+  if (is_event) {
     const std::int32_t type = in.Int();
     in.Int();  // the connection's state
-    events_.push_back({type, std::string(in.Text())});
+    events_.push_back({type, std::string(in.String())});
   } else {
     reply->body = in.rest();
-    --unanswered_;
+    --pending_replies_;
   }
-  if (!in.ok() || unanswered_ < 0) return Garbled();
-  return !event;
+  if (!in.ok() || pending_replies_ < 0) return MalformedReplyError();
+  return !is_event;
 }
 
 Result<Client::Reply> Client::AddWatch(const std::string& path, bool recursive) {
   BeginRequest(Op::kAddWatch).Buffer(path).Int(recursive ? 1 : 0);
-  return Next();
+  return NextReply();
 }
 
-Result<std::vector<Client::Event>> Client::Events() {
-  if (std::chrono::steady_clock::now() - spoke_ > timeout_ / 3) {
+Result<std::vector<Client::Event>> Client::PollEvents() {
+  if (std::chrono::steady_clock::now() - last_send_ > session_timeout_ / 3) {
     BeginRequest(Op::kPing);
-    RETURN_IF_ERROR(Next().status());
+    RETURN_IF_ERROR(NextReply().status());
   }
-  Reply none;
-  if (events_.empty() && link_->Readable(kEventWait)) RETURN_IF_ERROR(ReadFrame(&none).status());
+  Reply unused;
+  if (events_.empty() && connection_->Readable(kEventWait)) RETURN_IF_ERROR(ReadFrame(&unused).status());
   return std::exchange(events_, {});
 }
 

@@ -41,32 +41,32 @@ class Client {
   };
 
   static Result<std::unique_ptr<Client>> Open(const Ensemble& ensemble);  // with the first that serves
-  explicit Client(std::unique_ptr<Link> link) : link_(std::move(link)) {}
+  explicit Client(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
   ~Client();  // ends the session
 
   // Begins a request, whose fields the caller appends. It is sent when an answer is asked for.
   JuteWriter BeginRequest(Op op);
-  Result<Reply> Next();  // to the oldest request without one
+  Result<Reply> NextReply();  // to the oldest request without one
   Result<Reply> AddWatch(const std::string& path, bool recursive);
   // Those that have come, or come within a moment; keeps the session alive. REQUIRES that all is answered.
-  Result<std::vector<Event>> Events();
+  Result<std::vector<Event>> PollEvents();
 
-  Revision seen() const { return seen_; }  // the highest zxid
-  Status Garbled() const { return link_->Failure("its answer cannot be read"); }
+  Revision last_zxid() const { return last_zxid_; }  // the highest zxid
+  Status MalformedReplyError() const { return connection_->Failure("its answer cannot be read"); }
 
  private:
-  Status Greet(const std::string& login);
+  Status Handshake(const std::string& login);
   void EndRequest();
   Result<bool> ReadFrame(Reply* reply);  // false: it was an event
 
-  const std::unique_ptr<Link> link_;
+  const std::unique_ptr<Connection> connection_;
   std::string request_, output_;
   std::vector<Event> events_;
   std::int32_t xid_ = 0;
-  int unanswered_ = 0;
-  Revision seen_ = 0;
-  Milliseconds timeout_{};  // of the session; 0: there is none
-  std::chrono::steady_clock::time_point spoke_;
+  int pending_replies_ = 0;
+  Revision last_zxid_ = 0;
+  Milliseconds session_timeout_{};  // of the session; 0: there is none
+  std::chrono::steady_clock::time_point last_send_;
 };
 
 }  // namespace quorate::cli::zookeeper

@@ -15,7 +15,7 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-using Progress = env::TlsSession::State;
+using TlsState = env::TlsSession::State;
 using frontend::zookeeper::kLengthBytes;
 
 constexpr std::size_t kReplyBytesMax = 1 << 30;  // text, as of an HTTP server, reads as more
@@ -27,31 +27,31 @@ env::TlsWire::Outcome OutcomeOf(ssize_t bytes) {
 }
 
 // As TLS would say it.
-env::TlsSession::Outcome InTheClear(env::TlsWire::Outcome done, Progress next) {
-  return {done.state == env::TlsWire::State::kClosed ? Progress::kEnded : next, done.bytes};
+env::TlsSession::Outcome AsTlsOutcome(env::TlsWire::Outcome outcome, TlsState next) {
+  return {outcome.state == env::TlsWire::State::kClosed ? TlsState::kEnded : next, outcome.bytes};
 }
 
 }  // namespace
 
-Result<std::unique_ptr<Link>> Link::Dial(const client::Endpoint& server, Milliseconds timeout) {
-  std::unique_ptr<Link> link(new Link(server.ToString(), timeout));
-  RETURN_IF_ERROR(link->Connect(server));
-  if (server.tls == nullptr) return link;
-  link->tls_ = server.tls->Dial(*link, server.host);
-  while (!link->tls_->established()) RETURN_IF_ERROR(link->Await(link->tls_->Handshake().state));
-  return link;
+Result<std::unique_ptr<Connection>> Connection::Dial(const client::Endpoint& server, Milliseconds timeout) {
+  std::unique_ptr<Connection> connection(new Connection(server.ToString(), timeout));
+  RETURN_IF_ERROR(connection->Connect(server));
+  if (server.tls == nullptr) return connection;
+  connection->tls_ = server.tls->Dial(*connection, server.host);
+  while (!connection->tls_->established()) RETURN_IF_ERROR(connection->Await(connection->tls_->Handshake().state));
+  return connection;
 }
 
-Link::~Link() {
+Connection::~Connection() {
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
-Status Link::Connect(const client::Endpoint& server) {
+Status Connection::Connect(const client::Endpoint& server) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  const int unknown = ::getaddrinfo(server.host.c_str(), std::to_string(server.port).c_str(), &hints, &found);
-  if (unknown != 0) return Failure(::gai_strerror(unknown));
+  const int resolve_error = ::getaddrinfo(server.host.c_str(), std::to_string(server.port).c_str(), &hints, &found);
+  if (resolve_error != 0) return Failure(::gai_strerror(resolve_error));
   int error = EHOSTUNREACH;
   for (const addrinfo* at = found; at != nullptr && error != 0; at = at->ai_next) {
     if (descriptor_ >= 0) ::close(descriptor_);
@@ -69,17 +69,17 @@ Status Link::Connect(const client::Endpoint& server) {
   return Status::Ok();
 }
 
-Status Link::Send(std::string_view bytes) {
-  for (Progress next = Progress::kOk; !bytes.empty();) {
+Status Connection::Send(std::string_view bytes) {
+  for (TlsState next = TlsState::kOk; !bytes.empty();) {
     RETURN_IF_ERROR(Await(next));
-    const auto sent = tls_ ? tls_->Write(bytes) : InTheClear(Write(bytes), Progress::kWantWrite);
+    const auto sent = tls_ ? tls_->Write(bytes) : AsTlsOutcome(Write(bytes), TlsState::kWantWrite);
     bytes.remove_prefix(sent.bytes);
     next = sent.state;
   }
   return Status::Ok();
 }
 
-Result<std::string> Link::Receive() {
+Result<std::string> Connection::Receive() {
   RETURN_IF_ERROR(Fill(kLengthBytes));
   frontend::zookeeper::JuteReader head(std::string_view(input_).substr(consumed_));
   const std::size_t length = static_cast<std::uint32_t>(head.Int());
@@ -89,46 +89,46 @@ Result<std::string> Link::Receive() {
   return input_.substr(consumed_ - length, length);
 }
 
-bool Link::Readable(Milliseconds wait) {
-  if (consumed_ == input_.size() && (reading_ == Progress::kOk || Poll(POLLIN, wait))) ReadAvailable();
-  return consumed_ < input_.size() || reading_ == Progress::kEnded || reading_ == Progress::kFailed;
+bool Connection::Readable(Milliseconds wait) {
+  if (consumed_ == input_.size() && (read_state_ == TlsState::kOk || Poll(POLLIN, wait))) ReadAvailable();
+  return consumed_ < input_.size() || read_state_ == TlsState::kEnded || read_state_ == TlsState::kFailed;
 }
 
-Status Link::Fill(std::size_t bytes) {
+Status Connection::Fill(std::size_t bytes) {
   while (input_.size() - consumed_ < bytes) {
-    RETURN_IF_ERROR(Await(reading_));
+    RETURN_IF_ERROR(Await(read_state_));
     ReadAvailable();
   }
   return Status::Ok();
 }
 
-void Link::ReadAvailable() {
+void Connection::ReadAvailable() {
   char buffer[65536];
-  const auto got = tls_ ? tls_->Read(buffer) : InTheClear(Read(buffer), Progress::kWantRead);
-  input_.erase(0, std::exchange(consumed_, 0)).append(buffer, got.bytes);
-  reading_ = got.state;
+  const auto received = tls_ ? tls_->Read(buffer) : AsTlsOutcome(Read(buffer), TlsState::kWantRead);
+  input_.erase(0, std::exchange(consumed_, 0)).append(buffer, received.bytes);
+  read_state_ = received.state;
 }
 
-bool Link::Poll(int events, Milliseconds wait) const {
-  pollfd one{descriptor_, static_cast<short>(events), 0};
+bool Connection::Poll(int events, Milliseconds wait) const {
+  pollfd entry{descriptor_, static_cast<short>(events), 0};
   for (;;) {
-    const int ready = ::poll(&one, 1, static_cast<int>(wait.count()));
+    const int ready = ::poll(&entry, 1, static_cast<int>(wait.count()));
     if (ready >= 0 || errno != EINTR) return ready > 0;
   }
 }
 
-Status Link::Await(Progress wanted) const {
-  if (wanted == Progress::kEnded) return Failure("it closed the connection");
-  if (wanted == Progress::kFailed) return Failure(tls_->failure());
-  const bool ready = wanted == Progress::kOk || Poll(wanted == Progress::kWantRead ? POLLIN : POLLOUT, timeout_);
+Status Connection::Await(TlsState wanted) const {
+  if (wanted == TlsState::kEnded) return Failure("it closed the connection");
+  if (wanted == TlsState::kFailed) return Failure(tls_->failure());
+  const bool ready = wanted == TlsState::kOk || Poll(wanted == TlsState::kWantRead ? POLLIN : POLLOUT, timeout_);
   return ready ? Status::Ok() : Failure("no answer in time");
 }
 
-env::TlsWire::Outcome Link::Read(std::span<char> into) {
+env::TlsWire::Outcome Connection::Read(std::span<char> into) {
   return OutcomeOf(::recv(descriptor_, into.data(), into.size(), 0));
 }
 
-env::TlsWire::Outcome Link::Write(std::string_view from) {
+env::TlsWire::Outcome Connection::Write(std::string_view from) {
   return OutcomeOf(::send(descriptor_, from.data(), from.size(), MSG_NOSIGNAL));
 }
 

@@ -17,21 +17,21 @@ namespace quorate::cli::zookeeper {
 
 using Milliseconds = std::chrono::milliseconds;
 
-class Link final : private env::TlsWire {
+class Connection final : private env::TlsWire {
  public:
   // Every failure is UNAVAILABLE, and names the server.
-  static Result<std::unique_ptr<Link>> Dial(const client::Endpoint& server, Milliseconds timeout);
-  Link(const Link&) = delete;
-  Link& operator=(const Link&) = delete;
-  ~Link() override;
+  static Result<std::unique_ptr<Connection>> Dial(const client::Endpoint& server, Milliseconds timeout);
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+  ~Connection() override;
 
   Status Send(std::string_view bytes);
   Result<std::string> Receive();     // a frame without its length
   bool Readable(Milliseconds wait);  // something has come, if only the end
-  Status Failure(const std::string& why) const { return Status::Unavailable(name_ + ": " + why); }
+  Status Failure(const std::string& reason) const { return Status::Unavailable(name_ + ": " + reason); }
 
  private:
-  Link(std::string name, Milliseconds timeout) : name_(std::move(name)), timeout_(timeout) {}
+  Connection(std::string name, Milliseconds timeout) : name_(std::move(name)), timeout_(timeout) {}
 
   Status Connect(const client::Endpoint& server);
   Status Fill(std::size_t bytes);
@@ -47,7 +47,7 @@ class Link final : private env::TlsWire {
   std::unique_ptr<env::TlsSession> tls_;
   std::string input_;
   std::size_t consumed_ = 0;  // of input_
-  env::TlsSession::State reading_ = env::TlsSession::State::kWantRead;
+  env::TlsSession::State read_state_ = env::TlsSession::State::kWantRead;
 };
 
 }  // namespace quorate::cli::zookeeper

@@ -19,12 +19,12 @@ namespace quorate::cli {
 namespace {
 
 // FORCED_WRITE as forced-write.
-std::string EnumWord(std::string name) {
+std::string EnumToKebabCase(std::string name) {
   for (char& c : name) c = c == '_' ? '-' : static_cast<char>(std::tolower(c));
   return name;
 }
 
-std::string TimeSpan(std::uint64_t ms) {
+std::string FormatTimeSpan(std::uint64_t ms) {
   const std::uint64_t seconds = (ms + 500) / 1000;  // an idle cluster's time moves by seconds
   if (seconds < 60) return std::to_string(seconds) + "s";
   if (seconds < 3600) return std::to_string(seconds / 60) + "m" + std::to_string(seconds % 60) + "s";
@@ -32,11 +32,11 @@ std::string TimeSpan(std::uint64_t ms) {
 }
 
 std::string ModeText(const v1::Ticket& ticket) {
-  const std::string mode = EnumWord(v1::LockMode_Name(ticket.mode()));
+  const std::string mode = EnumToKebabCase(v1::LockMode_Name(ticket.mode()));
   return ticket.mode() == v1::SEMAPHORE ? mode + "/" + std::to_string(ticket.places()) : mode;
 }
 
-std::string Person(const std::string& text, const std::string& user) {
+std::string OwnerText(const std::string& text, const std::string& user) {
   return Printable((text.empty() ? "-" : text) + (user.empty() ? "" : " (user " + user + ")"));
 }
 
@@ -55,7 +55,7 @@ std::string GuardsText(const v1::Lock& lock) {
 JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
   JsonObject out;
   out.AddBytes("lock", lock).Add("ticket", ticket.ticket()).Add("session", LeaseHex(ticket.session()));
-  out.Add("token", ticket.token()).Add("mode", EnumWord(v1::LockMode_Name(ticket.mode())));
+  out.Add("token", ticket.token()).Add("mode", EnumToKebabCase(v1::LockMode_Name(ticket.mode())));
   out.Add("places", std::uint64_t{ticket.places()}).AddBytes("owner", ticket.owner()).AddBytes("user", ticket.user());
   out.Add("age_ms", ticket.age_ms()).Add("ttl_ms", ticket.ttl_ms()).Add("ttl_left_ms", ticket.ttl_left_ms());
   return out.Add("wait_left_ms", ticket.wait_left_ms());
@@ -83,11 +83,11 @@ struct LockEdge {
   const v1::Lock* lock;
   const v1::Ticket* ticket;
   bool holds() const { return ticket->token() != 0; }
-  std::string owner() const { return Person(ticket->owner(), ticket->user()); }
+  std::string owner() const { return OwnerText(ticket->owner(), ticket->user()); }
 };
 
 // What each holds comes before what it waits for.
-std::map<std::string, std::vector<LockEdge>> ByActor(const v1::ListLocksResponse& list) {
+std::map<std::string, std::vector<LockEdge>> GroupEdgesByActor(const v1::ListLocksResponse& list) {
   std::map<std::string, std::vector<LockEdge>> actors;
   for (const bool holding : {true, false}) {
     for (const v1::Lock& lock : list.locks()) {
@@ -104,10 +104,10 @@ std::map<std::string, std::vector<LockEdge>> ByActor(const v1::ListLocksResponse
 std::string EdgeText(const LockEdge& edge) {
   const v1::Lock& lock = *edge.lock;
   std::string text = (edge.holds() ? "holds " : "waits for ") + Printable(lock.name()) + " (" + ModeText(*edge.ticket) +
-                     ", for " + TimeSpan(edge.ticket->age_ms()) + ", " + TimeSpan(edge.ticket->ttl_left_ms()) +
+                     ", for " + FormatTimeSpan(edge.ticket->age_ms()) + ", " + FormatTimeSpan(edge.ticket->ttl_left_ms()) +
                      " left)";
   if (edge.holds() || lock.holders().empty()) return text;
-  text += " -> " + Person(lock.holders(0).owner(), lock.holders(0).user());
+  text += " -> " + OwnerText(lock.holders(0).owner(), lock.holders(0).user());
   return lock.holder_count() == 1 ? text : text + " and " + std::to_string(lock.holder_count() - 1) + " more";
 }
 
@@ -126,11 +126,11 @@ void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   for (const v1::Lock& lock : list.locks()) {
     const bool held = !lock.holders().empty();
     const v1::Ticket& first = held ? lock.holders(0) : v1::Ticket::default_instance();
-    const bool own = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
+    const bool has_token = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
     table.Add({Printable(lock.name()), held ? ModeText(first) : "free", std::to_string(lock.holder_count()),
-               std::to_string(lock.waiter_count()), own ? std::to_string(first.token()) : "-",
-               own ? TimeSpan(first.age_ms()) : "-", own || first.ttl_ms() != 0 ? TimeSpan(first.ttl_left_ms()) : "-",
-               GuardsText(lock), Person(first.owner(), first.user())});
+               std::to_string(lock.waiter_count()), has_token ? std::to_string(first.token()) : "-",
+               has_token ? FormatTimeSpan(first.age_ms()) : "-", has_token || first.ttl_ms() != 0 ? FormatTimeSpan(first.ttl_left_ms()) : "-",
+               GuardsText(lock), OwnerText(first.owner(), first.user())});
   }
   std::fputs(table.Text().c_str(), stdout);
 }
@@ -145,9 +145,9 @@ void PrintQueues(const v1::ListLocksResponse& list, bool json) {
     for (const bool holding : {true, false}) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
         table.Add({std::to_string(ticket.ticket()), holding ? "holds" : "waits", ModeText(ticket),
-                   holding ? std::to_string(ticket.token()) : "-", TimeSpan(ticket.age_ms()),
-                   TimeSpan(ticket.ttl_left_ms()), ticket.wait_left_ms() == 0 ? "-" : TimeSpan(ticket.wait_left_ms()),
-                   Person(ticket.owner(), ticket.user())});
+                   holding ? std::to_string(ticket.token()) : "-", FormatTimeSpan(ticket.age_ms()),
+                   FormatTimeSpan(ticket.ttl_left_ms()), ticket.wait_left_ms() == 0 ? "-" : FormatTimeSpan(ticket.wait_left_ms()),
+                   OwnerText(ticket.owner(), ticket.user())});
       }
     }
     if (!lock.holders().empty()) std::fputs(table.Text().c_str(), stdout);
@@ -155,24 +155,24 @@ void PrintQueues(const v1::ListLocksResponse& list, bool json) {
 }
 
 void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
-  for (const v1::LockIncident& one : list.incidents()) {
-    const std::string kind = EnumWord(v1::LockIncident::Kind_Name(one.kind()));
-    const std::string time = FormatTime(one.time_ms() * 1'000'000);
+  for (const v1::LockIncident& incident : list.incidents()) {
+    const std::string kind = EnumToKebabCase(v1::LockIncident::Kind_Name(incident.kind()));
+    const std::string time = FormatTime(incident.time_ms() * 1'000'000);
     if (json) {
       JsonObject out;
-      out.Add("incident", kind).AddBytes("name", one.name()).Add("time", time).AddBytes("user", one.user());
-      PrintLine(out.AddBytes("who", one.who()).AddBytes("why", one.why()).AddBytes("what", one.what()).Line());
+      out.Add("incident", kind).AddBytes("name", incident.name()).Add("time", time).AddBytes("user", incident.user());
+      PrintLine(out.AddBytes("who", incident.who()).AddBytes("why", incident.why()).AddBytes("what", incident.what()).Line());
       continue;
     }
-    std::string line = cli::Joined({time, one.name(), kind}, " ");
-    if (!one.who().empty() || !one.user().empty()) line += " by " + Person(one.who(), one.user());
-    if (!one.why().empty()) line += " (" + one.why() + ")";
-    PrintLine(Printable(line + ": " + one.what()));
+    std::string line = cli::Joined({time, incident.name(), kind}, " ");
+    if (!incident.who().empty() || !incident.user().empty()) line += " by " + OwnerText(incident.who(), incident.user());
+    if (!incident.why().empty()) line += " (" + incident.why() + ")";
+    PrintLine(Printable(line + ": " + incident.what()));
   }
 }
 
 void PrintLockGraph(const v1::ListLocksResponse& list, bool json) {
-  for (const auto& [actor, edges] : ByActor(list)) {
+  for (const auto& [actor, edges] : GroupEdgesByActor(list)) {
     if (!json) {
       PrintLine(edges.front().owner());
       for (const LockEdge& edge : edges) PrintLine("  " + EdgeText(edge));
@@ -188,7 +188,7 @@ void PrintLockGraph(const v1::ListLocksResponse& list, bool json) {
 
 void PrintLockGraphAsDot(const v1::ListLocksResponse& list) {
   PrintLine("digraph locks {");
-  for (const auto& [actor, edges] : ByActor(list)) {
+  for (const auto& [actor, edges] : GroupEdgesByActor(list)) {
     const std::string node = JsonString(actor);  // of printable text, dot's quoting is JSON's
     std::printf("  %s [shape=box, label=%s];\n", node.c_str(), JsonString(edges.front().owner()).c_str());
     for (const LockEdge& edge : edges) {

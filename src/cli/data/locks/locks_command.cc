@@ -25,21 +25,21 @@ namespace {
 using Effect = client::EtcdClient::Effect;
 
 constexpr std::uint32_t kTicketsShownMax = 1'000;  // the server's most
-constexpr double kLongestLockWaitSeconds = 365 * 86400.0;
+constexpr double kLockWaitSecondsMax = 365 * 86400.0;
 
-struct LocksArguments : ConnectionArguments, LockWish {
+struct LocksArguments : ConnectionArguments, LockRequestArguments {
   std::string command;  // "locks ls"
   std::string prefix;
   std::string handle;  // TICKET@SESSION, as acquire prints it
   std::int64_t token = 0;
   std::uint64_t ticket = 0;
-  std::string who = WhoIsHere();
-  std::string why;
+  std::string author = UserAtHost();
+  std::string reason;
   bool incidents = false;
   bool dot = false;
   bool znode = false;  // the prefix is a path
   bool consul = false;
-  bool to_write = false;
+  bool require_write = false;
 };
 
 // One call. `print` gives the exit status of its answer.
@@ -50,17 +50,17 @@ int CallLocks(const LocksArguments& arguments, std::string_view path, Effect eff
   if (!client.ok()) return FailToRun(arguments.command, client.status().message());
   Response response;
   const Status status = (*client)->Invoke(path, request, &response, effect);
-  return status.ok() ? print(response) : FailToLock(arguments.command, status);
+  return status.ok() ? print(response) : ReportLockFailure(arguments.command, status);
 }
 
-int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, const std::string& text, bool good = true) {
+int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, const std::string& text, bool success = true) {
   PrintLine(arguments.json ? json.Line() : Printable(text));
-  return good ? kExitGood : kExitRefused;
+  return success ? kExitGood : kExitRefused;
 }
 
 // All pages, with so many `tickets` of each lock.
 template <class Printer>
-int WithLocks(const LocksArguments& arguments, std::uint32_t tickets, bool incidents, Printer print) {
+int FetchAllLocks(const LocksArguments& arguments, std::uint32_t tickets, bool incidents, Printer print) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return FailToRun(arguments.command, client.status().message());
   v1::ListLocksRequest request;
@@ -68,34 +68,34 @@ int WithLocks(const LocksArguments& arguments, std::uint32_t tickets, bool incid
   request.set_prefix(arguments.prefix);
   request.set_tickets(tickets);
   request.set_incidents(incidents);
-  v1::ListLocksResponse all;
+  v1::ListLocksResponse merged;
   for (v1::ListLocksResponse page;;) {
     const Status status = (*client)->Invoke(client::path::kLocksList, request, &page, Effect::kRead);
-    if (!status.ok()) return FailToLock(arguments.command, status);
-    all.MergeFrom(page);
+    if (!status.ok()) return ReportLockFailure(arguments.command, status);
+    merged.MergeFrom(page);
     if (!page.more() || page.locks().empty()) break;
     request.set_after(page.locks().rbegin()->name());
     request.set_incidents(false);
   }
-  print(all);
+  print(merged);
   return kExitGood;
 }
 
 int ListLocks(const LocksArguments& arguments) {
-  return WithLocks(arguments, arguments.json ? 0 : 1, arguments.incidents, [&](const v1::ListLocksResponse& list) {
+  return FetchAllLocks(arguments, arguments.json ? 0 : 1, arguments.incidents, [&](const v1::ListLocksResponse& list) {
     (arguments.incidents ? PrintIncidents : PrintLocks)(list, arguments.json);
   });
 }
 
 int ShowLock(const LocksArguments& arguments) {
-  return WithLocks(arguments, kTicketsShownMax, true, [&](const v1::ListLocksResponse& list) {
+  return FetchAllLocks(arguments, kTicketsShownMax, true, [&](const v1::ListLocksResponse& list) {
     PrintQueues(list, arguments.json);
     PrintIncidents(list, arguments.json);
   });
 }
 
 int GraphLocks(const LocksArguments& arguments) {
-  return WithLocks(arguments, kTicketsShownMax, false, [&](const v1::ListLocksResponse& list) {
+  return FetchAllLocks(arguments, kTicketsShownMax, false, [&](const v1::ListLocksResponse& list) {
     if (arguments.dot) return PrintLockGraphAsDot(list);
     PrintLockGraph(list, arguments.json);
   });
@@ -106,16 +106,16 @@ int CheckLock(const LocksArguments& arguments) {
   request.set_name(arguments.name);
   request.set_token(arguments.token);
   return CallLocks<v1::CheckResponse>(
-      arguments, client::path::kLocksCheck, Effect::kRead, request, [&](const auto& is) {
+      arguments, client::path::kLocksCheck, Effect::kRead, request, [&](const auto& response) {
         JsonObject json;
-        json.Add("holds", is.holds()).Add("may_write", is.may_write()).Add("newest_token", is.newest_token());
-        const std::string verdict = !is.holds() ? "does not hold" : is.may_write() ? "holds" : "holds as a reader";
-        return PrintJsonOrText(arguments, json, verdict + "; the newest token is " + std::to_string(is.newest_token()),
-                         arguments.to_write ? is.may_write() : is.holds());
+        json.Add("holds", response.holds()).Add("may_write", response.may_write()).Add("newest_token", response.newest_token());
+        const std::string verdict = !response.holds() ? "does not hold" : response.may_write() ? "holds" : "holds as a reader";
+        return PrintJsonOrText(arguments, json, verdict + "; the newest token is " + std::to_string(response.newest_token()),
+                         arguments.require_write ? response.may_write() : response.holds());
       });
 }
 
-int SetGuard(const LocksArguments& arguments, bool on) {
+int SetGuard(const LocksArguments& arguments, bool enable) {
   if (arguments.znode && !coord::IsValidPath(arguments.prefix)) {
     return FailToRun(arguments.command, "\"" + Printable(arguments.prefix) + "\" is no path of a znode, like /a/b");
   }
@@ -123,11 +123,11 @@ int SetGuard(const LocksArguments& arguments, bool on) {
   request.set_name(arguments.name);
   request.set_prefix(arguments.znode ? coord::GuardedKeyOf(arguments.prefix) : arguments.prefix);
   if (arguments.consul) request.set_prefix(std::string(coord::consul::kGuardPrefix) + arguments.prefix);
-  request.set_who(arguments.who);
-  request.set_why(arguments.why);
-  const std::string_view path = on ? client::path::kLocksGuard : client::path::kLocksUnguard;
+  request.set_who(arguments.author);
+  request.set_why(arguments.reason);
+  const std::string_view path = enable ? client::path::kLocksGuard : client::path::kLocksUnguard;
   return CallLocks<v1::GuardResponse>(arguments, path, Effect::kWrite, request, [&](const auto& response) {
-    const char* const verb = on ? " guards " : response.changed() ? " no longer guards " : " did not guard ";
+    const char* const verb = enable ? " guards " : response.changed() ? " no longer guards " : " did not guard ";
     return PrintJsonOrText(arguments, JsonObject().Add("changed", response.changed()),
                      arguments.name + verb + GuardText(request.prefix()));
   });
@@ -137,8 +137,8 @@ int BreakHolders(const LocksArguments& arguments) {
   v1::BreakRequest request;
   request.set_name(arguments.name);
   request.set_ticket(arguments.ticket);
-  request.set_who(arguments.who);
-  request.set_why(arguments.why);
+  request.set_who(arguments.author);
+  request.set_why(arguments.reason);
   return CallLocks<v1::BreakResponse>(
       arguments, client::path::kLocksBreak, Effect::kWrite, request, [&](const auto& response) {
         const std::uint64_t count = response.broken();
@@ -150,7 +150,7 @@ int BreakHolders(const LocksArguments& arguments) {
 int AcquireTicket(const LocksArguments& given) {
   LocksArguments arguments = given;
   arguments.timeout_seconds +=
-      given.wait ? std::chrono::duration<double>(*given.wait).count() : kLongestLockWaitSeconds;
+      given.wait ? std::chrono::duration<double>(*given.wait).count() : kLockWaitSecondsMax;
   v1::AcquireRequest request;
   request.set_name(arguments.name);
   request.set_mode(arguments.places != 0 ? v1::SEMAPHORE : arguments.shared ? v1::SHARED : v1::EXCLUSIVE);
@@ -173,9 +173,9 @@ template <class Response, class Printer>
 int CallOnTicket(const LocksArguments& arguments, std::string_view path, Printer print) {
   const std::string& handle = arguments.handle;
   std::uint64_t ticket = 0;
-  const char* const sign = std::from_chars(handle.data(), handle.data() + handle.size(), ticket).ptr;
+  const char* const separator = std::from_chars(handle.data(), handle.data() + handle.size(), ticket).ptr;
   std::uint64_t session = 0;
-  if (*sign != '@' || *std::from_chars(sign + 1, handle.data() + handle.size(), session, 16).ptr != '\0' ||
+  if (*separator != '@' || *std::from_chars(separator + 1, handle.data() + handle.size(), session, 16).ptr != '\0' ||
       session == 0) {
     return FailToRun(arguments.command, "\"" + handle + "\" is no ticket as `quorate locks acquire` prints it");
   }
@@ -202,23 +202,23 @@ int ReleaseTicket(const LocksArguments& arguments) {
 struct LocksCommands {
   using Runner = std::function<int(const LocksArguments&)>;
 
-  CLI::App* Add(const std::string& name, const char* about, const Runner& run) const {
-    CLI::App* const command = locks.add_subcommand(name, about);
+  CLI::App* Add(const std::string& name, const char* help, const Runner& run) const {
+    CLI::App* const command = locks.add_subcommand(name, help);
     // Of this command alone: what a variable says for another must not replace what a flag says here.
     const auto connection = std::make_shared<ConnectionArguments>();
     AddConnectionOptions(*command, connection.get());
-    command->callback([chosen = action, all = arguments, connection, name, run] {
-      static_cast<ConnectionArguments&>(*all) = *connection;
-      all->command = "locks " + name;
-      *chosen = [all, run] {
-        const bool text = IsUtf8(all->name) && IsUtf8(all->owner) && IsUtf8(all->who) && IsUtf8(all->why);
-        return text ? run(*all) : FailToRun(all->command, "names, owners and reasons are text in UTF-8");
+    command->callback([action_out = action, args = arguments, connection, name, run] {
+      static_cast<ConnectionArguments&>(*args) = *connection;
+      args->command = "locks " + name;
+      *action_out = [args, run] {
+        const bool valid_utf8 = IsUtf8(args->name) && IsUtf8(args->owner) && IsUtf8(args->author) && IsUtf8(args->reason);
+        return valid_utf8 ? run(*args) : FailToRun(args->command, "names, owners and reasons are text in UTF-8");
       };
     });
     return command;
   }
-  CLI::App* AddNamed(const std::string& name, const char* about, const Runner& run) const {
-    CLI::App* const command = Add(name, about, run);
+  CLI::App* AddNamed(const std::string& name, const char* help, const Runner& run) const {
+    CLI::App* const command = Add(name, help, run);
     command->add_option("NAME", arguments->name, "the lock")->required();
     return command;
   }
@@ -228,73 +228,73 @@ struct LocksCommands {
   std::shared_ptr<LocksArguments> arguments = std::make_shared<LocksArguments>();
 };
 
-void AddWishOptions(CLI::App& command, LockWish* wish) {
-  CLI::Option* const shared = command.add_flag("--shared", wish->shared, "as a reader, beside other readers");
-  command.add_option("--places", wish->places, "one of so many places: a semaphore")
+void AddLockRequestOptions(CLI::App& command, LockRequestArguments* request) {
+  CLI::Option* const shared = command.add_flag("--shared", request->shared, "as a reader, beside other readers");
+  command.add_option("--places", request->places, "one of so many places: a semaphore")
       ->check(CLI::Range(1u, UINT32_MAX))
       ->excludes(shared);
-  command.add_option("--ttl", wish->ttl_seconds, "how long it stays taken without a renewal")
+  command.add_option("--ttl", request->ttl_seconds, "how long it stays taken without a renewal")
       ->check(CLI::Range(2, 86400))
       ->capture_default_str();
-  const auto limit = [wish](double seconds) {
-    wish->wait = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
+  const auto set_wait = [request](double seconds) {
+    request->wait = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
   };
-  CLI::Option* const wait = command.add_option_function<double>("--wait", limit, "give up after so long in the queue")
-                                ->check(CLI::Range(0.0, kLongestLockWaitSeconds));
+  CLI::Option* const wait = command.add_option_function<double>("--wait", set_wait, "give up after so long in the queue")
+                                ->check(CLI::Range(0.0, kLockWaitSecondsMax));
   command
       .add_flag_callback(
-          "--try", [limit] { limit(0); }, "give up unless it is free now")
+          "--try", [set_wait] { set_wait(0); }, "give up unless it is free now")
       ->excludes(wait);
-  wish->owner = WhoIsHere() + " pid " + std::to_string(::getpid());
-  command.add_option("--owner", wish->owner, "what others see; without it USER@HOST and the process");
+  request->owner = UserAtHost() + " pid " + std::to_string(::getpid());
+  command.add_option("--owner", request->owner, "what others see; without it USER@HOST and the process");
 }
 
-void AddHoldersCommands(const LocksCommands& to, const std::vector<std::string>* tail) {
-  LocksArguments& all = *to.arguments;
-  CLI::App* const run = to.AddNamed("run", "Run the command behind -- while a lock is held, and no longer.",
+void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std::string>* tail) {
+  LocksArguments& args = *commands.arguments;
+  CLI::App* const run = commands.AddNamed("run", "Run the command behind -- while a lock is held, and no longer.",
                                     [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
-  AddWishOptions(*run, &all);
+  AddLockRequestOptions(*run, &args);
   run->footer(
       "The command finds its token in QUORATE_FENCING_TOKEN. Signals are passed on to it.\n"
       "Without renewals it and all that it started get TERM after 0.7 of the TTL, and KILL after 0.9.\n"
       "Exit status: the command's; 75 others hold the lock, 76 it was lost, 77 a deadlock.\n"
       "Example:\n"
       "  quorate locks run backup --wait 1m -- ./backup.sh");
-  CLI::App* const acquire = to.AddNamed("acquire", "Take a lock for one TTL; prints TOKEN TICKET.", AcquireTicket);
-  AddWishOptions(*acquire, &all);
-  for (CLI::App* const command : {to.AddNamed("renew", "Keep it for another TTL.", RenewTicket),
-                                  to.AddNamed("release", "Give it up.", ReleaseTicket)}) {
-    command->add_option("TICKET", all.handle, "as acquire has printed it")->required();
+  CLI::App* const acquire = commands.AddNamed("acquire", "Take a lock for one TTL; prints TOKEN TICKET.", AcquireTicket);
+  AddLockRequestOptions(*acquire, &args);
+  for (CLI::App* const command : {commands.AddNamed("renew", "Keep it for another TTL.", RenewTicket),
+                                  commands.AddNamed("release", "Give it up.", ReleaseTicket)}) {
+    command->add_option("TICKET", args.handle, "as acquire has printed it")->required();
   }
-  CLI::App* const check = to.AddNamed("check", "Does a token still hold its lock? Exit status 0 says yes.", CheckLock);
-  check->add_option("TOKEN", all.token, "the fencing token")->required();
-  check->add_flag("--write", all.to_write, "a reader's token does not count");
+  CLI::App* const check = commands.AddNamed("check", "Does a token still hold its lock? Exit status 0 says yes.", CheckLock);
+  check->add_option("TOKEN", args.token, "the fencing token")->required();
+  check->add_flag("--write", args.require_write, "a reader's token does not count");
 }
 
-void AddOperatorsCommands(const LocksCommands& to) {
-  LocksArguments& all = *to.arguments;
-  CLI::App* const ls = to.Add("ls", "The locks that are held or guard keys.", ListLocks);
-  ls->add_flag("--incidents", all.incidents, "instead: breaks, forced writes, deadlocks, guarded keys that expired");
-  to.AddNamed("show", "Holders, queue and incidents of one lock.", ShowLock);
-  CLI::App* const graph = to.Add("graph", "Who holds what, and waits for whom.", GraphLocks);
-  graph->add_flag("--dot", all.dot, "for Graphviz")->excludes("--json");
-  for (CLI::App* const command : {ls, graph}) command->add_option("PREFIX", all.prefix, "of the locks' names");
+void AddLockOperatorCommands(const LocksCommands& commands) {
+  LocksArguments& args = *commands.arguments;
+  CLI::App* const ls = commands.Add("ls", "The locks that are held or guard keys.", ListLocks);
+  ls->add_flag("--incidents", args.incidents, "instead: breaks, forced writes, deadlocks, guarded keys that expired");
+  commands.AddNamed("show", "Holders, queue and incidents of one lock.", ShowLock);
+  CLI::App* const graph = commands.Add("graph", "Who holds what, and waits for whom.", GraphLocks);
+  graph->add_flag("--dot", args.dot, "for Graphviz")->excludes("--json");
+  for (CLI::App* const command : {ls, graph}) command->add_option("PREFIX", args.prefix, "of the locks' names");
 
-  CLI::App* const guard = to.AddNamed("guard", "Let keys be written with the lock's token only.",
+  CLI::App* const guard = commands.AddNamed("guard", "Let keys be written with the lock's token only.",
                                       [](const auto& given) { return SetGuard(given, true); });
   CLI::App* const unguard =
-      to.AddNamed("unguard", "End that; recorded.", [](const auto& given) { return SetGuard(given, false); });
+      commands.AddNamed("unguard", "End that; recorded.", [](const auto& given) { return SetGuard(given, false); });
   for (CLI::App* const command : {guard, unguard}) {
-    command->add_option("PREFIX", all.prefix, "of the keys")->required();
-    command->add_flag("--znode", all.znode, "PREFIX is a path: that znode and all below it");
-    command->add_flag("--consul", all.consul, "PREFIX is one of the keys on Consul's port")->excludes("--znode");
+    command->add_option("PREFIX", args.prefix, "of the keys")->required();
+    command->add_flag("--znode", args.znode, "PREFIX is a path: that znode and all below it");
+    command->add_flag("--consul", args.consul, "PREFIX is one of the keys on Consul's port")->excludes("--znode");
   }
-  CLI::App* const force = to.AddNamed("break", "Take a lock from its holders; recorded.", BreakHolders);
-  force->add_option("--ticket", all.ticket, "this holder or waiter alone, as show names it")
+  CLI::App* const break_command = commands.AddNamed("break", "Take a lock from its holders; recorded.", BreakHolders);
+  break_command->add_option("--ticket", args.ticket, "this holder or waiter alone, as show names it")
       ->check(CLI::PositiveNumber);
-  for (CLI::App* const command : {unguard, force}) {
-    command->add_option("--why", all.why, "for those who come after")->required(command == force);
-    command->add_option("--who", all.who, "without it USER@HOST");
+  for (CLI::App* const command : {unguard, break_command}) {
+    command->add_option("--why", args.reason, "for those who come after")->required(command == break_command);
+    command->add_option("--who", args.author, "without it USER@HOST");
   }
 }
 
@@ -304,8 +304,8 @@ void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tai
   CLI::App* const locks = app.add_subcommand("locks", "Locks with fencing tokens, which the store enforces.");
   locks->require_subcommand(1);
   const LocksCommands commands{*locks, action};
-  AddHoldersCommands(commands, tail);
-  AddOperatorsCommands(commands);
+  AddLockHolderCommands(commands, tail);
+  AddLockOperatorCommands(commands);
   locks->footer(
       "These are other locks than those of `quorate lock`, which are etcd's.\n"
       "Examples:\n"

@@ -18,7 +18,7 @@ inline constexpr int kExitLockLost = 76;
 inline constexpr int kExitDeadlock = 77;
 
 // What `run` and `acquire` ask for.
-struct LockWish {
+struct LockRequestArguments {
   std::string name;
   bool shared = false;
   std::uint32_t places = 0;
@@ -27,9 +27,9 @@ struct LockWish {
   std::string owner;
 };
 
-int RunUnderLock(const ConnectionArguments& connection, const LockWish& wish, const std::vector<std::string>& command);
+int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments, const std::vector<std::string>& command);
 
 // As Fail, with the exit statuses above.
-int FailToLock(const std::string& command, const Status& status);
+int ReportLockFailure(const std::string& command, const Status& status);
 
 }  // namespace quorate::cli

@@ -28,32 +28,32 @@ struct SupervisorMessage {
   std::chrono::nanoseconds deadline{0};
   std::int64_t signal = 0;
 };
-constexpr int kCutShort = -1;  // its answer in the place of an exit status
+constexpr int kCommandTerminated = -1;  // its answer in the place of an exit status
 
 // By descent and not by process group, which anybody can leave. Orphans come to a subreaper, so none gets away.
 void SignalDescendants(int signal) {
   std::multimap<pid_t, pid_t> children;
   std::error_code error;
-  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
-    const pid_t pid = std::atoi(at->path().filename().c_str());
+  for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end; entry.increment(error)) {
+    const pid_t pid = std::atoi(entry->path().filename().c_str());
     std::string stat;
-    if (pid <= 0 || !std::getline(std::ifstream(at->path() / "stat"), stat, '\0')) continue;
+    if (pid <= 0 || !std::getline(std::ifstream(entry->path() / "stat"), stat, '\0')) continue;
     pid_t parent = 0;
     if (std::sscanf(stat.c_str() + (stat.rfind(')') + 1), " %*c %d", &parent) == 1) children.emplace(parent, pid);
   }
-  std::vector<pid_t> family{::getpid()};
-  for (std::size_t i = 0; i < family.size(); ++i) {
-    while (const auto child = children.extract(family[i])) {
+  std::vector<pid_t> descendants{::getpid()};
+  for (std::size_t i = 0; i < descendants.size(); ++i) {
+    while (const auto child = children.extract(descendants[i])) {
       ::kill(child.mapped(), signal);
-      family.push_back(child.mapped());
+      descendants.push_back(child.mapped());
     }
   }
 }
 
 // Again and again: one may have forked since the list was made.
 void KillDescendants() {
-  for (pid_t ended = 0; ended >= 0; ended = ::waitpid(-1, nullptr, WNOHANG)) {
-    if (ended != 0) continue;
+  for (pid_t exited = 0; exited >= 0; exited = ::waitpid(-1, nullptr, WNOHANG)) {
+    if (exited != 0) continue;
     SignalDescendants(SIGKILL);
     ::poll(nullptr, 0, 5);
   }
@@ -65,9 +65,9 @@ pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
   if (pid == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     ::sigprocmask(SIG_SETMASK, &mask, nullptr);
-    std::vector<char*> words(command.size() + 1);
-    std::transform(command.begin(), command.end(), words.begin(), [](std::string& word) { return word.data(); });
-    ::execvp(command[0].c_str(), words.data());
+    std::vector<char*> argv(command.size() + 1);
+    std::transform(command.begin(), command.end(), argv.begin(), [](std::string& arg) { return arg.data(); });
+    ::execvp(command[0].c_str(), argv.data());
   }
   const int error = errno;
   std::fprintf(stderr, "quorate locks run: %s: %s\n", command[0].c_str(), std::strerror(error));
@@ -75,38 +75,38 @@ pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
 }
 
 // Until no descendant is left. What the command leaves behind is ended like a command whose time is up.
-int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::chrono::nanoseconds grace) {
-  sigset_t deaths;
-  sigemptyset(&deaths);
-  sigaddset(&deaths, SIGCHLD);
-  pollfd news[] = {{socket, POLLIN, 0}, {::signalfd(-1, &deaths, SFD_NONBLOCK), POLLIN, 0}};
-  int outcome = kCutShort;
-  bool ending = false;
+int SuperviseCommand(int socket, pid_t command, std::chrono::nanoseconds deadline, std::chrono::nanoseconds grace) {
+  sigset_t sigchld_set;
+  sigemptyset(&sigchld_set);
+  sigaddset(&sigchld_set, SIGCHLD);
+  pollfd fds[] = {{socket, POLLIN, 0}, {::signalfd(-1, &sigchld_set, SFD_NONBLOCK), POLLIN, 0}};
+  int outcome = kCommandTerminated;
+  bool terminating = false;
   for (;;) {
-    signalfd_siginfo death;
-    while (::read(news[1].fd, &death, sizeof death) > 0) continue;
+    signalfd_siginfo signal_info;
+    while (::read(fds[1].fd, &signal_info, sizeof signal_info) > 0) continue;
     int status = 0;
-    pid_t ended = 0;
-    while ((ended = ::waitpid(-1, &status, WNOHANG)) > 0) {
-      if (ended != command) continue;
+    pid_t exited = 0;
+    while ((exited = ::waitpid(-1, &status, WNOHANG)) > 0) {
+      if (exited != command) continue;
       command = 0;
-      if (!ending) outcome = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+      if (!terminating) outcome = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     }
-    if (ended < 0) return outcome;
+    if (exited < 0) return outcome;
 
     SupervisorMessage message;
-    ssize_t got = 0;
-    while ((got = ::recv(socket, &message, sizeof message, MSG_DONTWAIT)) > 0) {
+    ssize_t received = 0;
+    while ((received = ::recv(socket, &message, sizeof message, MSG_DONTWAIT)) > 0) {
       if (message.signal != 0 && command != 0) ::kill(command, static_cast<int>(message.signal));
-      if (!ending) deadline = std::max(deadline, message.deadline);
+      if (!terminating) deadline = std::max(deadline, message.deadline);
     }
     const auto now = client::BootTime();
-    if (got == 0) news[0].fd = -1;
-    if (got == 0 || command == 0) deadline = std::min(deadline, now + grace);
+    if (received == 0) fds[0].fd = -1;
+    if (received == 0 || command == 0) deadline = std::min(deadline, now + grace);
     if (now >= deadline) break;
-    if (now >= deadline - grace && !std::exchange(ending, true)) SignalDescendants(SIGTERM);
-    const auto wait = std::min((ending ? deadline : deadline - grace) - now, client::kBootTimePollInterval);
-    ::poll(news, 2, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(wait).count()));
+    if (now >= deadline - grace && !std::exchange(terminating, true)) SignalDescendants(SIGTERM);
+    const auto wait = std::min((terminating ? deadline : deadline - grace) - now, client::kBootTimePollInterval);
+    ::poll(fds, 2, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(wait).count()));
   }
   KillDescendants();
   return outcome;
@@ -119,13 +119,13 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   ::prctl(PR_SET_NAME, "lock-warden");  // `killall quorate` leaves it to clean up
-  int outcome = kCutShort;
+  int outcome = kCommandTerminated;
   SupervisorMessage first;
   if (::recv(socket, &first, sizeof first, 0) > 0 && client::BootTime() < first.deadline - grace) {
     ::setenv("QUORATE_FENCING_TOKEN", std::to_string(first.token).c_str(), 1);
     const pid_t pid = StartChild(command, mask);
     ::setsid();  // what stops or kills the whole job does not reach this
-    outcome = Oversee(socket, pid, first.deadline, grace);
+    outcome = SuperviseCommand(socket, pid, first.deadline, grace);
   }
   ::send(socket, &outcome, sizeof outcome, MSG_NOSIGNAL);
   ::_exit(0);
@@ -142,19 +142,19 @@ Status Supervisor::Fork(const std::vector<std::string>& command, std::chrono::na
   if (std::filesystem::read_symlink("/proc/self", error) != std::to_string(::getpid())) {
     return Status::Internal("/proc is not mounted for this process: the command's children could not be found");
   }
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+  int sockets[2];
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) != 0) {
     return Status::Internal(std::string("socketpair: ") + std::strerror(errno));
   }
   std::signal(SIGCHLD, SIG_DFL);  // where it is ignored there are no exit statuses
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  socket_ = ends[0];
+  socket_ = sockets[0];
   pid_ = ::fork();
   if (pid_ == 0) {
-    ::close(ends[0]);
-    SupervisorMain(ends[1], command, grace, mask);
+    ::close(sockets[0]);
+    SupervisorMain(sockets[1], command, grace, mask);
   }
-  ::close(ends[1]);
+  ::close(sockets[1]);
   return pid_ > 0 ? Status::Ok() : Status::Internal(std::string("fork: ") + std::strerror(errno));
 }
 
@@ -163,7 +163,7 @@ Supervisor::~Supervisor() {
   if (pid_ > 0) ::waitpid(pid_, nullptr, 0);
 }
 
-void Supervisor::Allow(std::int64_t token, std::chrono::nanoseconds deadline) {
+void Supervisor::AllowUntil(std::int64_t token, std::chrono::nanoseconds deadline) {
   SendToSupervisor(socket_, {token, deadline});
 }
 
@@ -177,13 +177,13 @@ void Supervisor::Stop() {
 
 std::optional<int> Supervisor::Finish() {
   ::waitpid(std::exchange(pid_, -1), nullptr, 0);
-  int outcome = kCutShort;
-  ssize_t got = 0;
+  int outcome = kCommandTerminated;
+  ssize_t received = 0;
   do {
-    got = ::recv(socket_, &outcome, sizeof outcome, 0);
-  } while (got < 0 && errno == ECONNRESET);  // said once, of orders that it has not read
-  if (got <= 0) KillDescendants();           // it was killed, and its orphans are ours
-  return outcome == kCutShort ? std::nullopt : std::optional(outcome);
+    received = ::recv(socket_, &outcome, sizeof outcome, 0);
+  } while (received < 0 && errno == ECONNRESET);  // said once, of orders that it has not read
+  if (received <= 0) KillDescendants();           // it was killed, and its orphans are ours
+  return outcome == kCommandTerminated ? std::nullopt : std::optional(outcome);
 }
 
 }  // namespace quorate::cli

@@ -29,7 +29,7 @@ class Supervisor {
   // `grace`: between TERM and KILL. `mask`: the signals that are blocked in the command.
   Status Fork(const std::vector<std::string>& command, std::chrono::nanoseconds grace, const sigset_t& mask);
   // The command may run until this client::BootTime. The first call starts it, with the token in its environment.
-  void Allow(std::int64_t token, std::chrono::nanoseconds deadline);
+  void AllowUntil(std::int64_t token, std::chrono::nanoseconds deadline);
   void Signal(int signal);  // to the command itself
   void Stop();              // TERM now, KILL after the grace or at the deadline
 

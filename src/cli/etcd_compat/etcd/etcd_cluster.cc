@@ -23,15 +23,15 @@ std::uint64_t EtcdHash(std::string_view text) {
 }
 
 // etcd looks names up to compare them; here a name may stand for any address.
-bool MayBeSame(const EtcdUrl& a, const EtcdUrl& b) {
-  const bool addresses = CheckBindUrls({a, b}).ok();
-  return a.at.port == b.at.port &&
-         (a.at.host == b.at.host || !addresses || a.at.host == "localhost" || b.at.host == "localhost");
+bool MayBeSameAddress(const EtcdUrl& a, const EtcdUrl& b) {
+  const bool both_are_ips = CheckBindUrls({a, b}).ok();
+  return a.address.port == b.address.port &&
+         (a.address.host == b.address.host || !both_are_ips || a.address.host == "localhost" || b.address.host == "localhost");
 }
 
-Status CheckAdvertised(const EtcdFounder& self, const std::vector<EtcdUrl>& advertised) {
+Status CheckAdvertised(const EtcdInitialMember& self, const std::vector<EtcdUrl>& advertised) {
   for (const EtcdUrl& url : self.peers) {
-    if (std::any_of(advertised.begin(), advertised.end(), [&](const EtcdUrl& one) { return MayBeSame(url, one); })) {
+    if (std::any_of(advertised.begin(), advertised.end(), [&](const EtcdUrl& other) { return MayBeSameAddress(url, other); })) {
       continue;
     }
     return Status::InvalidArgument("--initial-cluster has " + self.name + "=" + url.text +
@@ -54,7 +54,7 @@ void ConfigureJoin(server::ServeConfig* config) {
 
 }  // namespace
 
-Result<std::vector<EtcdFounder>> ParseEtcdCluster(std::string_view text) {
+Result<std::vector<EtcdInitialMember>> ParseEtcdCluster(std::string_view text) {
   std::map<std::string, std::string> urls;
   for (const std::string_view item : SplitList(text)) {
     const std::size_t equals = item.find('=');
@@ -62,7 +62,7 @@ Result<std::vector<EtcdFounder>> ParseEtcdCluster(std::string_view text) {
     list += list.empty() ? "" : ",";
     if (equals != std::string_view::npos) list += item.substr(equals + 1);
   }
-  std::vector<EtcdFounder> founders;
+  std::vector<EtcdInitialMember> initial_members;
   std::set<std::string> seen;
   for (const auto& [name, list] : urls) {
     Result<std::vector<EtcdUrl>> peers = ParseEtcdUrls(list);
@@ -76,14 +76,14 @@ Result<std::vector<EtcdFounder>> ParseEtcdCluster(std::string_view text) {
         return Status::InvalidArgument("initial cluster " + std::string(text) + " has duplicate url");
       }
     }
-    founders.push_back({name, *std::move(peers)});
+    initial_members.push_back({name, *std::move(peers)});
   }
-  return founders;
+  return initial_members;
 }
 
-ReplicaId EtcdMemberId(const EtcdFounder& founder, std::string_view token) {
+ReplicaId EtcdMemberId(const EtcdInitialMember& initial_member, std::string_view token) {
   std::string text;
-  for (const EtcdUrl& url : founder.peers) text += url.text;
+  for (const EtcdUrl& url : initial_member.peers) text += url.text;
   return ReplicaId(EtcdHash(text.append(token)));
 }
 
@@ -96,34 +96,34 @@ ClusterId EtcdClusterId(std::vector<ReplicaId> members) {
   return ClusterId(EtcdHash(text));
 }
 
-Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool used, EtcdSettings* settings,
+Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, EtcdSettings* settings,
                       server::ServeConfig* config) {
-  std::vector<EtcdFounder> founders{{config->name, advertised}};
-  if (!settings->Of("initial-cluster").empty()) {
-    Result<std::vector<EtcdFounder>> parsed = ParseEtcdCluster(settings->Of("initial-cluster"));
+  std::vector<EtcdInitialMember> initial_members{{config->name, advertised}};
+  if (!settings->Get("initial-cluster").empty()) {
+    Result<std::vector<EtcdInitialMember>> parsed = ParseEtcdCluster(settings->Get("initial-cluster"));
     if (!parsed.ok()) return parsed.status();
-    founders = *std::move(parsed);
+    initial_members = *std::move(parsed);
   }
   config->self = {};
   config->members.clear();
   config->initial_voters.clear();
-  for (const EtcdFounder& founder : founders) {
-    const EtcdUrl& peer = founder.peers.front();
-    if (peer.tls != config->peer_tls.enabled() && !used) {
+  for (const EtcdInitialMember& initial_member : initial_members) {
+    const EtcdUrl& peer = initial_member.peers.front();
+    if (peer.tls != config->peer_tls.enabled() && !has_data) {
       return Status::InvalidArgument("--initial-cluster: " + peer.text + " and --listen-peer-urls must have the same " +
                                      "scheme: members speak TLS, all of them or none");
     }
-    if (founder.peers.size() > 1) {
-      settings->remarks.push_back("member " + founder.name + " is reached at " + peer.text + ", the first of its URLs");
+    if (initial_member.peers.size() > 1) {
+      settings->warnings.push_back("member " + initial_member.name + " is reached at " + peer.text + ", the first of its URLs");
     }
-    config->members.push_back({EtcdMemberId(founder, config->token), founder.name, peer.at});
+    config->members.push_back({EtcdMemberId(initial_member, config->token), initial_member.name, peer.address});
     config->initial_voters.push_back(config->members.back().id);
-    if (founder.name != config->name) continue;
+    if (initial_member.name != config->name) continue;
     config->self = config->members.back().id;
-    config->advertise_peer = peer.at;
-    if (!used && settings->Has("initial-advertise-peer-urls")) RETURN_IF_ERROR(CheckAdvertised(founder, advertised));
+    config->advertise_peer = peer.address;
+    if (!has_data && settings->Has("initial-advertise-peer-urls")) RETURN_IF_ERROR(CheckAdvertised(initial_member, advertised));
   }
-  if (!config->self && !used) {
+  if (!config->self && !has_data) {
     return Status::InvalidArgument("couldn't find local name \"" + config->name +
                                    "\" in the initial cluster configuration");
   }
@@ -131,9 +131,9 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool used, EtcdSet
   std::sort(config->initial_voters.begin(), config->initial_voters.end());
   std::sort(config->members.begin(), config->members.end(),
             [](const server::Member& a, const server::Member& b) { return a.id < b.id; });
-  if (used) {
+  if (has_data) {
     config->join.emplace();  // asks nobody: the directory knows
-  } else if (settings->Of("initial-cluster-state") == "existing") {
+  } else if (settings->Get("initial-cluster-state") == "existing") {
     ConfigureJoin(config);
   }
   return Status::Ok();

@@ -16,20 +16,20 @@
 
 namespace quorate::cli {
 
-struct EtcdFounder {
+struct EtcdInitialMember {
   std::string name;
   std::vector<EtcdUrl> peers;  // sorted; not empty
 };
 
 // "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380"; a name that comes again adds an address.
-Result<std::vector<EtcdFounder>> ParseEtcdCluster(std::string_view text);
+Result<std::vector<EtcdInitialMember>> ParseEtcdCluster(std::string_view text);
 
-ReplicaId EtcdMemberId(const EtcdFounder& founder, std::string_view token);
+ReplicaId EtcdMemberId(const EtcdInitialMember& initial_member, std::string_view token);
 ClusterId EtcdClusterId(std::vector<ReplicaId> members);
 
 // Members, identities and whom to ask for admission, in `config`, whose name, token and TLS are set. `used`: the data
 // directory says who the members are, and the flags no longer count. INVALID_ARGUMENT: in etcd's words.
-Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool used, EtcdSettings* settings,
+Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, EtcdSettings* settings,
                       server::ServeConfig* config);
 
 }  // namespace quorate::cli

@@ -27,17 +27,17 @@ TEST(EtcdFlagsPageTest, ThePageHasEveryFlagAsItIs) {
 }
 
 TEST(EtcdFlagsPageTest, WhatIsTheSameIsAFlagOfServe) {
-  std::set<std::string_view> known, seen;
-  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) known.insert(spec.name);
+  std::set<std::string_view> serve_flags, seen;
+  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) serve_flags.insert(spec.name);
   for (const EtcdOption& option : EtcdOptions()) {
     EXPECT_TRUE(seen.insert(option.name).second) << option.name << " is there twice";
-    if (option.effect == EtcdEffect::kSame) {
-      EXPECT_EQ(known.count(option.serve), 1U) << option.name;
+    if (option.effect == EtcdEffect::kServeFlag) {
+      EXPECT_EQ(serve_flags.count(option.serve_flag), 1U) << option.name;
     } else {
-      EXPECT_FALSE(option.text.empty()) << option.name << " does not say what becomes of it";
+      EXPECT_FALSE(option.help.empty()) << option.name << " does not say what becomes of it";
     }
-    const std::string fallback(option.fallback);
-    EXPECT_TRUE(fallback.empty() || CheckEtcdValue(option, fallback).ok()) << option.name;
+    const std::string default_value(option.default_value);
+    EXPECT_TRUE(default_value.empty() || CheckEtcdValue(option, default_value).ok()) << option.name;
   }
 }
 

@@ -13,18 +13,18 @@ namespace {
 
 std::string ServeHelp(std::string_view flag) {
   const auto& specs = server::ServeFlagSpecs();
-  const auto spec = std::find_if(specs.begin(), specs.end(), [&](const auto& one) { return one.name == flag; });
+  const auto spec = std::find_if(specs.begin(), specs.end(), [&](const auto& candidate) { return candidate.name == flag; });
   if (spec == specs.end()) return {};
   const std::string unit(spec->unit);
   return std::string(spec->help) + (unit.empty() ? "" : "; a number alone: " + unit);
 }
 
-std::string Explained(const EtcdOption& option) {
-  std::string text(option.text);
-  if (option.effect == EtcdEffect::kNone) return "no effect: " + text;
+std::string DescribeEtcdOption(const EtcdOption& option) {
+  std::string text(option.help);
+  if (option.effect == EtcdEffect::kIgnored) return "no effect: " + text;
   if (option.effect == EtcdEffect::kRefused) return "refused: " + text;
-  if (option.effect == EtcdEffect::kMember) return text;
-  return ServeHelp(option.serve);
+  if (option.effect == EtcdEffect::kTranslated) return text;
+  return ServeHelp(option.serve_flag);
 }
 
 }  // namespace
@@ -42,7 +42,7 @@ std::string EtcdHelp() {
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     help += "\n" + std::string(group.title) + ":\n";
     for (const EtcdOption& option : group.options) {
-      help += "  --" + std::string(option.name) + " '" + std::string(option.fallback) + "'\n    " + Explained(option) +
+      help += "  --" + std::string(option.name) + " '" + std::string(option.default_value) + "'\n    " + DescribeEtcdOption(option) +
               "\n";
     }
   }
@@ -71,10 +71,10 @@ std::string EtcdFlagsPage() {
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | here |\n|---|---|---|\n";
     for (const EtcdOption& option : group.options) {
-      const bool same = option.effect == EtcdEffect::kSame;
-      const std::string more(option.text.empty() ? "" : "; " + std::string(option.text));
+      const bool same = option.effect == EtcdEffect::kServeFlag;
+      const std::string note(option.help.empty() ? "" : "; " + std::string(option.help));
       page += "| `--" + std::string(option.name) + "` | " + std::string(option.versions) + " | " +
-              (same ? "the same" + more : Explained(option)) + " |\n";
+              (same ? "the same" + note : DescribeEtcdOption(option)) + " |\n";
     }
   }
   return page;

@@ -29,69 +29,69 @@ constexpr std::array<std::string_view, 8> kPeerTlsFlags{
     "peer-crl-file",  "peer-auto-tls", "peer-cert-allowed-cn",  "peer-cert-allowed-hostname"};
 
 // etcd takes any number, the server has bounds.
-struct Bounds {
+struct FlagLimits {
   std::string_view flag;
-  std::uint64_t least;
-  std::uint64_t most;
+  std::uint64_t min;
+  std::uint64_t max;
 };
-constexpr std::array kBounds{Bounds{"max-txn-ops", 0, 65'536}, Bounds{"max-request-bytes", 0, 16 << 20},
-                             Bounds{"max-concurrent-streams", 0, INT32_MAX},
-                             Bounds{"heartbeat-interval", 10, kElectionMsMax},
-                             Bounds{"election-timeout", 50, kElectionMsMax}};
+constexpr std::array kFlagLimits{FlagLimits{"max-txn-ops", 0, 65'536}, FlagLimits{"max-request-bytes", 0, 16 << 20},
+                             FlagLimits{"max-concurrent-streams", 0, INT32_MAX},
+                             FlagLimits{"heartbeat-interval", 10, kElectionMsMax},
+                             FlagLimits{"election-timeout", 50, kElectionMsMax}};
 
-std::uint64_t NumberOf(const std::string& text) {
+std::uint64_t ParseUintOrZero(const std::string& text) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
 }
 
-bool IsEtcdsDefault(const EtcdOption& option, const std::string& value) {
-  const std::string fallback(option.fallback);
-  if (value.empty() || value == fallback) return true;
-  if (option.value == EtcdValue::kSwitch) return !fallback.empty() && *ParseSwitch(value) == *ParseSwitch(fallback);
-  return option.value == EtcdValue::kTime && *ParseDuration(value) == *ParseDuration(fallback);
+bool IsEtcdDefault(const EtcdOption& option, const std::string& value) {
+  const std::string default_value(option.default_value);
+  if (value.empty() || value == default_value) return true;
+  if (option.type == EtcdValueType::kSwitch) return !default_value.empty() && *ParseBoolValue(value) == *ParseBoolValue(default_value);
+  return option.type == EtcdValueType::kTime && *ParseDuration(value) == *ParseDuration(default_value);
 }
 
 Status CheckUnsupportedOptions(EtcdSettings* settings) {
-  for (const auto& [name, value] : settings->given) {
+  for (const auto& [name, value] : settings->etcd_flags) {
     const EtcdOption& option = *FindEtcdOption(name);
-    if (IsEtcdsDefault(option, value)) continue;
+    if (IsEtcdDefault(option, value)) continue;
     std::string flag = "--" + name;
     if (option.effect == EtcdEffect::kRefused) {
-      return Status::InvalidArgument(std::move(flag.append(": ").append(option.text)));
+      return Status::InvalidArgument(std::move(flag.append(": ").append(option.help)));
     }
-    if (option.effect == EtcdEffect::kNone) {
-      settings->remarks.push_back(std::move(flag.append(" has no effect: ").append(option.text)));
+    if (option.effect == EtcdEffect::kIgnored) {
+      settings->warnings.push_back(std::move(flag.append(" has no effect: ").append(option.help)));
     }
   }
   return Status::Ok();
 }
 
 void ClampToLimits(EtcdSettings* settings) {
-  for (const Bounds& bounds : kBounds) {
-    const auto given = settings->given.find(bounds.flag);
-    if (given == settings->given.end()) continue;
-    const std::uint64_t number = NumberOf(given->second);
-    const std::uint64_t clamped = std::clamp(number, bounds.least, bounds.most);
+  for (const FlagLimits& limits : kFlagLimits) {
+    const auto given = settings->etcd_flags.find(limits.flag);
+    if (given == settings->etcd_flags.end()) continue;
+    const std::uint64_t number = ParseUintOrZero(given->second);
+    const std::uint64_t clamped = std::clamp(number, limits.min, limits.max);
     if (clamped == number) continue;
     given->second = std::to_string(clamped);
-    settings->remarks.push_back("--" + given->first + " is " + given->second + ", the " +
+    settings->warnings.push_back("--" + given->first + " is " + given->second + ", the " +
                                 (clamped < number ? "most" : "least") + " that is possible");
   }
 }
 
-Status CheckTimes(const EtcdSettings& settings) {
-  const std::uint64_t heartbeat = NumberOf(settings.Of("heartbeat-interval"));
-  const std::uint64_t election = NumberOf(settings.Of("election-timeout"));
-  const std::string given = "--election-timeout[" + std::to_string(election) + "ms]";
+Status ValidateRaftTimeouts(const EtcdSettings& settings) {
+  const std::uint64_t heartbeat = ParseUintOrZero(settings.Get("heartbeat-interval"));
+  const std::uint64_t election = ParseUintOrZero(settings.Get("election-timeout"));
+  const std::string election_flag = "--election-timeout[" + std::to_string(election) + "ms]";
   if (heartbeat == 0) return Status::InvalidArgument("--heartbeat-interval must be >0 (set to 0ms)");
   if (election == 0) return Status::InvalidArgument("--election-timeout must be >0 (set to 0ms)");
   if (election / 5 < heartbeat) {
-    return Status::InvalidArgument(given + " should be at least as 5 times as --heartbeat-interval[" +
+    return Status::InvalidArgument(election_flag + " should be at least as 5 times as --heartbeat-interval[" +
                                    std::to_string(heartbeat) + "ms]");
   }
   if (election > kElectionMsMax) {
-    return Status::InvalidArgument(given + " is too long, and should be set less than " +
+    return Status::InvalidArgument(election_flag + " is too long, and should be set less than " +
                                    std::to_string(kElectionMsMax) + "ms");
   }
   return Status::Ok();
@@ -100,20 +100,20 @@ Status CheckTimes(const EtcdSettings& settings) {
 // The scheme of a URL decides whether its port speaks TLS: where none does, certificates do not count.
 Status ValidateTlsFlags(const std::string& prefix, const std::vector<EtcdUrl>& urls,
                          std::span<const std::string_view> flags, EtcdSettings* settings) {
-  const bool certificate = !settings->Of(prefix + "cert-file").empty() && !settings->Of(prefix + "key-file").empty();
-  const std::string whose = prefix.empty() ? "client" : "peer";
-  const auto secure = std::find_if(urls.begin(), urls.end(), [](const EtcdUrl& url) { return url.tls; });
-  if (secure != urls.end()) {
-    if (certificate || *ParseSwitch(settings->Of(prefix + "auto-tls"))) return Status::Ok();
+  const bool has_certificate = !settings->Get(prefix + "cert-file").empty() && !settings->Get(prefix + "key-file").empty();
+  const std::string url_kind = prefix.empty() ? "client" : "peer";
+  const auto tls_url = std::find_if(urls.begin(), urls.end(), [](const EtcdUrl& url) { return url.tls; });
+  if (tls_url != urls.end()) {
+    if (has_certificate || *ParseBoolValue(settings->Get(prefix + "auto-tls"))) return Status::Ok();
     return Status::InvalidArgument("TLS key/cert (--" + prefix + "cert-file, --" + prefix +
-                                   "key-file) must be provided for " + whose + " url " + secure->text +
+                                   "key-file) must be provided for " + url_kind + " url " + tls_url->text +
                                    " with HTTPS scheme");
   }
-  if (certificate) {
-    settings->remarks.push_back("scheme is HTTP while key and cert files are present; ignoring key and cert files of " +
-                                whose + " URLs");
+  if (has_certificate) {
+    settings->warnings.push_back("scheme is HTTP while key and cert files are present; ignoring key and cert files of " +
+                                url_kind + " URLs");
   }
-  for (const std::string_view flag : flags) settings->given.erase(std::string(flag));
+  for (const std::string_view flag : flags) settings->etcd_flags.erase(std::string(flag));
   return Status::Ok();
 }
 
@@ -123,43 +123,43 @@ void SetServeFlag(std::string_view name, const std::string& value, server::Serve
   }
 }
 
-Result<server::ServeConfig> ConfigureAsServe(const EtcdSettings& settings) {
+Result<server::ServeConfig> BuildServeConfig(const EtcdSettings& settings) {
   server::ServeFlags flags;
-  flags.logger = settings.Of("log-format") == "console" ? "text" : settings.Of("logger");
-  flags.heartbeat_interval = settings.Of("heartbeat-interval");
-  flags.election_timeout = settings.Of("election-timeout");
-  if (*ParseSwitch(settings.Of("debug"))) flags.log_level = "debug";
-  for (const auto& [name, value] : settings.given) {
+  flags.logger = settings.Get("log-format") == "console" ? "text" : settings.Get("logger");
+  flags.heartbeat_interval = settings.Get("heartbeat-interval");
+  flags.election_timeout = settings.Get("election-timeout");
+  if (*ParseBoolValue(settings.Get("debug"))) flags.log_level = "debug";
+  for (const auto& [name, value] : settings.etcd_flags) {
     const EtcdOption& option = *FindEtcdOption(name);
-    if (option.effect == EtcdEffect::kSame && name != "logger") SetServeFlag(option.serve, value, &flags);
+    if (option.effect == EtcdEffect::kServeFlag && name != "logger") SetServeFlag(option.serve_flag, value, &flags);
   }
-  for (const auto& [name, value] : settings.own) SetServeFlag(name, value, &flags);
-  flags.name = settings.Of("name");
-  flags.data_dir = settings.Of("data-dir");
+  for (const auto& [name, value] : settings.quorate_flags) SetServeFlag(name, value, &flags);
+  flags.name = settings.Get("name");
+  flags.data_dir = settings.Get("data-dir");
   if (flags.data_dir.empty()) flags.data_dir = flags.name + ".etcd";
-  flags.cluster_token = settings.Of("initial-cluster-token");
+  flags.cluster_token = settings.Get("initial-cluster-token");
   return server::Validate(flags);
 }
 
-std::vector<server::ClientAddress> PortsOf(const std::vector<EtcdUrl>& urls) {
+std::vector<server::ClientAddress> ToClientAddresses(const std::vector<EtcdUrl>& urls) {
   std::vector<server::ClientAddress> ports;
   ports.reserve(urls.size());
-  for (const EtcdUrl& url : urls) ports.push_back({url.at, url.tls});
+  for (const EtcdUrl& url : urls) ports.push_back({url.address, url.tls});
   return ports;
 }
 
 void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfig* config) {
-  config->etcds_flags = true;
-  config->listen_etcd = PortsOf(ports.client);
-  config->listen_metrics = PortsOf(ports.metrics);
-  if (settings->own.find("listen-admin") == settings->own.end()) config->listen_admin = {};
+  config->uses_etcd_flags = true;
+  config->listen_etcd = ToClientAddresses(ports.client);
+  config->listen_metrics = ToClientAddresses(ports.metrics);
+  if (settings->quorate_flags.find("listen-admin") == settings->quorate_flags.end()) config->listen_admin = {};
   config->advertise_etcd.clear();
   for (const EtcdUrl& url : ports.advertised_client) config->advertise_etcd.push_back(url.text);
-  const EtcdUrl& peer = PeerPortToOpen(ports);
-  config->listen_peer = peer.at;
-  config->listen_peer_named = true;
+  const EtcdUrl& peer = ChoosePeerListenUrl(ports);
+  config->listen_peer = peer.address;
+  config->listen_peer_explicit = true;
   if (ports.peer.size() > 1) {
-    settings->remarks.push_back("of --listen-peer-urls " + peer.text + " alone is open: a member has one such port");
+    settings->warnings.push_back("of --listen-peer-urls " + peer.text + " alone is open: a member has one such port");
   }
 }
 
@@ -167,20 +167,20 @@ void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfi
 
 Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
   RETURN_IF_ERROR(CheckUnsupportedOptions(&settings));
-  RETURN_IF_ERROR(CheckTimes(settings));
+  RETURN_IF_ERROR(ValidateRaftTimeouts(settings));
   ClampToLimits(&settings);
   const Result<EtcdPorts> ports = ReadEtcdPorts(settings);
   if (!ports.ok()) return ports.status();
-  std::vector<EtcdUrl> of_clients = ports->client;
-  of_clients.insert(of_clients.end(), ports->metrics.begin(), ports->metrics.end());
-  RETURN_IF_ERROR(ValidateTlsFlags("", of_clients, kClientTlsFlags, &settings));
+  std::vector<EtcdUrl> client_urls = ports->client;
+  client_urls.insert(client_urls.end(), ports->metrics.begin(), ports->metrics.end());
+  RETURN_IF_ERROR(ValidateTlsFlags("", client_urls, kClientTlsFlags, &settings));
   RETURN_IF_ERROR(ValidateTlsFlags("peer-", ports->peer, kPeerTlsFlags, &settings));
-  Result<server::ServeConfig> config = ConfigureAsServe(settings);
+  Result<server::ServeConfig> config = BuildServeConfig(settings);
   if (!config.ok()) return config.status();
   SetPorts(*ports, &settings, &*config);
   const bool used = std::filesystem::exists(std::filesystem::path(config->data_dir) / "cluster");
   RETURN_IF_ERROR(SetEtcdCluster(ports->advertised_peer, used, &settings, &*config));
-  return EtcdMember{*std::move(config), std::move(settings.remarks)};
+  return EtcdMember{*std::move(config), std::move(settings.warnings)};
 }
 
 }  // namespace quorate::cli

@@ -14,7 +14,7 @@ namespace quorate::cli {
 
 struct EtcdMember {
   server::ServeConfig config;
-  std::vector<std::string> remarks;  // what is taken without effect, and why
+  std::vector<std::string> warnings;  // what is taken without effect, and why
 };
 
 // INVALID_ARGUMENT: in etcd's words where people know them, else the flag by name and what to do instead.

@@ -13,7 +13,7 @@
 namespace quorate::cli {
 
 // How Go reads a flag's text.
-enum class EtcdValue {
+enum class EtcdValueType {
   kText,
   kSwitch,   // needs no value
   kCount,    // not negative
@@ -24,20 +24,20 @@ enum class EtcdValue {
 };
 
 enum class EtcdEffect {
-  kSame,     // it is the flag EtcdOption::serve of `quorate serve`
-  kMember,   // names, addresses and members: member_config.cc
-  kNone,     // taken, and told to have no effect when it is not etcd's default
+  kServeFlag,     // it is the flag EtcdOption::serve of `quorate serve`
+  kTranslated,   // names, addresses and members: member_config.cc
+  kIgnored,     // taken, and told to have no effect when it is not etcd's default
   kRefused,  // refused when it is not etcd's default
 };
 
 struct EtcdOption {
   std::string_view name;
   std::string_view versions;  // "3.4 3.5 3.6": those that have it
-  EtcdValue value;
-  std::string_view fallback;  // what etcd takes when it is not given
+  EtcdValueType type;
+  std::string_view default_value;  // what etcd takes when it is not given
   EtcdEffect effect;
-  std::string_view serve;      // kSame: the flag without dashes
-  std::string_view text;       // what it does, why it has no effect, or what to do instead
+  std::string_view serve_flag;      // kSame: the flag without dashes
+  std::string_view help;       // what it does, why it has no effect, or what to do instead
   std::string_view choices{};  // kChoice: separated by blanks
 };
 

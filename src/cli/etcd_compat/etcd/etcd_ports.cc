@@ -8,7 +8,7 @@ namespace quorate::cli {
 namespace {
 
 Status ReadUrls(const EtcdSettings& settings, std::string_view flag, std::vector<EtcdUrl>* urls) {
-  Result<std::vector<EtcdUrl>> parsed = ParseEtcdUrls(settings.Of(flag));
+  Result<std::vector<EtcdUrl>> parsed = ParseEtcdUrls(settings.Get(flag));
   if (!parsed.ok()) return Status::InvalidArgument("--" + std::string(flag) + ": " + parsed.status().message());
   *urls = *std::move(parsed);
   return Status::Ok();
@@ -20,14 +20,14 @@ Status ReadBindUrls(const EtcdSettings& settings, std::string_view flag, std::ve
 }
 
 // etcd's default is of no use to other machines where every address is listened on.
-Status ReadAdvertised(const EtcdSettings& settings, std::string_view flag, const std::vector<EtcdUrl>& listen,
+Status ReadAdvertisedUrls(const EtcdSettings& settings, std::string_view flag, const std::vector<EtcdUrl>& listen,
                       std::vector<EtcdUrl>* urls) {
   RETURN_IF_ERROR(ReadUrls(settings, flag, urls));
-  if (settings.Has(flag) || listen.empty() || listen.front().at.host != "0.0.0.0") return Status::Ok();
+  if (settings.Has(flag) || listen.empty() || listen.front().address.host != "0.0.0.0") return Status::Ok();
   const std::string host = DefaultHost();
   if (host.empty()) return Status::Ok();
   Result<std::vector<EtcdUrl>> found =
-      ParseEtcdUrls("http://" + env::HostPort{host, listen.front().at.port}.ToString());
+      ParseEtcdUrls("http://" + env::HostPort{host, listen.front().address.port}.ToString());
   if (found.ok()) *urls = *std::move(found);
   return Status::Ok();
 }
@@ -53,8 +53,8 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
   if (!settings.from_file && settings.Has("listen-client-urls") && !settings.Has("advertise-client-urls")) {
     return Status::InvalidArgument("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
-  RETURN_IF_ERROR(ReadAdvertised(settings, "advertise-client-urls", ports.client, &ports.advertised_client));
-  RETURN_IF_ERROR(ReadAdvertised(settings, "initial-advertise-peer-urls", ports.peer, &ports.advertised_peer));
+  RETURN_IF_ERROR(ReadAdvertisedUrls(settings, "advertise-client-urls", ports.client, &ports.advertised_client));
+  RETURN_IF_ERROR(ReadAdvertisedUrls(settings, "initial-advertise-peer-urls", ports.peer, &ports.advertised_peer));
   if (ports.peer.empty()) return Status::InvalidArgument("--listen-peer-urls needs at least one URL");
   if (ports.advertised_peer.empty())
     return Status::InvalidArgument("--initial-advertise-peer-urls needs at least one URL");
@@ -62,12 +62,12 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
   return ports;
 }
 
-const EtcdUrl& PeerPortToOpen(const EtcdPorts& ports) {
-  const env::HostPort& advertised = ports.advertised_peer.front().at;
-  const auto find = [&](auto fits) { return std::find_if(ports.peer.begin(), ports.peer.end(), fits); };
-  auto open = find([&](const EtcdUrl& url) { return url.at == advertised; });
-  if (open == ports.peer.end()) open = find([&](const EtcdUrl& url) { return url.at.port == advertised.port; });
-  return open == ports.peer.end() ? ports.peer.front() : *open;
+const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports) {
+  const env::HostPort& advertised = ports.advertised_peer.front().address;
+  const auto find = [&](auto matches) { return std::find_if(ports.peer.begin(), ports.peer.end(), matches); };
+  auto chosen = find([&](const EtcdUrl& url) { return url.address == advertised; });
+  if (chosen == ports.peer.end()) chosen = find([&](const EtcdUrl& url) { return url.address.port == advertised.port; });
+  return chosen == ports.peer.end() ? ports.peer.front() : *chosen;
 }
 
 }  // namespace quorate::cli

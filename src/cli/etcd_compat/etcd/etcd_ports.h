@@ -23,6 +23,6 @@ struct EtcdPorts {
 Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings);
 
 // The one of `ports.peer` that the other members are told of, if it can be told.
-const EtcdUrl& PeerPortToOpen(const EtcdPorts& ports);
+const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports);
 
 }  // namespace quorate::cli

@@ -13,82 +13,82 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-std::string WhyNot(const Words& words) {
-  return ReadEtcdArguments(words).status().message();
+std::string ParseErrorMessage(const Words& args) {
+  return ReadEtcdArguments(args).status().message();
 }
 
-Result<EtcdSettings> Gather(const Words& words, const Words& environment) {
-  return GatherEtcdSettings(*ReadEtcdArguments(words), environment);
+Result<EtcdSettings> Gather(const Words& args, const Words& environment) {
+  return GatherEtcdSettings(*ReadEtcdArguments(args), environment);
 }
 
-class EtcdFileTest : public testing::Test {
+class EtcdConfigFileTest : public testing::Test {
  protected:
-  ~EtcdFileTest() override { std::filesystem::remove(path_); }
+  ~EtcdConfigFileTest() override { std::filesystem::remove(path_); }
 
   Result<EtcdSettings> Read(const std::string& text) {
     std::ofstream(path_, std::ios::binary) << text;
-    return ReadEtcdFile(path_);
+    return ReadEtcdConfigFile(path_);
   }
 
   const std::string path_ = testing::TempDir() + "etcd-" + std::to_string(::getpid()) + ".yaml";
 };
 
 TEST(EtcdArgumentsTest, GosWaysOfWritingAFlag) {
-  const Result<EtcdArguments> read = ReadEtcdArguments(
+  const Result<EtcdArguments> parsed = ReadEtcdArguments(
       {"-name", "a", "--data-dir=/d=1", "--auto-tls", "-pre-vote=F", "--name", "b", "--", "--name=c"});
-  ASSERT_TRUE(read.ok()) << read.status().message();
-  EXPECT_EQ(read->flags,
-            (decltype(read->flags){{"auto-tls", "true"}, {"data-dir", "/d=1"}, {"name", "b"}, {"pre-vote", "F"}}));
-  EXPECT_EQ(read->rest, Words{"--name=c"});
-  EXPECT_EQ(ReadEtcdArguments({"--auto-tls", "true", "--name", "a"})->rest, (Words{"true", "--name", "a"}));
+  ASSERT_TRUE(parsed.ok()) << parsed.status().message();
+  EXPECT_EQ(parsed->flags,
+            (decltype(parsed->flags){{"auto-tls", "true"}, {"data-dir", "/d=1"}, {"name", "b"}, {"pre-vote", "F"}}));
+  EXPECT_EQ(parsed->positional, Words{"--name=c"});
+  EXPECT_EQ(ReadEtcdArguments({"--auto-tls", "true", "--name", "a"})->positional, (Words{"true", "--name", "a"}));
   EXPECT_TRUE(ReadEtcdArguments({"-h", "--nonsense"})->help);
 }
 
 TEST(EtcdArgumentsTest, RefusalsAreGos) {
-  EXPECT_EQ(WhyNot({"--peers", "x"}), "flag provided but not defined: -peers");
-  EXPECT_EQ(WhyNot({"--name"}), "flag needs an argument: -name");
-  EXPECT_EQ(WhyNot({"---name=x"}), "bad flag syntax: ---name=x");
-  EXPECT_EQ(WhyNot({"--auto-tls=maybe"}), "invalid boolean value \"maybe\" for -auto-tls: parse error");
-  EXPECT_EQ(WhyNot({"--snapshot-count", "many"}), "invalid value \"many\" for flag -snapshot-count: parse error");
-  EXPECT_EQ(WhyNot({"--initial-cluster-state=old"}),
+  EXPECT_EQ(ParseErrorMessage({"--peers", "x"}), "flag provided but not defined: -peers");
+  EXPECT_EQ(ParseErrorMessage({"--name"}), "flag needs an argument: -name");
+  EXPECT_EQ(ParseErrorMessage({"---name=x"}), "bad flag syntax: ---name=x");
+  EXPECT_EQ(ParseErrorMessage({"--auto-tls=maybe"}), "invalid boolean value \"maybe\" for -auto-tls: parse error");
+  EXPECT_EQ(ParseErrorMessage({"--snapshot-count", "many"}), "invalid value \"many\" for flag -snapshot-count: parse error");
+  EXPECT_EQ(ParseErrorMessage({"--initial-cluster-state=old"}),
             "invalid value \"old\" for flag -initial-cluster-state: invalid value");
-  EXPECT_EQ(WhyNot({"--listen-client-urls=127.0.0.1:2379"}),
+  EXPECT_EQ(ParseErrorMessage({"--listen-client-urls=127.0.0.1:2379"}),
             "invalid value \"127.0.0.1:2379\" for flag -listen-client-urls: URL scheme must be http, https, unix, or "
             "unixs: 127.0.0.1:2379");
 }
 
 TEST(EtcdSettingsTest, VariablesFillWhatFlagsLeaveOpen) {
-  const Result<EtcdSettings> read = Gather(
+  const Result<EtcdSettings> parsed = Gather(
       {"--name=a"}, {"ETCD_DATA_DIR=/d", "ETCD_WAL_DIR=", "ETCD_ENABLE_V2=true", "ETCD_SERVICE_HOST=x", "HOME=/root"});
-  ASSERT_TRUE(read.ok()) << read.status().message();
-  EXPECT_EQ(read->given, (decltype(read->given){{"data-dir", "/d"}, {"name", "a"}}));
-  EXPECT_EQ(read->remarks, (Words{"ETCD_ENABLE_V2 is ignored: there is no v2 API",
+  ASSERT_TRUE(parsed.ok()) << parsed.status().message();
+  EXPECT_EQ(parsed->etcd_flags, (decltype(parsed->etcd_flags){{"data-dir", "/d"}, {"name", "a"}}));
+  EXPECT_EQ(parsed->warnings, (Words{"ETCD_ENABLE_V2 is ignored: there is no v2 API",
                                   "unrecognized environment variable ETCD_SERVICE_HOST"}));
-  EXPECT_EQ(read->Of("initial-cluster-token"), "etcd-cluster");
+  EXPECT_EQ(parsed->Get("initial-cluster-token"), "etcd-cluster");
 }
 
 TEST(EtcdSettingsTest, AFlagAndItsVariableMustNotDiffer) {
-  const Status both = Gather({"--name=a"}, {"ETCD_NAME=b"}).status();
-  EXPECT_TRUE(both.message().starts_with("conflicting environment variable is shadowed by corresponding command-line"));
-  EXPECT_EQ(Gather({"--name=a"}, {"ETCD_NAME=a"})->Of("name"), "a");
+  const Status conflict = Gather({"--name=a"}, {"ETCD_NAME=b"}).status();
+  EXPECT_TRUE(conflict.message().starts_with("conflicting environment variable is shadowed by corresponding command-line"));
+  EXPECT_EQ(Gather({"--name=a"}, {"ETCD_NAME=a"})->Get("name"), "a");
   EXPECT_EQ(Gather({}, {"ETCD_MAX_WALS=x"}).status().message(), "invalid value \"x\" for ETCD_MAX_WALS: parse error");
 }
 
 TEST(EtcdSettingsTest, WhatOnlyQuorateHasComesFromItsVariables) {
-  EXPECT_EQ(Gather({}, {"QUORATE_MEMORY=1GiB", "QUORATE_NAME=x"})->own,
-            (decltype(EtcdSettings::own){{"memory", "1GiB"}}));
+  EXPECT_EQ(Gather({}, {"QUORATE_MEMORY=1GiB", "QUORATE_NAME=x"})->quorate_flags,
+            (decltype(EtcdSettings::quorate_flags){{"memory", "1GiB"}}));
 }
 
-TEST_F(EtcdFileTest, AFileBeatsFlagsAndVariables) {
+TEST_F(EtcdConfigFileTest, AFileBeatsFlagsAndVariables) {
   ASSERT_TRUE(Read("name: from-file\n").ok());
-  const Result<EtcdSettings> read = Gather({"--config-file", path_, "--name=a"}, {"ETCD_DATA_DIR=/d"});
-  ASSERT_TRUE(read.ok()) << read.status().message();
-  EXPECT_EQ(read->given, (decltype(read->given){{"name", "from-file"}}));
-  EXPECT_EQ(Gather({}, {"ETCD_CONFIG_FILE=" + path_, "ETCD_DATA_DIR=/d"})->given, read->given);
+  const Result<EtcdSettings> parsed = Gather({"--config-file", path_, "--name=a"}, {"ETCD_DATA_DIR=/d"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status().message();
+  EXPECT_EQ(parsed->etcd_flags, (decltype(parsed->etcd_flags){{"name", "from-file"}}));
+  EXPECT_EQ(Gather({}, {"ETCD_CONFIG_FILE=" + path_, "ETCD_DATA_DIR=/d"})->etcd_flags, parsed->etcd_flags);
 }
 
-TEST_F(EtcdFileTest, EveryKindOfValue) {
-  const Result<EtcdSettings> read = Read(
+TEST_F(EtcdConfigFileTest, EveryKindOfValue) {
+  const Result<EtcdSettings> parsed = Read(
       "# a comment\n"
       "name: 'a'\ndata-dir:\nwal-dir: ~\nsnapshot-count: 10000\nstrict-reconfig-check: yes\n"
       "log-outputs: [stderr, /var/log/etcd.log]\n"
@@ -96,8 +96,8 @@ TEST_F(EtcdFileTest, EveryKindOfValue) {
       "client-transport-security:\n  cert-file: /c\n  client-cert-auth: true\n"
       "peer-transport-security:\n  cert-file: /p\n  allowed-cn: x\n  allowed-hostname:\n"
       "enable-v2: true\nunheard-of: 1\n");
-  ASSERT_TRUE(read.ok()) << read.status().message();
-  EXPECT_EQ(read->given, (decltype(read->given){{"cert-file", "/c"},
+  ASSERT_TRUE(parsed.ok()) << parsed.status().message();
+  EXPECT_EQ(parsed->etcd_flags, (decltype(parsed->etcd_flags){{"cert-file", "/c"},
                                                 {"client-cert-auth", "true"},
                                                 {"experimental-watch-progress-notify-interval", "5000000000ns"},
                                                 {"log-outputs", "stderr,/var/log/etcd.log"},
@@ -106,24 +106,24 @@ TEST_F(EtcdFileTest, EveryKindOfValue) {
                                                 {"peer-cert-file", "/p"},
                                                 {"snapshot-count", "10000"},
                                                 {"strict-reconfig-check", "true"}}));
-  EXPECT_EQ(read->remarks.size(), 2U);
+  EXPECT_EQ(parsed->warnings.size(), 2U);
 }
 
-TEST_F(EtcdFileTest, HoweverItWasSaved) {
-  EXPECT_EQ(Read("\xef\xbb\xbfname: a\r\ndata-dir: /d\r\n")->given,
-            (decltype(EtcdSettings::given){{"data-dir", "/d"}, {"name", "a"}}));
-  EXPECT_TRUE(Read("")->given.empty());
+TEST_F(EtcdConfigFileTest, HoweverItWasSaved) {
+  EXPECT_EQ(Read("\xef\xbb\xbfname: a\r\ndata-dir: /d\r\n")->etcd_flags,
+            (decltype(EtcdSettings::etcd_flags){{"data-dir", "/d"}, {"name", "a"}}));
+  EXPECT_TRUE(Read("")->etcd_flags.empty());
   EXPECT_NE(Read(std::string("\xff\xfen\0a\0", 6)).status().message().find("UTF-8"), std::string::npos);
 }
 
-TEST_F(EtcdFileTest, MistakesAreNamedWithTheirLine) {
+TEST_F(EtcdConfigFileTest, MistakesAreNamedWithTheirLine) {
   EXPECT_EQ(Read("name: a\n\tdata-dir: b\n").status().message(), path_ + ":2: a tab, where YAML indents with blanks");
   EXPECT_EQ(Read("name: a\n# \xe9t\xe9\n").status().message(),
             path_ + ":2: invalid trailing UTF-8 octet: save it as UTF-8");
   EXPECT_EQ(Read("name: a\nmax-wals: x\n").status().message(), path_ + ":2: max-wals: parse error");
   EXPECT_EQ(Read("- a\n").status().message(), path_ + ":1: lines of the form NAME: VALUE are missing");
   EXPECT_EQ(Read("name:\n  a: b\n").status().message(), path_ + ":2: name has one value, not several by name");
-  EXPECT_EQ(ReadEtcdFile("/nowhere/x").status().message(), "open /nowhere/x: No such file or directory");
+  EXPECT_EQ(ReadEtcdConfigFile("/nowhere/x").status().message(), "open /nowhere/x: No such file or directory");
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ Result<EtcdUrl> ParseEtcdUrl(std::string_view text) {
   if (scheme == "unix" || scheme == "unixs") {
     const Result<env::HostPort> file = env::ParseSocketFile(std::string(env::kSocketFileScheme).append(rest));
     if (!file.ok()) return file.status();
-    url.at = *file;
+    url.address = *file;
     return url;
   }
   if (scheme != "http" && scheme != "https") {
@@ -34,17 +34,17 @@ Result<EtcdUrl> ParseEtcdUrl(std::string_view text) {
   if (rest.find('/') != std::string_view::npos) {
     return Status::InvalidArgument("URL must not contain a path: " + url.text);
   }
-  const Result<env::HostPort> at = env::ParseHostPort(rest);
-  if (!at.ok()) return Status::InvalidArgument("URL address does not have the form \"host:port\": " + url.text);
-  url.at = *at;
+  const Result<env::HostPort> address = env::ParseHostPort(rest);
+  if (!address.ok()) return Status::InvalidArgument("URL address does not have the form \"host:port\": " + url.text);
+  url.address = *address;
   return url;
 }
 
-bool IsAddress(const std::string& host) {
+bool IsIpAddress(const std::string& host) {
   std::array<unsigned char, sizeof(in6_addr)> address{};
-  const std::string plain = host.substr(0, host.find('%'));
-  return inet_pton(AF_INET, plain.c_str(), address.data()) == 1 ||
-         inet_pton(AF_INET6, plain.c_str(), address.data()) == 1;
+  const std::string without_zone = host.substr(0, host.find('%'));
+  return inet_pton(AF_INET, without_zone.c_str(), address.data()) == 1 ||
+         inet_pton(AF_INET6, without_zone.c_str(), address.data()) == 1;
 }
 
 // The kernel's table names the interface; its default route has neither destination nor mask.
@@ -81,7 +81,7 @@ Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list) {
 
 Status CheckBindUrls(const std::vector<EtcdUrl>& urls) {
   for (const EtcdUrl& url : urls) {
-    if (!url.is_socket() && url.at.host != "localhost" && !IsAddress(url.at.host)) {
+    if (!url.is_socket() && url.address.host != "localhost" && !IsIpAddress(url.address.host)) {
       return Status::InvalidArgument("expected IP in URL for binding (" + url.text + ")");
     }
   }
@@ -99,10 +99,10 @@ std::string DefaultHost() {
   ifaddrs* first = nullptr;
   if (interface.empty() || getifaddrs(&first) != 0) return {};
   const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> addresses(first, freeifaddrs);
-  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET || interface != one->ifa_name) continue;
+  for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
+    if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != AF_INET || interface != entry->ifa_name) continue;
     std::array<char, INET_ADDRSTRLEN> text{};
-    const auto* const address = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
+    const auto* const address = reinterpret_cast<const sockaddr_in*>(entry->ifa_addr);
     if (inet_ntop(AF_INET, &address->sin_addr, text.data(), text.size()) != nullptr) return text.data();
   }
   return {};

@@ -14,10 +14,10 @@ namespace quorate::cli {
 
 struct EtcdUrl {
   std::string text;  // as etcd lists it
-  env::HostPort at;  // a socket file has no port
+  env::HostPort address;  // a socket file has no port
   bool tls = false;  // https, unixs
-  bool is_socket() const { return at.port == 0 && at.host.starts_with(env::kSocketFileScheme); }
-  bool is_wildcard() const { return at.host == "0.0.0.0" || at.host == "::"; }
+  bool is_socket() const { return address.port == 0 && address.host.starts_with(env::kSocketFileScheme); }
+  bool is_wildcard() const { return address.host == "0.0.0.0" || address.host == "::"; }
   friend bool operator==(const EtcdUrl&, const EtcdUrl&) = default;
 };
 

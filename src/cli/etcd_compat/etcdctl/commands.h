@@ -7,58 +7,58 @@
 namespace quorate::cli::etcdctl {
 
 // leases.cc
-int GrantLease(Call& call);
-int RevokeLease(Call& call);
-int ShowLeaseTimeToLive(Call& call);
-int KeepLeaseAlive(Call& call);
-int ListLeases(Call& call);
+int GrantLease(Invocation& call);
+int RevokeLease(Invocation& call);
+int ShowLeaseTimeToLive(Invocation& call);
+int KeepLeaseAlive(Invocation& call);
+int ListLeases(Invocation& call);
 
 // members.cc
-int ListMembers(Call& call);
-int AddMember(Call& call);
-int RemoveMember(Call& call);
-int UpdateMember(Call& call);
-int PromoteMember(Call& call);
-int MoveLeader(Call& call);
+int ListMembers(Invocation& call);
+int AddMember(Invocation& call);
+int RemoveMember(Invocation& call);
+int UpdateMember(Invocation& call);
+int PromoteMember(Invocation& call);
+int MoveLeader(Invocation& call);
 
 // endpoints.cc: each endpoint is asked for itself
-int ShowEndpointHealth(Call& call);
-int ShowEndpointStatus(Call& call);
-int ShowEndpointHashKv(Call& call);
-int Defragment(Call& call);
+int ShowEndpointHealth(Invocation& call);
+int ShowEndpointStatus(Invocation& call);
+int ShowEndpointHashKv(Invocation& call);
+int Defragment(Invocation& call);
 
 // users.cc
-int ListAlarms(Call& call);
-int DisarmAlarms(Call& call);
-int EnableUsers(Call& call);
-int DisableUsers(Call& call);
-int ShowAuthStatus(Call& call);
-int AddUser(Call& call);
-int DeleteUser(Call& call);
-int GetUser(Call& call);
-int ListUsers(Call& call);
-int SetPassword(Call& call);
-int GrantRole(Call& call);
-int RevokeRole(Call& call);
-int AddRole(Call& call);
-int DeleteRole(Call& call);
-int GetRole(Call& call);
-int ListRoles(Call& call);
-int GrantPermission(Call& call);
-int RevokePermission(Call& call);
+int ListAlarms(Invocation& call);
+int DisarmAlarms(Invocation& call);
+int RunAuthEnable(Invocation& call);
+int RunAuthDisable(Invocation& call);
+int ShowAuthStatus(Invocation& call);
+int AddUser(Invocation& call);
+int DeleteUser(Invocation& call);
+int GetUser(Invocation& call);
+int ListUsers(Invocation& call);
+int SetPassword(Invocation& call);
+int GrantRole(Invocation& call);
+int RevokeRole(Invocation& call);
+int AddRole(Invocation& call);
+int DeleteRole(Invocation& call);
+int GetRole(Invocation& call);
+int ListRoles(Invocation& call);
+int GrantPermission(Invocation& call);
+int RevokePermission(Invocation& call);
 
 // others.cc
-int LockCommand(Call& call);
-int StandForElection(Call& call);
-int MakeMirror(Call& call);
-int CheckPerfCommand(Call& call);
-int CheckDataScaleCommand(Call& call);
+int LockCommand(Invocation& call);
+int ElectCommand(Invocation& call);
+int MakeMirror(Invocation& call);
+int CheckPerfCommand(Invocation& call);
+int CheckDataScaleCommand(Invocation& call);
 
 // snapshots.cc
-int SaveSnapshot(Call& call);
-int ShowSnapshotStatus(Call& call);
-int RestoreSnapshot(Call& call);
-int DefragmentDirectory(Call& call);
-int RefuseBackup(Call& call);
+int SaveSnapshot(Invocation& call);
+int ShowSnapshotStatus(Invocation& call);
+int RestoreSnapshot(Invocation& call);
+int DefragmentDirectory(Invocation& call);
+int RefuseBackup(Invocation& call);
 
 }  // namespace quorate::cli::etcdctl

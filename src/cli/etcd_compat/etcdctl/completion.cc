@@ -10,7 +10,7 @@ namespace quorate::cli::etcdctl {
 namespace {
 
 // What may follow the words `path`: commands, or flags.
-std::string Following(const Program& program, const Command* command) {
+std::string CompletionCandidates(const Program& program, const Command* command) {
   const std::string path = command == nullptr ? "" : std::string(command->name) + " ";
   std::string words;
   for (const Command& next : program.commands) {
@@ -27,10 +27,10 @@ std::string Following(const Program& program, const Command* command) {
 std::string BashScript(const Program& program) {
   const std::string name(program.name);
   std::string cases;
-  for (const bool deeper : {true, false}) {  // the longer path is looked for first
+  for (const bool nested : {true, false}) {  // the longer path is looked for first
     for (const Command& command : program.commands) {
-      if ((command.name.find(' ') != std::string_view::npos) != deeper) continue;
-      cases.append("    \"").append(command.name).append(" \"*) words=\"" + Following(program, &command) + "\" ;;\n");
+      if ((command.name.find(' ') != std::string_view::npos) != nested) continue;
+      cases.append("    \"").append(command.name).append(" \"*) words=\"" + CompletionCandidates(program, &command) + "\" ;;\n");
     }
   }
   return "_" + name +
@@ -40,7 +40,7 @@ std::string BashScript(const Program& program) {
          "    if [[ $word != -* ]]; then path+=\"$word \"; fi\n"
          "  done\n"
          "  case \"$path\" in\n" +
-         cases + "    *) words=\"" + Following(program, nullptr) +
+         cases + "    *) words=\"" + CompletionCandidates(program, nullptr) +
          "\" ;;\n"
          "  esac\n"
          "  COMPREPLY=($(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\"))\n"
@@ -52,11 +52,11 @@ std::string BashScript(const Program& program) {
 std::string FishScript(const Program& program) {
   std::string script = "complete -c " + std::string(program.name) + " -f";
   for (const Command& command : program.commands) {
-    const std::size_t blank = command.name.find(' ');
-    const std::string_view parent = command.name.substr(0, blank == std::string_view::npos ? 0 : blank);
+    const std::size_t space = command.name.find(' ');
+    const std::string_view parent = command.name.substr(0, space == std::string_view::npos ? 0 : space);
     script.append("\ncomplete -c ").append(program.name).append(" -n '");
     script.append(parent.empty() ? "__fish_use_subcommand" : "__fish_seen_subcommand_from ").append(parent);
-    script.append("' -a ").append(command.name.substr(parent.empty() ? 0 : blank + 1));
+    script.append("' -a ").append(command.name.substr(parent.empty() ? 0 : space + 1));
     script.append(" -d '").append(command.help).append("'");
   }
   return script;
@@ -65,7 +65,7 @@ std::string FishScript(const Program& program) {
 }  // namespace
 
 int PrintCompletion(const Program& program, std::string_view shell) {
-  if (shell == "powershell") return Refuse(kExitBadFeature, "there is no completion for powershell");
+  if (shell == "powershell") return ReportError(kExitBadFeature, "there is no completion for powershell");
   if (shell == "zsh") PrintLine("autoload -U +X compinit && compinit -u\nautoload -U +X bashcompinit && bashcompinit");
   PrintLine(shell == "fish" ? FishScript(program) : BashScript(program));
   return 0;

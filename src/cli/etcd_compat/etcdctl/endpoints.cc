@@ -18,9 +18,9 @@ namespace quorate::cli::etcdctl {
 namespace {
 
 // With --cluster the client addresses of all members.
-Result<std::vector<std::string>> TargetEndpoints(const Call& call) {
+Result<std::vector<std::string>> TargetEndpoints(const Invocation& call) {
   std::vector<std::string> endpoints;
-  if (!call.flags.Is("cluster")) {
+  if (!call.flags.GetBool("cluster")) {
     for (const std::string_view endpoint : SplitList(call.connection.endpoints)) endpoints.emplace_back(endpoint);
     return endpoints;
   }
@@ -45,29 +45,29 @@ struct EndpointResponse {
 
 // One after another.
 template <class Response>
-Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(Call& call,
+Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(Invocation& call,
                                                 const std::function<Result<Response>(client::EtcdClient& client)>& query) {
   const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
   if (!endpoints.ok()) return endpoints.status();
   std::vector<EndpointResponse<Response>> responses;
   for (const std::string& endpoint : *endpoints) {
-    ConnectionArguments one = call.connection;
-    one.endpoints = endpoint;
-    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(one);
+    ConnectionArguments connection = call.connection;
+    connection.endpoints = endpoint;
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
     if (!client.ok()) return client.status();
     responses.push_back({endpoint, query(**client)});
   }
   return responses;
 }
 
-struct Health {
+struct EndpointHealth {
   std::string endpoint;
   std::string took;
   std::string error;
 };
 
 // A read that needs a quorum, or its refusal for want of permission; then the alarms.
-std::string Illness(client::EtcdClient& client) {
+std::string FindHealthProblem(client::EtcdClient& client) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
   const Status read = client.Range(request).status();
@@ -80,22 +80,22 @@ std::string Illness(client::EtcdClient& client) {
   return active.empty() ? "" : "Active Alarm(s): " + active;
 }
 
-Health Examine(ConnectionArguments arguments, const std::string& endpoint) {
+EndpointHealth CheckEndpointHealth(ConnectionArguments arguments, const std::string& endpoint) {
   arguments.endpoints = endpoint;
-  const auto begun = std::chrono::steady_clock::now();
+  const auto start = std::chrono::steady_clock::now();
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
-  const std::string error = client.ok() ? Illness(**client) : client.status().message();
-  return {endpoint, TimeText(std::chrono::steady_clock::now() - begun), error};
+  const std::string error = client.ok() ? FindHealthProblem(**client) : client.status().message();
+  return {endpoint, FormatGoDuration(std::chrono::steady_clock::now() - start), error};
 }
 
-std::string HealthJson(const Health& health) {
+std::string HealthJson(const EndpointHealth& health) {
   JsonObject line;
   line.Add("endpoint", health.endpoint).Add("health", health.error.empty()).Add("took", health.took);
   if (!health.error.empty()) line.Add("error", health.error);
   return line.Line();
 }
 
-void PrintHealth(const Health& health) {
+void PrintHealth(const EndpointHealth& health) {
   if (health.error.empty()) {
     PrintLine(health.endpoint + " is healthy: successfully committed proposal: took = " + health.took);
     return;
@@ -105,32 +105,32 @@ void PrintHealth(const Health& health) {
                health.error.c_str());
 }
 
-int PrintHealths(const std::string& form, const std::vector<Health>& all) {
+int PrintHealthResults(const std::string& format, const std::vector<EndpointHealth>& results) {
   std::vector<std::vector<std::string>> rows;
   std::vector<std::string> json;
-  for (const Health& health : all) {
-    const std::string good = health.error.empty() ? "true" : "false";
-    rows.push_back({health.endpoint, good, health.took, health.error});
+  for (const EndpointHealth& health : results) {
+    const std::string healthy = health.error.empty() ? "true" : "false";
+    rows.push_back({health.endpoint, healthy, health.took, health.error});
     json.push_back(HealthJson(health));
-    if (form == "simple") PrintHealth(health);
-    if (form == "fields") {
-      PrintLine(FieldLine("Endpoint", GoQuoted(health.endpoint)) + FieldLine("Health", good) +
+    if (format == "simple") PrintHealth(health);
+    if (format == "fields") {
+      PrintLine(FieldLine("Endpoint", GoQuoted(health.endpoint)) + FieldLine("Health", healthy) +
                 FieldLine("Took", health.took) + FieldLine("Error", health.error));
     }
   }
-  if (form == "protobuf") return RefuseForm(form);
-  if (form == "table") PrintTable({"endpoint", "health", "took", "error"}, rows);
-  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "protobuf") return FailUnsupportedFormat(format);
+  if (format == "table") PrintTable({"endpoint", "health", "took", "error"}, rows);
+  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
   return 0;
 }
 
 // {"Endpoint":"...","Status":{...}}
-std::string NamedJson(const std::string& endpoint, const char* what, const google::protobuf::Message& response) {
-  return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + what + "\":" + EtcdJson(response) + "}";
+std::string NamedJson(const std::string& endpoint, const char* field_name, const google::protobuf::Message& response) {
+  return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + field_name + "\":" + EtcdJson(response) + "}";
 }
 
 // What a client of etcd 3.5 does not know it does not show.
-etcdserverpb::StatusResponse Known(etcdserverpb::StatusResponse status) {
+etcdserverpb::StatusResponse StripEtcd36Fields(etcdserverpb::StatusResponse status) {
   status.clear_storageversion();
   status.clear_dbsizequota();
   status.clear_downgradeinfo();
@@ -139,30 +139,30 @@ etcdserverpb::StatusResponse Known(etcdserverpb::StatusResponse status) {
 
 }  // namespace
 
-int ShowEndpointHealth(Call& call) {
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+int ShowEndpointHealth(Invocation& call) {
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
-  if (!endpoints.ok()) return Refuse(kExitError, endpoints.status().message());
-  std::vector<std::future<Health>> examined;
+  if (!endpoints.ok()) return ReportError(kExitError, endpoints.status().message());
+  std::vector<std::future<EndpointHealth>> futures;
   for (const std::string& endpoint : *endpoints) {
-    examined.push_back(std::async(std::launch::async, Examine, call.connection, endpoint));
+    futures.push_back(std::async(std::launch::async, CheckEndpointHealth, call.connection, endpoint));
   }
-  std::vector<Health> all;
-  bool good = true;
-  for (std::future<Health>& one : examined) {
-    all.push_back(one.get());
-    good = good && all.back().error.empty();
+  std::vector<EndpointHealth> results;
+  bool healthy = true;
+  for (std::future<EndpointHealth>& pending : futures) {
+    results.push_back(pending.get());
+    healthy = healthy && results.back().error.empty();
   }
-  const int exit = PrintHealths(call.connection.write_out, all);
-  return exit != 0 || good ? exit : Refuse(kExitError, "unhealthy cluster");
+  const int exit = PrintHealthResults(call.connection.write_out, results);
+  return exit != 0 || healthy ? exit : ReportError(kExitError, "unhealthy cluster");
 }
 
-int ShowEndpointStatus(Call& call) {
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+int ShowEndpointStatus(Invocation& call) {
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   const auto responses = QueryEndpoints<etcdserverpb::StatusResponse>(
       call, [](client::EtcdClient& client) { return client.MemberStatus(); });
-  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
-  const std::string& form = call.connection.write_out;
+  if (!responses.ok()) return ReportError(kExitError, responses.status().message());
+  const std::string& format = call.connection.write_out;
   std::vector<std::vector<std::string>> rows;
   std::vector<std::string> json;
   int exit = 0;
@@ -175,13 +175,13 @@ int ShowEndpointStatus(Call& call) {
       continue;
     }
     rows.push_back(StatusRow(endpoint, *response));
-    json.push_back(NamedJson(endpoint, "Status", Known(*response)));
-    if (form == "simple") PrintLine(Joined(rows.back(), ", "));
-    if (form == "fields") PrintLine(StatusFields(endpoint, *response));
+    json.push_back(NamedJson(endpoint, "Status", StripEtcd36Fields(*response)));
+    if (format == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (format == "fields") PrintLine(StatusFields(endpoint, *response));
   }
-  if (form == "protobuf") return RefuseForm(form);
-  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
-  if (form == "table") {
+  if (format == "protobuf") return FailUnsupportedFormat(format);
+  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "table") {
     PrintTable({"endpoint", "ID", "version", "db size", "is leader", "is learner", "raft term", "raft index",
                 "raft applied index", "errors"},
                rows);
@@ -189,17 +189,17 @@ int ShowEndpointStatus(Call& call) {
   return exit;
 }
 
-int ShowEndpointHashKv(Call& call) {
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+int ShowEndpointHashKv(Invocation& call) {
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   const auto responses = QueryEndpoints<etcdserverpb::HashKVResponse>(call, [&](client::EtcdClient& client) {
     etcdserverpb::HashKVRequest request;
-    request.set_revision(call.flags.Int("rev"));
+    request.set_revision(call.flags.GetInt("rev"));
     Result<etcdserverpb::HashKVResponse> hash = client.HashKv(request);
     if (hash.ok()) hash->clear_hash_revision();  // etcd 3.6's
     return hash;
   });
-  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
-  const std::string& form = call.connection.write_out;
+  if (!responses.ok()) return ReportError(kExitError, responses.status().message());
+  const std::string& format = call.connection.write_out;
   std::vector<std::vector<std::string>> rows;
   std::vector<std::string> json;
   Status failure;
@@ -213,24 +213,24 @@ int ShowEndpointHashKv(Call& call) {
     }
     rows.push_back({endpoint, std::to_string(response->hash())});
     json.push_back(NamedJson(endpoint, "HashKV", *response));
-    if (form == "simple") PrintLine(Joined(rows.back(), ", "));
-    if (form == "fields") {
+    if (format == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (format == "fields") {
       PrintLine(EtcdFields(response->header()) + FieldLine("Endpoint", GoQuoted(endpoint)) +
                 FieldLine("Hash", rows.back()[1]));
     }
   }
-  if (form == "protobuf") return RefuseForm(form);
-  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
-  if (form == "table") PrintTable({"endpoint", "hash"}, rows);
+  if (format == "protobuf") return FailUnsupportedFormat(format);
+  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "table") PrintTable({"endpoint", "hash"}, rows);
   return failure.ok() ? 0 : ReportRpcError(failure);
 }
 
-int Defragment(Call& call) {
-  if (!call.flags.Text("data-dir").empty()) return DefragmentDirectory(call);
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+int Defragment(Invocation& call) {
+  if (!call.flags.GetString("data-dir").empty()) return DefragmentDirectory(call);
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   const auto responses = QueryEndpoints<etcdserverpb::DefragmentResponse>(
       call, [](client::EtcdClient& client) { return client.Defragment(); });
-  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
+  if (!responses.ok()) return ReportError(kExitError, responses.status().message());
   int exit = 0;
   for (const auto& [endpoint, response] : *responses) {
     if (response.ok()) {

@@ -11,18 +11,18 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-Status CheckValue(Kind kind, const std::string& value) {
-  switch (kind) {
-    case Kind::kSwitch:
+Status CheckValue(FlagType type, const std::string& value) {
+  switch (type) {
+    case FlagType::kSwitch:
       return ParseBool(value).status();
-    case Kind::kInt:
+    case FlagType::kInt:
       return ParseInt(value, 0).status();
-    case Kind::kUint:
+    case FlagType::kUint:
       return ParseUint(value, 0).status();
-    case Kind::kTime:
-      return ParseTime(value).status();
-    case Kind::kText:
-    case Kind::kList:
+    case FlagType::kTime:
+      return ParseGoDuration(value).status();
+    case FlagType::kText:
+    case FlagType::kList:
       break;
   }
   return Status::Ok();
@@ -30,30 +30,30 @@ Status CheckValue(Kind kind, const std::string& value) {
 
 }  // namespace
 
-Flags::Flags(std::vector<Flag> known) : known_(std::move(known)) {
-  for (const Flag& flag : known_) values_[std::string(flag.name)].text = flag.value;
+Flags::Flags(std::vector<Flag> definitions) : definitions_(std::move(definitions)) {
+  for (const Flag& flag : definitions_) values_[std::string(flag.name)].text = flag.default_value;
 }
 
 const Flag* Flags::Find(std::string_view name) const {
-  const auto found = std::find_if(known_.begin(), known_.end(), [&](const Flag& flag) { return flag.name == name; });
-  return found == known_.end() ? nullptr : &*found;
+  const auto found = std::find_if(definitions_.begin(), definitions_.end(), [&](const Flag& flag) { return flag.name == name; });
+  return found == definitions_.end() ? nullptr : &*found;
 }
 
-const Flag* Flags::Find(char letter) const {
+const Flag* Flags::Find(char shorthand) const {
   const auto found =
-      std::find_if(known_.begin(), known_.end(), [&](const Flag& flag) { return flag.letter == letter; });
-  return found == known_.end() || letter == 0 ? nullptr : &*found;
+      std::find_if(definitions_.begin(), definitions_.end(), [&](const Flag& flag) { return flag.shorthand == shorthand; });
+  return found == definitions_.end() || shorthand == 0 ? nullptr : &*found;
 }
 
 Status Flags::Set(const Flag& flag, const std::string& value) {
-  if (const Status checked = CheckValue(flag.kind, value); !checked.ok()) {
-    const std::string letter = flag.letter == 0 ? "" : std::string("-") + flag.letter + ", ";
-    return Status::InvalidArgument("invalid argument " + GoQuoted(value) + " for \"" + letter + "--" +
-                                   std::string(flag.name) + "\" flag: " + checked.message());
+  if (const Status status = CheckValue(flag.type, value); !status.ok()) {
+    const std::string shorthand = flag.shorthand == 0 ? "" : std::string("-") + flag.shorthand + ", ";
+    return Status::InvalidArgument("invalid argument " + GoQuoted(value) + " for \"" + shorthand + "--" +
+                                   std::string(flag.name) + "\" flag: " + status.message());
   }
   Value& slot = values_[std::string(flag.name)];
-  slot.text = flag.kind == Kind::kList && slot.given ? slot.text + "," + value : value;
-  slot.given = true;
+  slot.text = flag.type == FlagType::kList && slot.is_set ? slot.text + "," + value : value;
+  slot.is_set = true;
   return Status::Ok();
 }
 
@@ -64,21 +64,21 @@ Status Flags::ParseLong(const std::string& word, const std::vector<std::string>&
   const Flag* const flag = Find(name);
   if (flag == nullptr) return Status::InvalidArgument("unknown flag: --" + name);
   if (equals != std::string::npos) return Set(*flag, word.substr(equals + 1));
-  if (flag->kind == Kind::kSwitch) return Set(*flag, "true");
+  if (flag->type == FlagType::kSwitch) return Set(*flag, "true");
   if (*next == words.size()) return Status::InvalidArgument("flag needs an argument: " + word);
   return Set(*flag, words[(*next)++]);
 }
 
 Status Flags::ParseShort(const std::string& word, const std::vector<std::string>& words, std::size_t* next) {
-  for (std::size_t at = 1; at < word.size(); ++at) {
-    const std::string of = std::string("'") + word[at] + "' in -" + word.substr(at);
-    const Flag* const flag = Find(word[at]);
-    if (flag == nullptr) return Status::InvalidArgument("unknown shorthand flag: " + of);
-    const std::string rest = word.substr(at + 1);
+  for (std::size_t pos = 1; pos < word.size(); ++pos) {
+    const std::string flag_description = std::string("'") + word[pos] + "' in -" + word.substr(pos);
+    const Flag* const flag = Find(word[pos]);
+    if (flag == nullptr) return Status::InvalidArgument("unknown shorthand flag: " + flag_description);
+    const std::string rest = word.substr(pos + 1);
     if (rest.size() > 1 && rest.front() == '=') return Set(*flag, rest.substr(1));
-    if (flag->kind != Kind::kSwitch) {
+    if (flag->type != FlagType::kSwitch) {
       if (!rest.empty()) return Set(*flag, rest);
-      if (*next == words.size()) return Status::InvalidArgument("flag needs an argument: " + of);
+      if (*next == words.size()) return Status::InvalidArgument("flag needs an argument: " + flag_description);
       return Set(*flag, words[(*next)++]);
     }
     RETURN_IF_ERROR(Set(*flag, "true"));
@@ -101,27 +101,27 @@ Status Flags::Parse(const std::vector<std::string>& words, std::vector<std::stri
   return Status::Ok();
 }
 
-const std::string& Flags::Text(std::string_view name) const {
+const std::string& Flags::GetString(std::string_view name) const {
   const auto found = values_.find(name);
   CHECK(found != values_.end()) << name;
   return found->second.text;
 }
 
-bool Flags::Is(std::string_view name) const {
-  return ParseBool(Text(name)).value();
+bool Flags::GetBool(std::string_view name) const {
+  return ParseBool(GetString(name)).value();
 }
 
-std::int64_t Flags::Int(std::string_view name) const {
-  return ParseInt(Text(name), 0).value();
+std::int64_t Flags::GetInt(std::string_view name) const {
+  return ParseInt(GetString(name), 0).value();
 }
 
-double Flags::Seconds(std::string_view name) const {
-  return std::chrono::duration<double>(ParseTime(Text(name)).value()).count();
+double Flags::GetSeconds(std::string_view name) const {
+  return std::chrono::duration<double>(ParseGoDuration(GetString(name)).value()).count();
 }
 
-bool Flags::Given(std::string_view name) const {
+bool Flags::IsSet(std::string_view name) const {
   const auto found = values_.find(name);
-  return found != values_.end() && found->second.given;
+  return found != values_.end() && found->second.is_set;
 }
 
 }  // namespace quorate::cli::etcdctl

@@ -15,45 +15,45 @@
 
 namespace quorate::cli::etcdctl {
 
-enum class Kind { kSwitch, kText, kInt, kUint, kTime, kList };
+enum class FlagType { kSwitch, kText, kInt, kUint, kTime, kList };
 
 struct Flag {
   std::string_view name;
-  Kind kind;
-  std::string_view value;  // unless another is given
+  FlagType type;
+  std::string_view default_value;  // unless another is given
   std::string_view help;
-  char letter = 0;
+  char shorthand = 0;
 };
 
 class Flags {
  public:
-  explicit Flags(std::vector<Flag> known);
+  explicit Flags(std::vector<Flag> definitions);
 
   // What is no flag goes to `arguments`. The failure's words are pflag's.
   Status Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments);
   Status Set(const Flag& flag, const std::string& value);
 
-  const std::vector<Flag>& known() const { return known_; }
+  const std::vector<Flag>& definitions() const { return definitions_; }
   const Flag* Find(std::string_view name) const;
-  const Flag* Find(char letter) const;
+  const Flag* Find(char shorthand) const;
 
   // REQUIRES a known name, and the kind.
-  const std::string& Text(std::string_view name) const;
-  bool Is(std::string_view name) const;
-  std::int64_t Int(std::string_view name) const;
-  double Seconds(std::string_view name) const;
-  bool Given(std::string_view name) const;  // by a flag or a variable
+  const std::string& GetString(std::string_view name) const;
+  bool GetBool(std::string_view name) const;
+  std::int64_t GetInt(std::string_view name) const;
+  double GetSeconds(std::string_view name) const;
+  bool IsSet(std::string_view name) const;  // by a flag or a variable
 
  private:
   struct Value {
     std::string text;
-    bool given = false;
+    bool is_set = false;
   };
 
   Status ParseLong(const std::string& word, const std::vector<std::string>& words, std::size_t* next);
   Status ParseShort(const std::string& word, const std::vector<std::string>& words, std::size_t* next);
 
-  std::vector<Flag> known_;
+  std::vector<Flag> definitions_;
   std::map<std::string, Value, std::less<>> values_;
 };
 

@@ -24,20 +24,20 @@ int TakeBasePrefix(std::string_view* digits) {
 
 template <class Number>
 Result<Number> ParseNumber(const char* function, std::string_view text, int base) {
-  const auto wrong = [&](const char* why) {
-    return Status::InvalidArgument(std::string("strconv.") + function + ": parsing " + GoQuoted(text) + ": " + why);
+  const auto make_error = [&](const char* reason) {
+    return Status::InvalidArgument(std::string("strconv.") + function + ": parsing " + GoQuoted(text) + ": " + reason);
   };
   std::string_view digits = text;
   const bool negative = std::is_signed_v<Number> && digits.starts_with('-');
   if (std::is_signed_v<Number> && (negative || digits.starts_with('+'))) digits.remove_prefix(1);
   if (base == 0) base = TakeBasePrefix(&digits);
-  if (digits.empty() || digits.front() == '-') return wrong("invalid syntax");
+  if (digits.empty() || digits.front() == '-') return make_error("invalid syntax");
   const std::string number = (negative ? "-" : "") + std::string(digits);
   Number value = 0;
   const char* const end = number.data() + number.size();
   const auto [stop, error] = std::from_chars(number.data(), end, value, base);
-  if (stop != end || error == std::errc::invalid_argument) return wrong("invalid syntax");
-  if (error == std::errc::result_out_of_range) return wrong("value out of range");
+  if (stop != end || error == std::errc::invalid_argument) return make_error("invalid syntax");
+  if (error == std::errc::result_out_of_range) return make_error("value out of range");
   return value;
 }
 
@@ -62,11 +62,11 @@ void AppendUtf8(std::uint32_t code, std::string* out) {
 // What stands behind a backslash. False: Go does not know it.
 bool TakeEscape(std::string_view* rest, std::string* out) {
   constexpr std::string_view kLetters = "abfnrtv\\\"";
-  constexpr std::string_view kMeanings = "\a\b\f\n\r\t\v\\\"";
+  constexpr std::string_view kUnescaped = "\a\b\f\n\r\t\v\\\"";
   if (rest->empty()) return false;
   const char kind = rest->front();
-  if (const std::size_t at = kLetters.find(kind); at != std::string_view::npos) {
-    *out += kMeanings[at];
+  if (const std::size_t pos = kLetters.find(kind); pos != std::string_view::npos) {
+    *out += kUnescaped[pos];
     rest->remove_prefix(1);
     return true;
   }
@@ -100,12 +100,12 @@ Result<std::uint64_t> ParseUint(std::string_view text, int base) {
 }
 
 Result<bool> ParseBool(std::string_view text) {
-  Result<bool> value = ParseSwitch(text);
+  Result<bool> value = ParseBoolValue(text);
   if (value.ok() && Trim(text) == text) return value;
   return Status::InvalidArgument("strconv.ParseBool: parsing " + GoQuoted(text) + ": invalid syntax");
 }
 
-Result<std::chrono::nanoseconds> ParseTime(std::string_view text) {
+Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text) {
   const Result<std::uint64_t> time = ParseDuration(text);
   if (time.ok()) return std::chrono::nanoseconds(*time);
   const bool bare = !text.empty() && text.find_first_not_of("0123456789.") == std::string_view::npos;
@@ -113,11 +113,11 @@ Result<std::chrono::nanoseconds> ParseTime(std::string_view text) {
                                  GoQuoted(text));
 }
 
-std::string TimeText(std::chrono::nanoseconds time) {
+std::string FormatGoDuration(std::chrono::nanoseconds time) {
   const auto ns = static_cast<std::uint64_t>(time.count());
   if (ns == 0) return "0s";
   // `count` of a unit of `unit` nanoseconds, without zeros at the end.
-  const auto text = [](std::uint64_t count, std::uint64_t unit) {
+  const auto format = [](std::uint64_t count, std::uint64_t unit) {
     std::string out = std::to_string(count / unit);
     if (count % unit == 0) return out;
     std::string fraction = std::to_string(unit + count % unit).substr(1);
@@ -125,12 +125,12 @@ std::string TimeText(std::chrono::nanoseconds time) {
     return out + "." + fraction;
   };
   if (ns < 1000) return std::to_string(ns) + "ns";
-  if (ns < 1'000'000) return text(ns, 1000) + "µs";
-  if (ns < kNsPerSecond) return text(ns, 1'000'000) + "ms";
+  if (ns < 1'000'000) return format(ns, 1000) + "µs";
+  if (ns < kNsPerSecond) return format(ns, 1'000'000) + "ms";
   const std::uint64_t minutes = ns / kNsPerSecond / 60;
   std::string out = minutes >= 60 ? std::to_string(minutes / 60) + "h" : "";
   if (minutes > 0) out += std::to_string(minutes % 60) + "m";
-  return out + text(ns % (60 * kNsPerSecond), kNsPerSecond) + "s";
+  return out + format(ns % (60 * kNsPerSecond), kNsPerSecond) + "s";
 }
 
 std::optional<std::string> TakeQuoted(std::string_view* rest) {

@@ -18,10 +18,10 @@ Result<std::int64_t> ParseInt(std::string_view text, int base);
 Result<std::uint64_t> ParseUint(std::string_view text, int base);
 Result<bool> ParseBool(std::string_view text);
 // "1.5s", "2m"; a number needs its unit.
-Result<std::chrono::nanoseconds> ParseTime(std::string_view text);
+Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text);
 
 // "2s", "1m30s", "12.997617ms".
-std::string TimeText(std::chrono::nanoseconds time);
+std::string FormatGoDuration(std::chrono::nanoseconds time);
 
 // Takes a word in "..." with Go's escapes, or in `...`, off the front of `rest`; nothing when there is none.
 std::optional<std::string> TakeQuoted(std::string_view* rest);

@@ -19,14 +19,14 @@ using etcdserverpb::RangeRequest;
 
 const std::string kOpenEnd(1, '\0');  // also the least key
 
-struct Keys {
+struct KeyInterval {
   std::string key;
   std::string end;
 };
 
-Result<Keys> KeysOf(const std::string& command, const Flags& flags, const std::vector<std::string>& arguments) {
-  const bool prefix = flags.Is("prefix");
-  const bool from_key = flags.Is("from-key");
+Result<KeyInterval> ParseKeyInterval(const std::string& command, const Flags& flags, const std::vector<std::string>& arguments) {
+  const bool prefix = flags.GetBool("prefix");
+  const bool from_key = flags.GetBool("from-key");
   if (arguments.empty() || (command == "del" && arguments.size() > 2)) {
     return Status::InvalidArgument(command +
                                    " command needs one argument as key and an optional argument as range_end");
@@ -38,26 +38,26 @@ Result<Keys> KeysOf(const std::string& command, const Flags& flags, const std::v
     return Status::InvalidArgument(
         "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
   }
-  Keys keys{arguments[0], arguments.size() > 1 ? arguments[1] : ""};
+  KeyInterval keys{arguments[0], arguments.size() > 1 ? arguments[1] : ""};
   if (prefix) keys.end = PrefixEnd(keys.key);
   if (from_key) keys.end = kOpenEnd;
   if ((prefix || from_key) && keys.key.empty()) keys.key = kOpenEnd;
   return keys;
 }
 
-std::string Upper(std::string text) {
+std::string ToUpper(std::string text) {
   for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return text;
 }
 
 // A flag's value that is one of `words`, in any case; the first stands for none.
 template <class Value, std::size_t kCount>
-Result<Value> Choice(const char* what, const std::string& given,
-                     const std::array<std::pair<const char*, Value>, kCount>& words) {
-  for (const auto& [word, value] : words) {
-    if (Upper(given) == word) return value;
+Result<Value> ParseSortChoice(const char* choice_name, const std::string& given,
+                     const std::array<std::pair<const char*, Value>, kCount>& choices) {
+  for (const auto& [word, value] : choices) {
+    if (ToUpper(given) == word) return value;
   }
-  return Status(StatusCode::kUnimplemented, std::string("bad sort ") + what + " " + given);
+  return Status(StatusCode::kUnimplemented, std::string("bad sort ") + choice_name + " " + given);
 }
 
 Status AddSorting(const Flags& flags, RangeRequest* request) {
@@ -70,61 +70,61 @@ Status AddSorting(const Flags& flags, RangeRequest* request) {
        {"MODIFY", RangeRequest::MOD},
        {"VALUE", RangeRequest::VALUE},
        {"VERSION", RangeRequest::VERSION}}};
-  const auto order = Choice("order", flags.Text("order"), kOrders);
+  const auto order = ParseSortChoice("order", flags.GetString("order"), kOrders);
   if (!order.ok()) return order.status();
-  const auto target = Choice("target", flags.Text("sort-by"), kTargets);
+  const auto target = ParseSortChoice("target", flags.GetString("sort-by"), kTargets);
   if (!target.ok()) return target.status();
   request->set_sort_order(*order);
   request->set_sort_target(*target);
   return Status::Ok();
 }
 
-PrintStyle StyleOf(const Call& call, bool values_only = false) {
+PrintStyle MakePrintStyle(const Invocation& call, bool values_only = false) {
   return {.values_only = values_only, .hex = call.connection.hex};
 }
 
-constexpr const char* kPutNeeds = "put command needs 1 argument and input from stdin or 2 arguments";
+constexpr const char* kPutUsageError = "put command needs 1 argument and input from stdin or 2 arguments";
 
 }  // namespace
 
 std::vector<Flag> GetFlags() {
-  return {{"consistency", Kind::kText, "l", "l: linearizable, s: serializable, from the asked member's state"},
-          {"count-only", Kind::kSwitch, "false", "only how many keys, with --write-out=fields"},
-          {"from-key", Kind::kSwitch, "false", "every key from this one on, in byte order"},
-          {"keys-only", Kind::kSwitch, "false", "keys without their values"},
-          {"limit", Kind::kInt, "0", "at most so many keys; 0: all"},
-          {"order", Kind::kText, "", "ASCEND (as without it) or DESCEND"},
-          {"prefix", Kind::kSwitch, "false", "every key that begins with this one"},
-          {"print-value-only", Kind::kSwitch, "false", "values without their keys, with --write-out=simple"},
-          {"rev", Kind::kInt, "0", "as of this revision; 0: now"},
-          {"sort-by", Kind::kText, "", "CREATE, KEY, MODIFY, VALUE or VERSION"}};
+  return {{"consistency", FlagType::kText, "l", "l: linearizable, s: serializable, from the asked member's state"},
+          {"count-only", FlagType::kSwitch, "false", "only how many keys, with --write-out=fields"},
+          {"from-key", FlagType::kSwitch, "false", "every key from this one on, in byte order"},
+          {"keys-only", FlagType::kSwitch, "false", "keys without their values"},
+          {"limit", FlagType::kInt, "0", "at most so many keys; 0: all"},
+          {"order", FlagType::kText, "", "ASCEND (as without it) or DESCEND"},
+          {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"},
+          {"print-value-only", FlagType::kSwitch, "false", "values without their keys, with --write-out=simple"},
+          {"rev", FlagType::kInt, "0", "as of this revision; 0: now"},
+          {"sort-by", FlagType::kText, "", "CREATE, KEY, MODIFY, VALUE or VERSION"}};
 }
 
 std::vector<Flag> PutFlags() {
-  return {{"ignore-lease", Kind::kSwitch, "false", "keep the lease that the key has"},
-          {"ignore-value", Kind::kSwitch, "false", "keep the value that the key has"},
-          {"lease", Kind::kText, "0", "the lease that the key lives by, in hexadecimal"},
-          {"prev-kv", Kind::kSwitch, "false", "show what was there before"}};
+  return {{"ignore-lease", FlagType::kSwitch, "false", "keep the lease that the key has"},
+          {"ignore-value", FlagType::kSwitch, "false", "keep the value that the key has"},
+          {"lease", FlagType::kText, "0", "the lease that the key lives by, in hexadecimal"},
+          {"prev-kv", FlagType::kSwitch, "false", "show what was there before"}};
 }
 
 std::vector<Flag> DelFlags() {
-  return {{"from-key", Kind::kSwitch, "false", "every key from this one on, in byte order"},
-          {"prefix", Kind::kSwitch, "false", "every key that begins with this one"},
-          {"prev-kv", Kind::kSwitch, "false", "show what was deleted"},
-          {"range", Kind::kSwitch, "false", "taken, and not needed: a second argument is the end of a range"}};
+  return {{"from-key", FlagType::kSwitch, "false", "every key from this one on, in byte order"},
+          {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"},
+          {"prev-kv", FlagType::kSwitch, "false", "show what was deleted"},
+          {"range", FlagType::kSwitch, "false", "taken, and not needed: a second argument is the end of a range"}};
 }
 
-int RefuseRequest(const Status& status) {
-  return Refuse(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments, status.message());
+int FailInvalidRequest(const Status& status) {
+  return ReportError(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments, status.message());
 }
 
-Result<RangeRequest> RangeOf(const Flags& flags, const std::vector<std::string>& arguments) {
-  const Result<Keys> keys = KeysOf("get", flags, arguments);
+Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments) {
+  const Result<KeyInterval> keys = ParseKeyInterval("get", flags, arguments);
   if (!keys.ok()) return keys.status();
-  if (flags.Is("keys-only") && flags.Is("count-only")) {
+  if (flags.GetBool("keys-only") && flags.GetBool("count-only")) {
     return Status::InvalidArgument("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
-  const std::string& consistency = flags.Text("consistency");
+  const std::string& consistency = flags.GetString("consistency");
   if (consistency != "l" && consistency != "s") {
     return Status(StatusCode::kUnimplemented, "unknown consistency flag " + GoQuoted(consistency));
   }
@@ -133,39 +133,39 @@ Result<RangeRequest> RangeOf(const Flags& flags, const std::vector<std::string>&
   request.set_key(keys->key);
   request.set_range_end(keys->end);
   request.set_serializable(consistency == "s");
-  request.set_limit(flags.Int("limit"));
-  request.set_revision(std::max<std::int64_t>(flags.Int("rev"), 0));
-  request.set_keys_only(flags.Is("keys-only"));
-  request.set_count_only(flags.Is("count-only"));
+  request.set_limit(flags.GetInt("limit"));
+  request.set_revision(std::max<std::int64_t>(flags.GetInt("rev"), 0));
+  request.set_keys_only(flags.GetBool("keys-only"));
+  request.set_count_only(flags.GetBool("count-only"));
   return request;
 }
 
-Result<etcdserverpb::DeleteRangeRequest> DeleteOf(const Flags& flags, const std::vector<std::string>& arguments) {
-  const Result<Keys> keys = KeysOf("del", flags, arguments);
+Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags, const std::vector<std::string>& arguments) {
+  const Result<KeyInterval> keys = ParseKeyInterval("del", flags, arguments);
   if (!keys.ok()) return keys.status();
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(keys->key);
   request.set_range_end(keys->end);
-  request.set_prev_kv(flags.Is("prev-kv"));
+  request.set_prev_kv(flags.GetBool("prev-kv"));
   return request;
 }
 
-Result<etcdserverpb::PutRequest> PutOf(const Flags& flags, const std::vector<std::string>& arguments,
+Result<etcdserverpb::PutRequest> BuildPutRequest(const Flags& flags, const std::vector<std::string>& arguments,
                                        const std::string& value) {
-  if (arguments.empty()) return Status::InvalidArgument(kPutNeeds);
+  if (arguments.empty()) return Status::InvalidArgument(kPutUsageError);
   etcdserverpb::PutRequest request;
   request.set_key(arguments[0]);
-  request.set_ignore_value(flags.Is("ignore-value"));
-  request.set_ignore_lease(flags.Is("ignore-lease"));
-  request.set_prev_kv(flags.Is("prev-kv"));
+  request.set_ignore_value(flags.GetBool("ignore-value"));
+  request.set_ignore_lease(flags.GetBool("ignore-lease"));
+  request.set_prev_kv(flags.GetBool("prev-kv"));
   if (request.ignore_value() && arguments.size() > 1) {
     return Status::InvalidArgument("put command needs only 1 argument when 'ignore-value' is set");
   }
   if (!request.ignore_value()) {
-    if (arguments.size() < 2 && value.empty()) return Status::InvalidArgument(kPutNeeds);
+    if (arguments.size() < 2 && value.empty()) return Status::InvalidArgument(kPutUsageError);
     request.set_value(arguments.size() > 1 ? arguments[1] : value);
   }
-  const Result<std::int64_t> lease = ParseInt(flags.Text("lease"), 16);
+  const Result<std::int64_t> lease = ParseInt(flags.GetString("lease"), 16);
   if (!lease.ok()) {
     return Status::InvalidArgument("bad lease ID (" + lease.status().message() + "), expecting ID in Hex");
   }
@@ -173,53 +173,53 @@ Result<etcdserverpb::PutRequest> PutOf(const Flags& flags, const std::vector<std
   return request;
 }
 
-int GetKeys(Call& call) {
-  const Result<RangeRequest> request = RangeOf(call.flags, call.arguments);
-  if (!request.ok()) return RefuseRequest(request.status());
+int GetKeys(Invocation& call) {
+  const Result<RangeRequest> request = BuildRangeRequest(call.flags, call.arguments);
+  if (!request.ok()) return FailInvalidRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<etcdserverpb::RangeResponse> found = client.Range(*request);
     if (!found.ok()) return ReportRpcError(found.status());
     if (request->count_only() && call.connection.write_out != "fields") {
-      return Refuse(kExitBadArguments, "--count-only is only for `--write-out=fields`");
+      return ReportError(kExitBadArguments, "--count-only is only for `--write-out=fields`");
     }
-    const bool values_only = call.flags.Is("print-value-only");
+    const bool values_only = call.flags.GetBool("print-value-only");
     if (values_only && call.connection.write_out != "simple") {
-      return Refuse(kExitBadArguments, "print-value-only is only for `--write-out=simple`");
+      return ReportError(kExitBadArguments, "print-value-only is only for `--write-out=simple`");
     }
-    return PrintResponse(call, found, [&](const auto& response) { Print(response, StyleOf(call, values_only)); });
+    return PrintResponse(call, found, [&](const auto& response) { Print(response, MakePrintStyle(call, values_only)); });
   });
 }
 
-int PutKey(Call& call) {
+int PutKey(Invocation& call) {
   std::string value;
-  if (call.arguments.size() == 1 && !call.flags.Is("ignore-value")) {
-    Result<std::string> input = ReadAll();
-    if (!input.ok()) return Refuse(kExitBadArguments, input.status().message());
+  if (call.arguments.size() == 1 && !call.flags.GetBool("ignore-value")) {
+    Result<std::string> input = ReadAllStdin();
+    if (!input.ok()) return ReportError(kExitBadArguments, input.status().message());
     value = *std::move(input);
   }
-  const Result<etcdserverpb::PutRequest> request = PutOf(call.flags, call.arguments, value);
-  if (!request.ok()) return RefuseRequest(request.status());
+  const Result<etcdserverpb::PutRequest> request = BuildPutRequest(call.flags, call.arguments, value);
+  if (!request.ok()) return FailInvalidRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, client.Put(*request), [&](const auto& response) { Print(response, StyleOf(call)); });
+    return PrintResponse(call, client.Put(*request), [&](const auto& response) { Print(response, MakePrintStyle(call)); });
   });
 }
 
-int DeleteKeys(Call& call) {
-  const Result<etcdserverpb::DeleteRangeRequest> request = DeleteOf(call.flags, call.arguments);
-  if (!request.ok()) return RefuseRequest(request.status());
+int DeleteKeys(Invocation& call) {
+  const Result<etcdserverpb::DeleteRangeRequest> request = BuildDeleteRequest(call.flags, call.arguments);
+  if (!request.ok()) return FailInvalidRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, client.DeleteRange(*request), [&](const auto& response) { Print(response, StyleOf(call)); });
+    return PrintResponse(call, client.DeleteRange(*request), [&](const auto& response) { Print(response, MakePrintStyle(call)); });
   });
 }
 
-int CompactKeys(Call& call) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "compaction command needs 1 argument");
+int CompactKeys(Invocation& call) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "compaction command needs 1 argument");
   const Result<std::int64_t> revision = ParseInt(call.arguments[0], 10);
-  if (!revision.ok()) return Refuse(kExitError, revision.status().message());
+  if (!revision.ok()) return ReportError(kExitError, revision.status().message());
   return WithClient(call, [&](client::EtcdClient& client) {
     etcdserverpb::CompactionRequest request;
     request.set_revision(*revision);
-    request.set_physical(call.flags.Is("physical"));
+    request.set_physical(call.flags.GetBool("physical"));
     const Status compacted = client.Compact(request).status();
     if (!compacted.ok()) return ReportRpcError(compacted);
     PrintLine("compacted revision " + std::to_string(*revision));

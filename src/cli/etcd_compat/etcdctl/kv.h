@@ -17,22 +17,22 @@ std::vector<Flag> PutFlags();
 std::vector<Flag> DelFlags();
 
 // INVALID_ARGUMENT: the arguments are wrong; UNIMPLEMENTED: a flag's value is. See RefuseRequest.
-Result<etcdserverpb::RangeRequest> RangeOf(const Flags& flags, const std::vector<std::string>& arguments);
-Result<etcdserverpb::DeleteRangeRequest> DeleteOf(const Flags& flags, const std::vector<std::string>& arguments);
+Result<etcdserverpb::RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments);
+Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags, const std::vector<std::string>& arguments);
 // `value`: what stands for one that is not among the arguments.
-Result<etcdserverpb::PutRequest> PutOf(const Flags& flags, const std::vector<std::string>& arguments,
+Result<etcdserverpb::PutRequest> BuildPutRequest(const Flags& flags, const std::vector<std::string>& arguments,
                                        const std::string& value);
-int RefuseRequest(const Status& status);
+int FailInvalidRequest(const Status& status);
 
-int GetKeys(Call& call);
-int PutKey(Call& call);
-int DeleteKeys(Call& call);
-int CompactKeys(Call& call);
-int RunTxn(Call& call);     // txn.cc
-int WatchKeys(Call& call);  // watch.cc
+int GetKeys(Invocation& call);
+int PutKey(Invocation& call);
+int DeleteKeys(Invocation& call);
+int CompactKeys(Invocation& call);
+int RunTxn(Invocation& call);     // txn.cc
+int WatchKeys(Invocation& call);  // watch.cc
 
 // A line's words, as txn and an interactive watch split it: "..." with escapes, '...', and what has no blanks.
 // Nothing: a word in "..." cannot be read.
-std::optional<std::vector<std::string>> WordsOfLine(std::string_view line);  // txn.cc
+std::optional<std::vector<std::string>> SplitIntoWords(std::string_view line);  // txn.cc
 
 }  // namespace quorate::cli::etcdctl

@@ -15,84 +15,84 @@ namespace {
 
 // Runs `ask` with the one argument as a lease's id.
 template <class Handler>
-int WithLease(Call& call, const char* needs, Handler handler, double timeout_seconds = 0) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, needs);
+int WithLeaseId(Invocation& call, const char* usage_error, Handler handler, double timeout_seconds = 0) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, usage_error);
   const Result<std::int64_t> id = ParseInt(call.arguments[0], 16);
   if (!id.ok()) {
-    return Refuse(kExitBadArguments, "bad lease ID arg (" + id.status().message() + "), expecting ID in Hex");
+    return ReportError(kExitBadArguments, "bad lease ID arg (" + id.status().message() + "), expecting ID in Hex");
   }
   return WithClient(
       call, [&](client::EtcdClient& client) { return handler(client, *id); }, timeout_seconds);
 }
 
 // etcdctl's JSON of most of these is not that of the message.
-template <class Response, class Simple>
-int ShowLease(const Call& call, const Result<Response>& response, Simple simple, int exit = kExitError,
-              const std::string& failed = {}) {
-  if (!response.ok() || call.connection.write_out != "json") return PrintResponse(call, response, simple, exit, failed);
+template <class Response, class SimplePrinter>
+int ShowLease(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple, int exit = kExitError,
+              const std::string& error_prefix = {}) {
+  if (!response.ok() || call.connection.write_out != "json") return PrintResponse(call, response, print_simple, exit, error_prefix);
   PrintLine(LeaseEtcdJson(*response));
   return 0;
 }
 
-std::string NameOf(std::int64_t lease) {
+std::string LeaseLabel(std::int64_t lease) {
   return "lease " + LeaseHex16(lease);
 }
 
-int ShowRenewal(const Call& call, const Result<etcdserverpb::LeaseKeepAliveResponse>& renewed) {
+int ShowRenewal(const Invocation& call, const Result<etcdserverpb::LeaseKeepAliveResponse>& renewed) {
   return ShowLease(
       call, renewed,
       [](const auto& response) {
-        PrintLine(NameOf(response.id()) + " keepalived with TTL(" + std::to_string(response.ttl()) + ")");
+        PrintLine(LeaseLabel(response.id()) + " keepalived with TTL(" + std::to_string(response.ttl()) + ")");
       },
       kExitBadConnection);
 }
 
 }  // namespace
 
-int GrantLease(Call& call) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "lease grant command needs TTL argument");
+int GrantLease(Invocation& call) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "lease grant command needs TTL argument");
   const Result<std::int64_t> ttl = ParseInt(call.arguments[0], 10);
-  if (!ttl.ok()) return Refuse(kExitBadArguments, "bad TTL (" + ttl.status().message() + ")");
+  if (!ttl.ok()) return ReportError(kExitBadArguments, "bad TTL (" + ttl.status().message() + ")");
   return WithClient(call, [&](client::EtcdClient& client) {
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(*ttl);
-    const auto simple = [](const auto& granted) {
-      PrintLine(NameOf(granted.id()) + " granted with TTL(" + std::to_string(granted.ttl()) + "s)");
+    const auto print_simple = [](const auto& granted) {
+      PrintLine(LeaseLabel(granted.id()) + " granted with TTL(" + std::to_string(granted.ttl()) + "s)");
     };
-    return ShowLease(call, client.LeaseGrant(request), simple, kExitError, "failed to grant lease");
+    return ShowLease(call, client.LeaseGrant(request), print_simple, kExitError, "failed to grant lease");
   });
 }
 
-int RevokeLease(Call& call) {
-  return WithLease(call, "lease revoke command needs 1 argument", [&](client::EtcdClient& client, std::int64_t id) {
+int RevokeLease(Invocation& call) {
+  return WithLeaseId(call, "lease revoke command needs 1 argument", [&](client::EtcdClient& client, std::int64_t id) {
     etcdserverpb::LeaseRevokeRequest request;
     request.set_id(id);
-    const auto simple = [&](const auto&) { PrintLine(NameOf(id) + " revoked"); };
-    return PrintResponse(call, client.LeaseRevoke(request), simple, kExitError, "failed to revoke lease");
+    const auto print_simple = [&](const auto&) { PrintLine(LeaseLabel(id) + " revoked"); };
+    return PrintResponse(call, client.LeaseRevoke(request), print_simple, kExitError, "failed to revoke lease");
   });
 }
 
-int ShowLeaseTimeToLive(Call& call) {
+int ShowLeaseTimeToLive(Invocation& call) {
   const auto handler = [&](client::EtcdClient& client, std::int64_t id) {
-    const bool keys = call.flags.Is("keys");
+    const bool keys = call.flags.GetBool("keys");
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(id);
     request.set_keys(keys);
-    const auto simple = [&](const auto& lease) { PrintLine(TimeToLiveText(lease, keys)); };
-    return ShowLease(call, client.LeaseTimeToLive(request), simple, kExitBadConnection);
+    const auto print_simple = [&](const auto& lease) { PrintLine(TimeToLiveText(lease, keys)); };
+    return ShowLease(call, client.LeaseTimeToLive(request), print_simple, kExitBadConnection);
   };
-  return WithLease(call, "lease timetolive command needs lease ID as argument", handler);
+  return WithLeaseId(call, "lease timetolive command needs lease ID as argument", handler);
 }
 
 // Without --once three times in each TTL, until the lease has ended.
-int KeepLeaseAlive(Call& call) {
-  const bool once = call.flags.Is("once");
+int KeepLeaseAlive(Invocation& call) {
+  const bool once = call.flags.GetBool("once");
   const auto handler = [&](client::EtcdClient& client, std::int64_t id) {
     for (;;) {
       const Result<etcdserverpb::LeaseKeepAliveResponse> renewed = client.LeaseKeepAliveOnce(id);
       if (renewed.ok() && renewed->ttl() <= 0) {
-        if (once) return Refuse(kExitBadConnection, "etcdserver: requested lease not found");
-        if (call.connection.write_out == "simple") PrintLine(NameOf(id) + " expired or revoked.");
+        if (once) return ReportError(kExitBadConnection, "etcdserver: requested lease not found");
+        if (call.connection.write_out == "simple") PrintLine(LeaseLabel(id) + " expired or revoked.");
         return 0;
       }
       const int exit = ShowRenewal(call, renewed);
@@ -101,16 +101,16 @@ int KeepLeaseAlive(Call& call) {
       std::this_thread::sleep_for(std::chrono::seconds(std::max<std::int64_t>(renewed->ttl(), 1)) / 3.0);
     }
   };
-  return WithLease(call, "lease keep-alive command needs lease ID as argument", handler, once ? 0 : kForever);
+  return WithLeaseId(call, "lease keep-alive command needs lease ID as argument", handler, once ? 0 : kNoTimeoutSeconds);
 }
 
-int ListLeases(Call& call) {
+int ListLeases(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
-    const auto simple = [](const auto& leases) {
+    const auto print_simple = [](const auto& leases) {
       PrintLine("found " + std::to_string(leases.leases_size()) + " leases");
       for (const auto& lease : leases.leases()) PrintLine(LeaseHex16(lease.id()));
     };
-    return ShowLease(call, client.LeaseLeases(), simple, kExitBadConnection);
+    return ShowLease(call, client.LeaseLeases(), print_simple, kExitBadConnection);
   });
 }
 

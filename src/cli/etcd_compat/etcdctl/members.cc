@@ -17,7 +17,7 @@ std::vector<std::string> Urls(const google::protobuf::RepeatedPtrField<std::stri
   return {urls.begin(), urls.end()};
 }
 
-std::vector<std::vector<std::string>> Rows(const etcdserverpb::MemberListResponse& response) {
+std::vector<std::vector<std::string>> MemberRows(const etcdserverpb::MemberListResponse& response) {
   std::vector<std::vector<std::string>> rows;
   for (const etcdserverpb::Member& member : response.members()) {
     rows.push_back({Hex(member.id()), member.name().empty() ? "unstarted" : "started", member.name(),
@@ -27,19 +27,19 @@ std::vector<std::vector<std::string>> Rows(const etcdserverpb::MemberListRespons
   return rows;
 }
 
-std::string Texts(const google::protobuf::RepeatedPtrField<std::string>& texts) {
+std::string JsonStringArray(const google::protobuf::RepeatedPtrField<std::string>& strings) {
   std::string list;
-  for (const std::string& text : texts) list += (list.empty() ? "" : ",") + JsonString(text);
-  return texts.empty() ? "null" : "[" + list + "]";
+  for (const std::string& text : strings) list += (list.empty() ? "" : ",") + JsonString(text);
+  return strings.empty() ? "null" : "[" + list + "]";
 }
 
 // --hex is about ids here, and has a form of its own.
-std::string HexJson(const etcdserverpb::MemberListResponse& response) {
+std::string MemberListHexJson(const etcdserverpb::MemberListResponse& response) {
   std::string members;
   for (const etcdserverpb::Member& member : response.members()) {
     members += (members.empty() ? "" : ",") + ("{\"ID\":\"" + Hex(member.id()) + "\",\"name\":") +
-               JsonString(member.name()) + ",\"peerURLs\":" + Texts(member.peerurls()) +
-               ",\"clientURLS\":" + Texts(member.clienturls()) + "}";
+               JsonString(member.name()) + ",\"peerURLs\":" + JsonStringArray(member.peerurls()) +
+               ",\"clientURLS\":" + JsonStringArray(member.clienturls()) + "}";
   }
   return "{\"header\":{\"cluster_id\":\"" + Hex(response.header().cluster_id()) + "\",\"member_id\":\"" +
          Hex(response.header().member_id()) + "\",\"raft_term\":" + std::to_string(response.header().raft_term()) + "}" +
@@ -47,21 +47,21 @@ std::string HexJson(const etcdserverpb::MemberListResponse& response) {
 }
 
 // "Member ID removed from cluster ID", each id in sixteen places.
-void PrintMemberChange(std::uint64_t id, const char* done, const etcdserverpb::ResponseHeader& header) {
+void PrintMemberChange(std::uint64_t id, const char* action, const etcdserverpb::ResponseHeader& header) {
   const auto padded = [](std::uint64_t number) {
     const std::string hex = Hex(number);
     return std::string(16 - hex.size(), ' ') + hex;
   };
-  PrintLine("Member " + padded(id) + " " + done + " cluster " + padded(header.cluster_id()));
+  PrintLine("Member " + padded(id) + " " + action + " cluster " + padded(header.cluster_id()));
 }
 
 // Runs `ask` with the one argument as a member's id.
 template <class Handler>
-int WithMember(Call& call, Handler handler) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "member ID is not provided");
+int WithMemberId(Invocation& call, Handler handler) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "member ID is not provided");
   const Result<std::uint64_t> id = ParseUint(call.arguments[0], 16);
   if (!id.ok()) {
-    return Refuse(kExitBadArguments, "bad member ID arg (" + id.status().message() + "), expecting ID in Hex");
+    return ReportError(kExitBadArguments, "bad member ID arg (" + id.status().message() + "), expecting ID in Hex");
   }
   return handler(*id);
 }
@@ -94,8 +94,8 @@ Status AddPeerUrls(const std::string& urls, Request* request) {
 void PrintNewMemberEnvironment(const std::string& name, const std::string& urls, const etcdserverpb::MemberAddResponse& added) {
   std::vector<std::string> cluster;
   for (const etcdserverpb::Member& member : added.members()) {
-    const std::string& known = member.id() == added.member().id() ? name : member.name();
-    for (const std::string& url : member.peerurls()) cluster.push_back(std::string(known).append("=").append(url));
+    const std::string& member_name = member.id() == added.member().id() ? name : member.name();
+    for (const std::string& url : member.peerurls()) cluster.push_back(std::string(member_name).append("=").append(url));
   }
   PrintLine("\nETCD_NAME=" + GoQuoted(name));
   PrintLine("ETCD_INITIAL_CLUSTER=" + GoQuoted(Joined(cluster, ",")));
@@ -105,41 +105,41 @@ void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
 
 }  // namespace
 
-int ListMembers(Call& call) {
+int ListMembers(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
     etcdserverpb::MemberListRequest request;
     request.set_linearizable(true);
     const Result<etcdserverpb::MemberListResponse> members = client.MemberList(request);
-    const std::string& form = call.connection.write_out;
-    if (members.ok() && form == "table") {
-      PrintTable({"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, Rows(*members));
+    const std::string& format = call.connection.write_out;
+    if (members.ok() && format == "table") {
+      PrintTable({"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, MemberRows(*members));
       return 0;
     }
-    if (members.ok() && form == "json" && call.connection.hex) {
-      PrintLine(HexJson(*members));
+    if (members.ok() && format == "json" && call.connection.hex) {
+      PrintLine(MemberListHexJson(*members));
       return 0;
     }
     return PrintResponse(call, members, [](const auto& response) {
-      for (const std::vector<std::string>& row : Rows(response)) PrintLine(Joined(row, ", "));
+      for (const std::vector<std::string>& row : MemberRows(response)) PrintLine(Joined(row, ", "));
     });
   });
 }
 
-int AddMember(Call& call) {
-  if (call.arguments.empty()) return Refuse(kExitBadArguments, "member name not provided");
+int AddMember(Invocation& call) {
+  if (call.arguments.empty()) return ReportError(kExitBadArguments, "member name not provided");
   if (call.arguments.size() > 1) {
-    std::string why = "too many arguments";
+    std::string reason = "too many arguments";
     for (const std::string& argument : call.arguments) {
-      if (argument.starts_with("http")) why += ", did you mean --peer-urls=" + argument;
+      if (argument.starts_with("http")) reason += ", did you mean --peer-urls=" + argument;
     }
-    return Refuse(kExitBadArguments, why);
+    return ReportError(kExitBadArguments, reason);
   }
-  const std::string& urls = call.flags.Text("peer-urls");
-  if (urls.empty()) return Refuse(kExitBadArguments, "member peer urls not provided");
+  const std::string& urls = call.flags.GetString("peer-urls");
+  if (urls.empty()) return ReportError(kExitBadArguments, "member peer urls not provided");
   return WithClient(call, [&](client::EtcdClient& client) {
     etcdserverpb::MemberAddRequest request;
-    if (const Status wrong = AddPeerUrls(urls, &request); !wrong.ok()) return Refuse(kExitError, wrong.message());
-    request.set_islearner(call.flags.Is("learner"));
+    if (const Status status = AddPeerUrls(urls, &request); !status.ok()) return ReportError(kExitError, status.message());
+    request.set_islearner(call.flags.GetBool("learner"));
     return PrintResponse(call, client.MemberAdd(request), [&](const auto& added) {
       PrintMemberChange(added.member().id(), "added to", added.header());
       PrintNewMemberEnvironment(call.arguments[0], urls, added);
@@ -147,8 +147,8 @@ int AddMember(Call& call) {
   });
 }
 
-int RemoveMember(Call& call) {
-  return WithMember(call, [&](std::uint64_t id) {
+int RemoveMember(Invocation& call) {
+  return WithMemberId(call, [&](std::uint64_t id) {
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberRemoveRequest request;
       request.set_id(id);
@@ -158,22 +158,22 @@ int RemoveMember(Call& call) {
   });
 }
 
-int UpdateMember(Call& call) {
-  return WithMember(call, [&](std::uint64_t id) {
-    const std::string& urls = call.flags.Text("peer-urls");
-    if (urls.empty()) return Refuse(kExitBadArguments, "member peer urls not provided");
+int UpdateMember(Invocation& call) {
+  return WithMemberId(call, [&](std::uint64_t id) {
+    const std::string& urls = call.flags.GetString("peer-urls");
+    if (urls.empty()) return ReportError(kExitBadArguments, "member peer urls not provided");
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberUpdateRequest request;
       request.set_id(id);
-      if (const Status wrong = AddPeerUrls(urls, &request); !wrong.ok()) return Refuse(kExitError, wrong.message());
+      if (const Status status = AddPeerUrls(urls, &request); !status.ok()) return ReportError(kExitError, status.message());
       return PrintResponse(call, client.MemberUpdate(request),
                   [&](const auto& response) { PrintMemberChange(id, "updated in", response.header()); });
     });
   });
 }
 
-int PromoteMember(Call& call) {
-  return WithMember(call, [&](std::uint64_t id) {
+int PromoteMember(Invocation& call) {
+  return WithMemberId(call, [&](std::uint64_t id) {
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberPromoteRequest request;
       request.set_id(id);
@@ -184,18 +184,18 @@ int PromoteMember(Call& call) {
 }
 
 // Only the leader takes the request, so the endpoints are asked which of them it is.
-int MoveLeader(Call& call) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "move-leader command needs 1 argument");
+int MoveLeader(Invocation& call) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "move-leader command needs 1 argument");
   const Result<std::uint64_t> target = ParseUint(call.arguments[0], 16);
-  if (!target.ok()) return Refuse(kExitBadArguments, target.status().message());
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  if (!target.ok()) return ReportError(kExitBadArguments, target.status().message());
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   std::vector<std::string> tried;
   for (const std::string_view endpoint : SplitList(call.connection.endpoints)) {
     tried.emplace_back(endpoint);
-    ConnectionArguments one = call.connection;
-    one.endpoints = tried.back();
-    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(one);
-    if (!client.ok()) return Refuse(kExitBadArguments, client.status().message());
+    ConnectionArguments connection = call.connection;
+    connection.endpoints = tried.back();
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
+    if (!client.ok()) return ReportError(kExitBadArguments, client.status().message());
     const Result<etcdserverpb::StatusResponse> status = (*client)->MemberStatus();
     if (!status.ok()) return ReportRpcError(status.status());
     const std::uint64_t leader = status->leader();
@@ -205,7 +205,7 @@ int MoveLeader(Call& call) {
     return PrintResponse(call, (*client)->MoveLeader(request),
                 [&](const auto&) { PrintLine("Leadership transferred from " + Hex(leader) + " to " + Hex(*target)); });
   }
-  return Refuse(kExitBadArguments, "no leader endpoint given at [" + Joined(tried, " ") + "]");
+  return ReportError(kExitBadArguments, "no leader endpoint given at [" + Joined(tried, " ") + "]");
 }
 
 }  // namespace quorate::cli::etcdctl

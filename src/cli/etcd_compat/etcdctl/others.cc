@@ -11,47 +11,47 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-int RunCheckCommand(Call& call, int (*check)(const CheckArguments& arguments)) {
+int RunCheckCommand(Invocation& call, int (*check)(const CheckArguments& arguments)) {
   CheckArguments arguments;
-  arguments.load = call.flags.Text("load");
+  arguments.load = call.flags.GetString("load");
   for (const auto& [word, letter] : {std::pair{"small", "s"}, {"medium", "m"}, {"large", "l"}, {"xLarge", "xl"}}) {
     if (arguments.load == word) arguments.load = letter;
   }
   if (std::string(" s m l xl ").find(" " + arguments.load + " ") == std::string::npos) {
-    return Refuse(kExitBadFeature, "unknown load option " + arguments.load);
+    return ReportError(kExitBadFeature, "unknown load option " + arguments.load);
   }
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
-  arguments.prefix = call.flags.Text("prefix");
-  arguments.auto_compact = call.flags.Is("auto-compact");
-  arguments.auto_defrag = call.flags.Is("auto-defrag");
+  arguments.prefix = call.flags.GetString("prefix");
+  arguments.auto_compact = call.flags.GetBool("auto-compact");
+  arguments.auto_defrag = call.flags.GetBool("auto-defrag");
   return check(arguments);
 }
 
 }  // namespace
 
-int LockCommand(Call& call) {
+int LockCommand(Invocation& call) {
   if (call.arguments.empty()) {
-    return Refuse(kExitBadArguments, "lock takes a lock name argument and an optional command to execute");
+    return ReportError(kExitBadArguments, "lock takes a lock name argument and an optional command to execute");
   }
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   LockArguments arguments;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
   arguments.name = call.arguments[0];
-  arguments.ttl_seconds = call.flags.Int("ttl");
+  arguments.ttl_seconds = call.flags.GetInt("ttl");
   arguments.command.assign(call.arguments.begin() + 1, call.arguments.end());
   return RunLock(arguments);
 }
 
-int StandForElection(Call& call) {
+int ElectCommand(Invocation& call) {
   const std::size_t count = call.arguments.size();
-  const bool listen = call.flags.Is("listen");
+  const bool listen = call.flags.GetBool("listen");
   if (count != 1 && count != 2) {
-    return Refuse(kExitBadArguments, "elect takes one election name argument and an optional proposal argument");
+    return ReportError(kExitBadArguments, "elect takes one election name argument and an optional proposal argument");
   }
-  if (count == 1 && !listen) return Refuse(kExitBadArguments, "no proposal argument but -l not set");
-  if (count == 2 && listen) return Refuse(kExitBadArguments, "proposal given but -l is set");
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  if (count == 1 && !listen) return ReportError(kExitBadArguments, "no proposal argument but -l not set");
+  if (count == 2 && listen) return ReportError(kExitBadArguments, "proposal given but -l is set");
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   ElectArguments arguments;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
   arguments.name = call.arguments[0];
@@ -61,34 +61,34 @@ int StandForElection(Call& call) {
   return RunElect(arguments);
 }
 
-int MakeMirror(Call& call) {
+int MakeMirror(Invocation& call) {
   const Flags& flags = call.flags;
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "make-mirror takes one destination argument");
-  if (flags.Is("no-dest-prefix") && !flags.Text("dest-prefix").empty()) {
-    return Refuse(kExitBadArguments,
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "make-mirror takes one destination argument");
+  if (flags.GetBool("no-dest-prefix") && !flags.GetString("dest-prefix").empty()) {
+    return ReportError(kExitBadArguments,
                   "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
   }
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   MirrorArguments arguments;
   arguments.from = call.connection;
   arguments.to.endpoints = call.arguments[0];
   arguments.to.timeout_seconds = call.connection.timeout_seconds;
-  arguments.to.cacert = flags.Text("dest-cacert");
-  arguments.to.cert = flags.Text("dest-cert");
-  arguments.to.key = flags.Text("dest-key");
-  arguments.to.user = flags.Text("dest-user");
-  arguments.to.password = flags.Text("dest-password");
-  arguments.prefix = flags.Text("prefix");
-  arguments.to_prefix = flags.Text("dest-prefix");
-  arguments.to_the_root = flags.Is("no-dest-prefix");
+  arguments.to.cacert = flags.GetString("dest-cacert");
+  arguments.to.cert = flags.GetString("dest-cert");
+  arguments.to.key = flags.GetString("dest-key");
+  arguments.to.user = flags.GetString("dest-user");
+  arguments.to.password = flags.GetString("dest-password");
+  arguments.prefix = flags.GetString("prefix");
+  arguments.to_prefix = flags.GetString("dest-prefix");
+  arguments.strip_prefix = flags.GetBool("no-dest-prefix");
   return RunMirror(arguments);
 }
 
-int CheckPerfCommand(Call& call) {
+int CheckPerfCommand(Invocation& call) {
   return RunCheckCommand(call, CheckPerf);
 }
 
-int CheckDataScaleCommand(Call& call) {
+int CheckDataScaleCommand(Invocation& call) {
   return RunCheckCommand(call, CheckDataScale);
 }
 

@@ -14,18 +14,18 @@ namespace {
 
 // Where the first word stands that is neither a flag nor the value of one; the end when there is none.
 std::size_t FirstArgument(const std::vector<std::string>& words, const Flags& flags) {
-  for (std::size_t at = 0; at < words.size(); ++at) {
-    const std::string& word = words[at];
+  for (std::size_t pos = 0; pos < words.size(); ++pos) {
+    const std::string& word = words[pos];
     if (word == "--") break;
     if (!word.starts_with('-')) {
-      if (!word.empty()) return at;
+      if (!word.empty()) return pos;
       continue;
     }
     if (word.find('=') != std::string::npos) continue;
     const bool is_long = word.starts_with("--");
     if (!is_long && word.size() != 2) continue;
     const Flag* const flag = is_long ? flags.Find(std::string_view(word).substr(2)) : flags.Find(word[1]);
-    if (flag == nullptr || flag->kind != Kind::kSwitch) ++at;  // its value
+    if (flag == nullptr || flag->type != FlagType::kSwitch) ++pos;  // its value
   }
   return words.size();
 }
@@ -41,7 +41,7 @@ std::string_view LastWord(std::string_view name) {
   return name.substr(name.rfind(' ') + 1);
 }
 
-std::vector<const Command*> Below(const Program& program, const Command* parent) {
+std::vector<const Command*> Subcommands(const Program& program, const Command* parent) {
   const std::string path = parent == nullptr ? "" : std::string(parent->name) + " ";
   std::vector<const Command*> found;
   for (const Command& command : program.commands) {
@@ -53,17 +53,17 @@ std::vector<const Command*> Below(const Program& program, const Command* parent)
 }
 
 // By its name, or by a beginning that only one has.
-const Command* Choose(const std::vector<const Command*>& commands, std::string_view word) {
-  std::vector<const Command*> begin;
+const Command* FindByNameOrPrefix(const std::vector<const Command*>& commands, std::string_view word) {
+  std::vector<const Command*> prefix_matches;
   for (const Command* command : commands) {
     if (LastWord(command->name) == word) return command;
-    if (LastWord(command->name).starts_with(word)) begin.push_back(command);
+    if (LastWord(command->name).starts_with(word)) prefix_matches.push_back(command);
   }
-  return begin.size() == 1 ? begin.front() : nullptr;
+  return prefix_matches.size() == 1 ? prefix_matches.front() : nullptr;
 }
 
 // How many letters must be added, dropped or changed.
-std::size_t Distance(std::string_view a, std::string_view b) {
+std::size_t EditDistance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
   for (std::size_t i = 1; i <= a.size(); ++i) {
@@ -76,37 +76,37 @@ std::size_t Distance(std::string_view a, std::string_view b) {
   return row.back();
 }
 
-int RefuseCommand(const Program& program, const std::string& word) {
+int FailUnknownCommand(const Program& program, const std::string& word) {
   const std::string name(program.name);
-  std::string why = "unknown command " + GoQuoted(word) + " for " + GoQuoted(name);
-  std::string near;
-  for (const Command* command : Below(program, nullptr)) {
-    if (Distance(word, command->name) <= 2 || command->name.starts_with(word)) {
-      near += "\t" + std::string(command->name) + "\n";
+  std::string reason = "unknown command " + GoQuoted(word) + " for " + GoQuoted(name);
+  std::string suggestions;
+  for (const Command* command : Subcommands(program, nullptr)) {
+    if (EditDistance(word, command->name) <= 2 || command->name.starts_with(word)) {
+      suggestions += "\t" + std::string(command->name) + "\n";
     }
   }
-  if (!near.empty()) why += "\n\nDid you mean this?\n" + near;
-  std::fprintf(stderr, "Error: %s\nRun '%s --help' for usage.\n", why.c_str(), name.c_str());
-  return Refuse(kExitError, why);
+  if (!suggestions.empty()) reason += "\n\nDid you mean this?\n" + suggestions;
+  std::fprintf(stderr, "Error: %s\nRun '%s --help' for usage.\n", reason.c_str(), name.c_str());
+  return ReportError(kExitError, reason);
 }
 
-int RefuseFlags(const Program& program, const Command* command, const std::string& why) {
+int FailInvalidFlags(const Program& program, const Command* command, const std::string& reason) {
   const std::string usage = UsageText(program, command);
-  std::fputs(program.plain ? "" : usage.c_str(), stdout);
+  std::fputs(program.cobra_usage ? "" : usage.c_str(), stdout);
   std::fflush(stdout);
-  std::fprintf(stderr, "Error: %s\n%s\n", why.c_str(), program.plain ? usage.c_str() : "");
-  return Refuse(kExitError, why);
+  std::fprintf(stderr, "Error: %s\n%s\n", reason.c_str(), program.cobra_usage ? usage.c_str() : "");
+  return ReportError(kExitError, reason);
 }
 
-int Help(const Program& program, const Command* command) {
+int PrintHelp(const Program& program, const Command* command) {
   std::fputs(UsageText(program, command).c_str(), stdout);
   return 0;
 }
 
 std::string MissingFlags(const Command& command, const Flags& flags) {
   std::string missing;
-  for (const std::string_view name : command.required) {
-    if (!flags.Given(name)) missing += (missing.empty() ? "" : ", ") + GoQuoted(name);
+  for (const std::string_view name : command.required_flags) {
+    if (!flags.IsSet(name)) missing += (missing.empty() ? "" : ", ") + GoQuoted(name);
   }
   return missing.empty() ? "" : "required flag(s) " + missing + " not set";
 }
@@ -115,30 +115,30 @@ std::string MissingFlags(const Command& command, const Flags& flags) {
 
 int Run(const Program& program, std::vector<std::string> words) {
   const Command* command = nullptr;
-  bool for_help = false;
+  bool help_requested = false;
   for (;;) {
-    const std::size_t at = FirstArgument(words, Flags(AllFlags(program, command)));
-    if (at == words.size()) break;
-    if (command == nullptr && !for_help && words[at] == "help") {
-      for_help = true;
-    } else if (const Command* const next = Choose(Below(program, command), words[at]); next != nullptr) {
+    const std::size_t pos = FirstArgument(words, Flags(AllFlags(program, command)));
+    if (pos == words.size()) break;
+    if (command == nullptr && !help_requested && words[pos] == "help") {
+      help_requested = true;
+    } else if (const Command* const next = FindByNameOrPrefix(Subcommands(program, command), words[pos]); next != nullptr) {
       command = next;
-    } else if (command == nullptr && !for_help) {
-      return RefuseCommand(program, words[at]);
+    } else if (command == nullptr && !help_requested) {
+      return FailUnknownCommand(program, words[pos]);
     } else {
       break;
     }
-    words.erase(words.begin() + static_cast<std::ptrdiff_t>(at));
+    words.erase(words.begin() + static_cast<std::ptrdiff_t>(pos));
   }
-  Call call{Flags(AllFlags(program, command)), {}, words, {}};
+  Invocation call{Flags(AllFlags(program, command)), {}, words, {}};
   const Status parsed = call.flags.Parse(words, &call.arguments);
-  if (!parsed.ok()) return RefuseFlags(program, command, parsed.message());
-  if (for_help || call.flags.Is("help") || command == nullptr || command->run == nullptr) return Help(program, command);
+  if (!parsed.ok()) return FailInvalidFlags(program, command, parsed.message());
+  if (help_requested || call.flags.GetBool("help") || command == nullptr || command->run == nullptr) return PrintHelp(program, command);
   if (const std::string missing = MissingFlags(*command, call.flags); !missing.empty()) {
-    return RefuseFlags(program, command, missing);
+    return FailInvalidFlags(program, command, missing);
   }
   const int exit = command->run(call);
-  return std::fflush(stdout) == 0 ? exit : Refuse(kExitError, "cannot write to standard output");
+  return std::fflush(stdout) == 0 ? exit : ReportError(kExitError, "cannot write to standard output");
 }
 
 }  // namespace quorate::cli::etcdctl

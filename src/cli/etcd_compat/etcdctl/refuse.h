@@ -13,6 +13,6 @@ inline constexpr int kExitInterrupted = 5;
 inline constexpr int kExitBadArguments = 128;
 
 // Prints "Error: ..." behind what standard output has, and returns `exit`.
-int Refuse(int exit, const std::string& why);
+int ReportError(int exit, const std::string& reason);
 
 }  // namespace quorate::cli::etcdctl

@@ -14,20 +14,20 @@ extern char** environ;
 namespace quorate::cli::etcdctl {
 namespace {
 
-std::string VariableOf(std::string_view flag) {
+std::string EtcdctlVariableName(std::string_view flag) {
   std::string name = "ETCDCTL_";
   for (const char c : flag) name += c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return name;
 }
 
 // A variable stands for a flag that is not given; both together are refused. What a flag cannot take is passed over.
-int ReadVariables(Flags& flags) {
-  for (const Flag& flag : flags.known()) {
-    const std::string name = VariableOf(flag.name);
+int ReadEnvVariables(Flags& flags) {
+  for (const Flag& flag : flags.definitions()) {
+    const std::string name = EtcdctlVariableName(flag.name);
     const char* const value = std::getenv(name.c_str());
     if (value == nullptr || *value == '\0') continue;
-    if (flags.Given(flag.name)) {
-      return Refuse(kExitError, "conflicting environment variable " + GoQuoted(name) +
+    if (flags.IsSet(flag.name)) {
+      return ReportError(kExitError, "conflicting environment variable " + GoQuoted(name) +
                                     " is shadowed by corresponding command-line flag (either unset environment "
                                     "variable or disable flag)");
     }
@@ -37,17 +37,17 @@ int ReadVariables(Flags& flags) {
 }
 
 void PrintDebugSettings(const Flags& flags) {
-  for (const Flag& flag : flags.known()) {
-    const std::string& value = flags.Text(flag.name);
-    std::fprintf(stderr, "%s=%s\n", VariableOf(flag.name).c_str(),
-                 flag.kind == Kind::kList ? ("[" + value + "]").c_str() : value.c_str());
+  for (const Flag& flag : flags.definitions()) {
+    const std::string& value = flags.GetString(flag.name);
+    std::fprintf(stderr, "%s=%s\n", EtcdctlVariableName(flag.name).c_str(),
+                 flag.type == FlagType::kList ? ("[" + value + "]").c_str() : value.c_str());
   }
 }
 
 // As etcdctl: a certificate or --insecure-transport=false asks for TLS, and so does https://.
-std::string EndpointsOf(const Flags& flags) {
-  std::string list = TidyList(flags.Text("endpoints"));
-  if (flags.Is("insecure-transport")) return list;
+std::string EndpointsFromFlags(const Flags& flags) {
+  std::string list = NormalizeList(flags.GetString("endpoints"));
+  if (flags.GetBool("insecure-transport")) return list;
   std::string secure;
   for (const std::string_view endpoint : SplitList(list)) {
     secure += (secure.empty() ? "" : ",");
@@ -58,66 +58,66 @@ std::string EndpointsOf(const Flags& flags) {
 
 }  // namespace
 
-int Refuse(int exit, const std::string& why) {
+int ReportError(int exit, const std::string& reason) {
   std::fflush(stdout);
-  std::fprintf(stderr, "Error: %s\n", why.c_str());
+  std::fprintf(stderr, "Error: %s\n", reason.c_str());
   return exit;
 }
 
-int RefuseForm(const std::string& form) {
-  return Refuse(kExitBadFeature, form + " not supported as output format");
+int FailUnsupportedFormat(const std::string& format) {
+  return ReportError(kExitBadFeature, format + " not supported as output format");
 }
 
-int ReportRpcError(const Status& status, int exit, const std::string& failed) {
-  const std::string words = EtcdctlWords(status);
-  if (words.find("authentication failed") != std::string::npos) return Refuse(kExitBadConnection, words);
-  return Refuse(exit, failed.empty() ? words : failed + " (" + words + ")");
+int ReportRpcError(const Status& status, int exit, const std::string& error_prefix) {
+  const std::string message = EtcdctlWords(status);
+  if (message.find("authentication failed") != std::string::npos) return ReportError(kExitBadConnection, message);
+  return ReportError(exit, error_prefix.empty() ? message : error_prefix + " (" + message + ")");
 }
 
-int ReadConnection(Call& call) {
+int ReadConnectionFlags(Invocation& call) {
   Flags& flags = call.flags;
-  if (const int exit = ReadVariables(flags); exit != 0) return exit;
-  if (flags.Is("debug")) PrintDebugSettings(flags);
-  if (!flags.Text("discovery-srv").empty()) {
-    return Refuse(kExitBadFeature,
+  if (const int exit = ReadEnvVariables(flags); exit != 0) return exit;
+  if (flags.GetBool("debug")) PrintDebugSettings(flags);
+  if (!flags.GetString("discovery-srv").empty()) {
+    return ReportError(kExitBadFeature,
                   "--discovery-srv is not supported: name the members in --endpoints or ETCDCTL_ENDPOINTS");
   }
   for (const char* name : {"cert", "key", "cacert"}) {
-    if (flags.Given(name) && flags.Text(name).empty()) {
-      return Refuse(kExitBadArguments, std::string("empty string is passed to --") + name + " option");
+    if (flags.IsSet(name) && flags.GetString(name).empty()) {
+      return ReportError(kExitBadArguments, std::string("empty string is passed to --") + name + " option");
     }
   }
   ConnectionArguments& connection = call.connection;
-  connection.endpoints = EndpointsOf(flags);
-  connection.timeout_seconds = flags.Seconds("command-timeout");
+  connection.endpoints = EndpointsFromFlags(flags);
+  connection.timeout_seconds = flags.GetSeconds("command-timeout");
   connection.patient = true;
-  connection.cert = flags.Text("cert");
-  connection.key = flags.Text("key");
-  connection.cacert = flags.Text("cacert");
+  connection.cert = flags.GetString("cert");
+  connection.key = flags.GetString("key");
+  connection.cacert = flags.GetString("cacert");
   const bool secure = !connection.cert.empty() || !connection.cacert.empty() ||
                       connection.endpoints.find("https://") != std::string::npos;
-  connection.insecure_skip_verify = secure && flags.Is("insecure-skip-tls-verify");
-  connection.user = flags.Text("user");
-  connection.password = flags.Text("password");
-  connection.hex = flags.Is("hex");
-  connection.write_out = flags.Text("write-out");
+  connection.insecure_skip_verify = secure && flags.GetBool("insecure-skip-tls-verify");
+  connection.user = flags.GetString("user");
+  connection.password = flags.GetString("password");
+  connection.hex = flags.GetBool("hex");
+  connection.write_out = flags.GetString("write-out");
   if (!connection.user.empty() && connection.password.empty() && connection.user.find(':') == std::string::npos) {
     const Result<std::string> password = AskPassword("Password: ");
-    if (!password.ok()) return Refuse(kExitError, password.status().message());
+    if (!password.ok()) return ReportError(kExitError, password.status().message());
     connection.password = *password;
   }
-  const std::string_view forms = " simple table json fields protobuf ";
-  if (forms.find(" " + connection.write_out + " ") == std::string_view::npos) {
-    return Refuse(kExitBadFeature, "unsupported output format");
+  const std::string_view formats = " simple table json fields protobuf ";
+  if (formats.find(" " + connection.write_out + " ") == std::string_view::npos) {
+    return ReportError(kExitBadFeature, "unsupported output format");
   }
   return 0;
 }
 
-int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds) {
-  if (const int exit = ReadConnection(call); exit != 0) return exit;
+int WithClient(Invocation& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds) {
+  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   if (timeout_seconds > 0) call.connection.timeout_seconds = timeout_seconds;
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
-  return client.ok() ? run(**client) : Refuse(kExitBadArguments, client.status().message());
+  return client.ok() ? run(**client) : ReportError(kExitBadArguments, client.status().message());
 }
 
 void PrintTable(std::vector<std::string> header, const std::vector<std::vector<std::string>>& rows) {

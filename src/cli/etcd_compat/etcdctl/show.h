@@ -13,25 +13,25 @@
 namespace quorate::cli::etcdctl {
 
 // Reads ETCDCTL_* and the flags into call.connection. 0, or the exit status of a refusal, which has been said.
-int ReadConnection(Call& call);
+int ReadConnectionFlags(Invocation& call);
 
 // The exit status of `run`, or of why there is no client. `patience_seconds`: how long a call may take, in place of
 // --command-timeout; a watch goes on when a member is back, however long there was none.
-inline constexpr double kForever = 1e6;
-int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds = 0);
+inline constexpr double kNoTimeoutSeconds = 1e6;
+int WithClient(Invocation& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds = 0);
 
 // What a call ended with; who is not let in at all ends with 2.
-int ReportRpcError(const Status& status, int exit = kExitError, const std::string& failed = {});
-int RefuseForm(const std::string& form);
+int ReportRpcError(const Status& status, int exit = kExitError, const std::string& error_prefix = {});
+int FailUnsupportedFormat(const std::string& format);
 
 // The answer is printed by `simple` or as a whole message; a failure with `exit`, behind `failed` if that is not empty.
-template <class Response, class Simple>
-int PrintResponse(const Call& call, const Result<Response>& response, Simple simple, int exit = kExitError,
-         const std::string& failed = {}) {
-  if (!response.ok()) return ReportRpcError(response.status(), exit, failed);
-  const std::string& form = call.connection.write_out;
-  if (form == "table") return RefuseForm(form);
-  if (!PrintMessage(*response, call.connection)) simple(*response);
+template <class Response, class SimplePrinter>
+int PrintResponse(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple, int exit = kExitError,
+         const std::string& error_prefix = {}) {
+  if (!response.ok()) return ReportRpcError(response.status(), exit, error_prefix);
+  const std::string& format = call.connection.write_out;
+  if (format == "table") return FailUnsupportedFormat(format);
+  if (!PrintMessage(*response, call.connection)) print_simple(*response);
   return 0;
 }
 

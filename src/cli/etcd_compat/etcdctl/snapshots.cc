@@ -22,9 +22,9 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-constexpr double kSilenceSeconds = 60;  // that a server may say nothing for, unless --command-timeout is given
+constexpr double kSnapshotIdleTimeoutSeconds = 60;  // that a server may say nothing for, unless --command-timeout is given
 
-std::int64_t BigEndian(std::string_view bytes) {
+std::int64_t DecodeBigEndian64(std::string_view bytes) {
   std::uint64_t number = 0;
   for (const char c : bytes.substr(0, 8)) number = number << 8 | static_cast<unsigned char>(c);
   return static_cast<std::int64_t>(number);
@@ -40,7 +40,7 @@ Result<SnapshotSummary> SummarizeEtcdFile(const std::string& path) {
     summary.hash = ExtendCrc32c(summary.hash, bucket);
     RETURN_IF_ERROR((*file)->Walk(bucket, [&](std::string_view key, std::string_view value) {
       summary.hash = ExtendCrc32c(ExtendCrc32c(summary.hash, key), value);
-      if (bucket == "key") summary.revision = BigEndian(key);
+      if (bucket == "key") summary.revision = DecodeBigEndian64(key);
       ++summary.keys;
       return Status::Ok();
     }));
@@ -48,29 +48,29 @@ Result<SnapshotSummary> SummarizeEtcdFile(const std::string& path) {
   return summary;
 }
 
-std::string Text(std::uint64_t number) {
+std::string Decimal(std::uint64_t number) {
   return std::to_string(number);
 }
 
-int PrintSummary(const SnapshotSummary& summary, const std::string& form) {
+int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
   char hash[9];
   std::snprintf(hash, sizeof hash, "%x", summary.hash);
   const std::string revision = std::to_string(summary.revision);
-  const std::vector<std::string> row{hash, revision, Text(summary.keys), SizeText(summary.bytes)};
-  if (form == "simple") {
+  const std::vector<std::string> row{hash, revision, Decimal(summary.keys), SizeText(summary.bytes)};
+  if (format == "simple") {
     PrintLine(Joined(row, ", "));
-  } else if (form == "table") {
+  } else if (format == "table") {
     PrintTable({"hash", "revision", "total keys", "total size"}, {row});
-  } else if (form == "json") {
-    PrintLine("{\"hash\":" + Text(summary.hash) + ",\"revision\":" + revision + ",\"totalKey\":" + Text(summary.keys) +
-              ",\"totalSize\":" + Text(summary.bytes) + "}");
-  } else if (form == "fields") {
-    std::fputs((FieldLine("Hash", Text(summary.hash)) + FieldLine("Revision", revision) +
-                FieldLine("Keys", Text(summary.keys)) + FieldLine("Size", Text(summary.bytes)))
+  } else if (format == "json") {
+    PrintLine("{\"hash\":" + Decimal(summary.hash) + ",\"revision\":" + revision + ",\"totalKey\":" + Decimal(summary.keys) +
+              ",\"totalSize\":" + Decimal(summary.bytes) + "}");
+  } else if (format == "fields") {
+    std::fputs((FieldLine("Hash", Decimal(summary.hash)) + FieldLine("Revision", revision) +
+                FieldLine("Keys", Decimal(summary.keys)) + FieldLine("Size", Decimal(summary.bytes)))
                    .c_str(),
                stdout);
   } else {
-    return form == "protobuf" ? RefuseForm(form) : Refuse(kExitBadFeature, "unsupported output format");
+    return format == "protobuf" ? FailUnsupportedFormat(format) : ReportError(kExitBadFeature, "unsupported output format");
   }
   return 0;
 }
@@ -83,20 +83,20 @@ std::string WithoutTls(std::string urls) {
 }
 
 bool IsEmptyOrAbsent(const std::string& directory) {
-  std::error_code failed;
-  return !std::filesystem::exists(directory, failed) || std::filesystem::is_empty(directory, failed);
+  std::error_code error;
+  return !std::filesystem::exists(directory, error) || std::filesystem::is_empty(directory, error);
 }
 
 }  // namespace
 
-int SaveSnapshot(Call& call) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot save expects one argument");
+int SaveSnapshot(Invocation& call) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "snapshot save expects one argument");
   const std::string& path = call.arguments[0];
-  const bool limited = call.flags.Given("command-timeout");
+  const bool has_timeout = call.flags.IsSet("command-timeout");
   const auto save = [&](client::EtcdClient& client) {
     const std::vector<std::string_view> endpoints = SplitList(call.connection.endpoints);
     if (endpoints.size() != 1) {
-      return Refuse(kExitInterrupted, "snapshot must be requested to one selected node, not multiple [" +
+      return ReportError(kExitInterrupted, "snapshot must be requested to one selected node, not multiple [" +
                                           Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
     }
     const Status saved = SaveEtcdSnapshot(client, path);
@@ -104,40 +104,40 @@ int SaveSnapshot(Call& call) {
     PrintLine("Snapshot saved at " + path);
     return 0;
   };
-  return WithClient(call, save, limited ? 0 : kSilenceSeconds);
+  return WithClient(call, save, has_timeout ? 0 : kSnapshotIdleTimeoutSeconds);
 }
 
-int ShowSnapshotStatus(Call& call) {
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot status requires exactly one argument");
+int ShowSnapshotStatus(Invocation& call) {
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "snapshot status requires exactly one argument");
   const std::string& path = call.arguments[0];
-  struct stat found = {};
-  if (::stat(path.c_str(), &found) != 0) {
-    const std::string why = errno == ENOENT ? "no such file or directory" : std::strerror(errno);
-    return Refuse(kExitError, "stat " + path + ": " + why);
+  struct stat file_info = {};
+  if (::stat(path.c_str(), &file_info) != 0) {
+    const std::string reason = errno == ENOENT ? "no such file or directory" : std::strerror(errno);
+    return ReportError(kExitError, "stat " + path + ": " + reason);
   }
-  const bool etcds = server::etcd_file::EtcdFileReader::Recognizes(path);
-  const Result<SnapshotSummary> summary = etcds ? SummarizeEtcdFile(path) : Summarize(path);
-  if (!summary.ok()) return Refuse(kExitError, summary.status().message());
-  return PrintSummary(*summary, call.flags.Text("write-out"));
+  const bool is_etcd_format = server::etcd_file::EtcdFileReader::Recognizes(path);
+  const Result<SnapshotSummary> summary = is_etcd_format ? SummarizeEtcdFile(path) : Summarize(path);
+  if (!summary.ok()) return ReportError(kExitError, summary.status().message());
+  return PrintSummary(*summary, call.flags.GetString("write-out"));
 }
 
-int RestoreSnapshot(Call& call) {
+int RestoreSnapshot(Invocation& call) {
   const Flags& flags = call.flags;
-  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot restore requires exactly one argument");
-  const std::int64_t bump = flags.Int("bump-revision");
-  if ((bump > 0) != flags.Is("mark-compacted")) {
-    return Refuse(kExitBadArguments, "--mark-compacted required if --revision-bump > 0");
+  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "snapshot restore requires exactly one argument");
+  const std::int64_t bump = flags.GetInt("bump-revision");
+  if ((bump > 0) != flags.GetBool("mark-compacted")) {
+    return ReportError(kExitBadArguments, "--mark-compacted required if --revision-bump > 0");
   }
   server::ServeFlags serve;
-  serve.name = flags.Text("name");
-  serve.data_dir = flags.Text("data-dir").empty() ? serve.name + ".etcd" : flags.Text("data-dir");
-  serve.initial_cluster = WithoutTls(flags.Text("initial-cluster"));
-  serve.cluster_token = flags.Text("initial-cluster-token");
-  serve.advertise_peer = WithoutTls(flags.Text("initial-advertise-peer-urls"));
+  serve.name = flags.GetString("name");
+  serve.data_dir = flags.GetString("data-dir").empty() ? serve.name + ".etcd" : flags.GetString("data-dir");
+  serve.initial_cluster = WithoutTls(flags.GetString("initial-cluster"));
+  serve.cluster_token = flags.GetString("initial-cluster-token");
+  serve.advertise_peer = WithoutTls(flags.GetString("initial-advertise-peer-urls"));
   if (!IsEmptyOrAbsent(serve.data_dir)) {
-    return Refuse(kExitError, "data-dir " + GoQuoted(serve.data_dir) + " not empty or could not be read");
+    return ReportError(kExitError, "data-dir " + GoQuoted(serve.data_dir) + " not empty or could not be read");
   }
-  if (!flags.Text("wal-dir").empty()) {
+  if (!flags.GetString("wal-dir").empty()) {
     std::fputs("--wal-dir is passed over: the log stands in the data directory\n", stderr);
   }
   std::error_code ignored;
@@ -146,27 +146,27 @@ int RestoreSnapshot(Call& call) {
   options.file = call.arguments[0];
   options.bump = bump;
   Result<server::ServeConfig> config = server::Validate(serve);
-  if (!config.ok()) return Refuse(kExitError, config.status().message());
+  if (!config.ok()) return ReportError(kExitError, config.status().message());
   options.config = *std::move(config);
   const Status restored = server::Restore(options).status();
-  return restored.ok() ? 0 : Refuse(kExitError, restored.message());
+  return restored.ok() ? 0 : ReportError(kExitError, restored.message());
 }
 
-int DefragmentDirectory(Call& call) {
-  const std::string& directory = call.flags.Text("data-dir");
-  std::error_code failed;
-  if (std::filesystem::exists(directory + "/member", failed)) {
-    return Refuse(kExitError, directory + " is an etcd's directory, which is never written to");
+int DefragmentDirectory(Invocation& call) {
+  const std::string& directory = call.flags.GetString("data-dir");
+  std::error_code error;
+  if (std::filesystem::exists(directory + "/member", error)) {
+    return ReportError(kExitError, directory + " is an etcd's directory, which is never written to");
   }
-  if (!std::filesystem::exists(directory + "/wal", failed)) {
-    return Refuse(kExitError, directory + " is no data directory");
+  if (!std::filesystem::exists(directory + "/wal", error)) {
+    return ReportError(kExitError, directory + " is no data directory");
   }
   std::fputs("nothing to do: the storage gives free space back by itself\n", stderr);
   return 0;
 }
 
-int RefuseBackup(Call& /*call*/) {
-  return Refuse(
+int RefuseBackup(Invocation& /*call*/) {
+  return ReportError(
       kExitBadFeature,
       "a data directory is not copied: save a snapshot with `etcdctl snapshot save FILE`, and restore it with "
       "`etcdutl snapshot restore FILE --data-dir DIR`");

@@ -18,13 +18,13 @@ using etcdserverpb::Compare;
 using etcdserverpb::RequestOp;
 
 // Says what is wrong with standard input; the request's own mistakes have exit statuses of their own.
-Status WrongInput(const std::string& why) {
-  return Status::FailedPrecondition(why);
+Status InputError(const std::string& reason) {
+  return Status::FailedPrecondition(reason);
 }
 
-int RefuseInput(const Status& status) {
-  if (status.code() == StatusCode::kFailedPrecondition) return Refuse(kExitInvalidInput, status.message());
-  return RefuseRequest(status);
+int FailInvalidInput(const Status& status) {
+  if (status.code() == StatusCode::kFailedPrecondition) return ReportError(kExitInvalidInput, status.message());
+  return FailInvalidRequest(status);
 }
 
 bool IsBlank(char c) {
@@ -49,36 +49,36 @@ bool TakeBlanks(std::string_view* rest) {
 struct Comparison {
   std::string target;
   std::string key;
-  std::string sign;
+  std::string op;
   std::string value;
 };
 
 // TARGET("KEY") SIGN "VALUE"
-Result<Comparison> Dissect(const std::string& line) {
+Result<Comparison> ParseComparison(const std::string& line) {
   const std::size_t open = line.find('(');
-  if (open == std::string::npos) return WrongInput("malformed comparison: " + line);
-  Comparison found;
-  found.target = line.substr(0, open);
+  if (open == std::string::npos) return InputError("malformed comparison: " + line);
+  Comparison comparison;
+  comparison.target = line.substr(0, open);
   std::string_view rest = std::string_view(line).substr(open + 1);
   TakeBlanks(&rest);
   std::optional<std::string> value;
   if (const std::optional<std::string> key = TakeQuoted(&rest)) {
-    found.key = *key;
+    comparison.key = *key;
     if (rest.starts_with(')')) {
       rest.remove_prefix(1);
-      if (TakeBlanks(&rest)) found.sign = TakeWord(&rest);
+      if (TakeBlanks(&rest)) comparison.op = TakeWord(&rest);
       if (TakeBlanks(&rest)) value = TakeQuoted(&rest);
     }
   }
   if (value) {
-    found.value = *value;
-    return found;
+    comparison.value = *value;
+    return comparison;
   }
-  return WrongInput("malformed comparison: " + line + "; got " + found.target + "(" + GoQuoted(found.key) + ") " +
-                    found.sign + " \"\"");
+  return InputError("malformed comparison: " + line + "; got " + comparison.target + "(" + GoQuoted(comparison.key) + ") " +
+                    comparison.op + " \"\"");
 }
 
-Status SetNumber(const std::string& target, std::int64_t number, Compare* compare) {
+Status SetNumericTarget(const std::string& target, std::int64_t number, Compare* compare) {
   if (target == "ver" || target == "version") {
     compare->set_target(Compare::VERSION);
     compare->set_version(number);
@@ -98,60 +98,60 @@ Status SetNumber(const std::string& target, std::int64_t number, Compare* compar
 Status ReadCompare(const std::string& line, Compare* compare) {
   constexpr std::array<std::pair<std::string_view, Compare::CompareResult>, 4> kOperators{
       {{"=", Compare::EQUAL}, {"!=", Compare::NOT_EQUAL}, {">", Compare::GREATER}, {"<", Compare::LESS}}};
-  constexpr std::string_view kNumbers = " ver version c create m mod lease ";
-  const Result<Comparison> found = Dissect(line);
-  if (!found.ok()) return found.status();
-  compare->set_key(found->key);
-  if (found->target == "val" || found->target == "value") {
+  constexpr std::string_view kNumericTargets = " ver version c create m mod lease ";
+  const Result<Comparison> comparison = ParseComparison(line);
+  if (!comparison.ok()) return comparison.status();
+  compare->set_key(comparison->key);
+  if (comparison->target == "val" || comparison->target == "value") {
     compare->set_target(Compare::VALUE);
-    compare->set_value(found->value);
-  } else if (kNumbers.find(" " + found->target + " ") == std::string_view::npos) {
-    return WrongInput("malformed comparison: " + line + " (unknown target " + found->target + ")");
+    compare->set_value(comparison->value);
+  } else if (kNumericTargets.find(" " + comparison->target + " ") == std::string_view::npos) {
+    return InputError("malformed comparison: " + line + " (unknown target " + comparison->target + ")");
   } else {
-    const Result<std::int64_t> number = ParseInt(found->value, found->target == "lease" ? 16 : 10);
-    if (!number.ok()) return WrongInput("invalid txn compare request: " + line);
-    RETURN_IF_ERROR(SetNumber(found->target, *number, compare));
+    const Result<std::int64_t> number = ParseInt(comparison->value, comparison->target == "lease" ? 16 : 10);
+    if (!number.ok()) return InputError("invalid txn compare request: " + line);
+    RETURN_IF_ERROR(SetNumericTarget(comparison->target, *number, compare));
   }
-  for (const auto& [sign, result] : kOperators) {
-    if (found->sign != sign) continue;
+  for (const auto& [op, result] : kOperators) {
+    if (comparison->op != op) continue;
     compare->set_result(result);
     return Status::Ok();
   }
-  return WrongInput("malformed comparison: " + line + " (unknown operator " + found->sign + ")");
+  return InputError("malformed comparison: " + line + " (unknown operator " + comparison->op + ")");
 }
 
 template <class Request>
-Status Store(Result<Request> request, Request* out) {
+Status AssignIfOk(Result<Request> request, Request* out) {
   if (!request.ok()) return request.status();
   *out = *std::move(request);
   return Status::Ok();
 }
 
 Status ReadRequest(const std::string& line, RequestOp* op) {
-  const std::optional<std::vector<std::string>> words = WordsOfLine(line);
-  if (!words || words->size() < 2) return WrongInput("invalid txn compare request: " + line);
+  const std::optional<std::vector<std::string>> words = SplitIntoWords(line);
+  if (!words || words->size() < 2) return InputError("invalid txn compare request: " + line);
   const std::string& name = words->front();
-  if (name != "get" && name != "put" && name != "del") return WrongInput("invalid txn request: " + line);
+  if (name != "get" && name != "put" && name != "del") return InputError("invalid txn request: " + line);
   Flags flags(name == "get" ? GetFlags() : name == "put" ? PutFlags() : DelFlags());
   std::vector<std::string> arguments;
   if (!flags.Parse({words->begin() + 1, words->end()}, &arguments).ok()) {
-    return WrongInput("invalid txn request: " + line);
+    return InputError("invalid txn request: " + line);
   }
-  if (name == "get") return Store(RangeOf(flags, arguments), op->mutable_request_range());
-  if (name == "put") return Store(PutOf(flags, arguments, ""), op->mutable_request_put());
-  return Store(DeleteOf(flags, arguments), op->mutable_request_delete_range());
+  if (name == "get") return AssignIfOk(BuildRangeRequest(flags, arguments), op->mutable_request_range());
+  if (name == "put") return AssignIfOk(BuildPutRequest(flags, arguments, ""), op->mutable_request_put());
+  return AssignIfOk(BuildDeleteRequest(flags, arguments), op->mutable_request_delete_range());
 }
 
 // The lines of one part, up to its blank one.
 template <class Read>
-Status ReadPart(bool interactive, const char* prompt, Read read) {
+Status ReadTxnSection(bool interactive, const char* prompt, Read read) {
   if (interactive) PrintLine(prompt);
   std::fflush(stdout);
   for (;;) {
-    const std::optional<Result<std::string>> typed = ReadLine();
-    if (!typed) return WrongInput("EOF");
-    if (!typed->ok()) return WrongInput(typed->status().message());
-    const std::string line(Trim(**typed));
+    const std::optional<Result<std::string>> input = ReadStdinLine();
+    if (!input) return InputError("EOF");
+    if (!input->ok()) return InputError(input->status().message());
+    const std::string line(Trim(**input));
     if (line.empty()) return Status::Ok();
     RETURN_IF_ERROR(read(line));
   }
@@ -160,11 +160,11 @@ Status ReadPart(bool interactive, const char* prompt, Read read) {
 Result<etcdserverpb::TxnRequest> ReadTxn(bool interactive) {
   etcdserverpb::TxnRequest txn;
   RETURN_IF_ERROR(
-      ReadPart(interactive, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
-  RETURN_IF_ERROR(ReadPart(interactive, "success requests (get, put, del):", [&](const std::string& line) {
+      ReadTxnSection(interactive, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
+  RETURN_IF_ERROR(ReadTxnSection(interactive, "success requests (get, put, del):", [&](const std::string& line) {
     return ReadRequest(line, txn.add_success());
   }));
-  RETURN_IF_ERROR(ReadPart(interactive, "failure requests (get, put, del):", [&](const std::string& line) {
+  RETURN_IF_ERROR(ReadTxnSection(interactive, "failure requests (get, put, del):", [&](const std::string& line) {
     return ReadRequest(line, txn.add_failure());
   }));
   return txn;
@@ -172,7 +172,7 @@ Result<etcdserverpb::TxnRequest> ReadTxn(bool interactive) {
 
 }  // namespace
 
-std::optional<std::vector<std::string>> WordsOfLine(std::string_view line) {
+std::optional<std::vector<std::string>> SplitIntoWords(std::string_view line) {
   std::vector<std::string> words;
   while (TakeBlanks(&line), !line.empty()) {
     const char first = line.front();
@@ -199,11 +199,11 @@ std::optional<std::vector<std::string>> WordsOfLine(std::string_view line) {
   return words;
 }
 
-int RunTxn(Call& call) {
-  if (!call.arguments.empty()) return Refuse(kExitBadArguments, "txn command does not accept argument");
+int RunTxn(Invocation& call) {
+  if (!call.arguments.empty()) return ReportError(kExitBadArguments, "txn command does not accept argument");
   return WithClient(call, [&](client::EtcdClient& client) {
-    const Result<etcdserverpb::TxnRequest> txn = ReadTxn(call.flags.Is("interactive"));
-    if (!txn.ok()) return RefuseInput(txn.status());
+    const Result<etcdserverpb::TxnRequest> txn = ReadTxn(call.flags.GetBool("interactive"));
+    if (!txn.ok()) return FailInvalidInput(txn.status());
     return PrintResponse(call, client.Txn(*txn), [&](const auto& response) { Print(response, {.hex = call.connection.hex}); });
   });
 }

@@ -12,16 +12,16 @@ namespace {
 
 using Lines = std::vector<std::pair<std::string, std::string>>;
 
-constexpr std::size_t kTab = 8;
+constexpr std::size_t kTabWidth = 8;
 
 // Two columns with tabs between them, as Go's tabwriter sets them.
-std::string WithTabs(const Lines& lines, const std::string& before) {
+std::string TabAlignedColumns(const Lines& lines, const std::string& indent) {
   std::size_t width = 0;
   for (const auto& [left, right] : lines) width = std::max(width, left.size() + 1);
-  width = (width + kTab - 1) / kTab * kTab;
+  width = (width + kTabWidth - 1) / kTabWidth * kTabWidth;
   std::string text;
   for (const auto& [left, right] : lines) {
-    text.append(before).append(left).append((width - left.size() + kTab - 1) / kTab, '\t').append(right).append("\n");
+    text.append(indent).append(left).append((width - left.size() + kTabWidth - 1) / kTabWidth, '\t').append(right).append("\n");
   }
   return text;
 }
@@ -29,32 +29,32 @@ std::string WithTabs(const Lines& lines, const std::string& before) {
 std::string FlagsWithTabs(const std::vector<Flag>& flags) {
   Lines lines;
   for (const Flag& flag : flags) {
-    std::string left = flag.letter == 0 ? "      --" : std::string("  -") + flag.letter + ", --";
-    std::string value(flag.value);
-    if (flag.kind == Kind::kText) value = GoQuoted(value);
-    if (flag.kind == Kind::kList) value.insert(0, "[").append("]");
-    left.append(flag.name).append(flag.kind == Kind::kSwitch ? "[=" + value + "]" : "=" + value);
+    std::string left = flag.shorthand == 0 ? "      --" : std::string("  -") + flag.shorthand + ", --";
+    std::string value(flag.default_value);
+    if (flag.type == FlagType::kText) value = GoQuoted(value);
+    if (flag.type == FlagType::kList) value.insert(0, "[").append("]");
+    left.append(flag.name).append(flag.type == FlagType::kSwitch ? "[=" + value + "]" : "=" + value);
     lines.emplace_back(std::move(left), flag.help);
   }
-  return WithTabs(lines, "");
+  return TabAlignedColumns(lines, "");
 }
 
-std::string_view TypeOf(Kind kind) {
-  switch (kind) {
-    case Kind::kSwitch:
+std::string_view FlagTypeSuffix(FlagType type) {
+  switch (type) {
+    case FlagType::kSwitch:
       return "";
-    case Kind::kInt:
+    case FlagType::kInt:
       return " int";
-    case Kind::kUint:
+    case FlagType::kUint:
       return " uint";
-    case Kind::kTime:
+    case FlagType::kTime:
       return " duration";
     default:
       return " string";
   }
 }
 
-std::string Columns(const Lines& lines, std::size_t gap) {
+std::string SpaceAlignedColumns(const Lines& lines, std::size_t gap) {
   std::size_t width = 0;
   for (const auto& [left, right] : lines) width = std::max(width, left.size());
   std::string text;
@@ -64,33 +64,33 @@ std::string Columns(const Lines& lines, std::size_t gap) {
   return text;
 }
 
-std::string PlainFlags(const std::vector<Flag>& flags) {
+std::string CobraFlagsText(const std::vector<Flag>& flags) {
   Lines lines;
   for (const Flag& flag : flags) {
-    std::string left = flag.letter == 0 ? "      --" : std::string("  -") + flag.letter + ", --";
-    left.append(flag.name).append(TypeOf(flag.kind));
+    std::string left = flag.shorthand == 0 ? "      --" : std::string("  -") + flag.shorthand + ", --";
+    left.append(flag.name).append(FlagTypeSuffix(flag.type));
     std::string help(flag.help);
-    const bool zero = flag.value.empty() || flag.value == "0" || flag.value == "false";
+    const bool zero = flag.default_value.empty() || flag.default_value == "0" || flag.default_value == "false";
     if (!zero) {
-      help += " (default " + (flag.kind == Kind::kText ? GoQuoted(flag.value) : std::string(flag.value)) + ")";
+      help += " (default " + (flag.type == FlagType::kText ? GoQuoted(flag.default_value) : std::string(flag.default_value)) + ")";
     }
     lines.emplace_back(std::move(left), std::move(help));
   }
-  return Columns(lines, 3);
+  return SpaceAlignedColumns(lines, 3);
 }
 
-bool IsBelow(const Command& command, std::string_view path) {
+bool IsSubcommandOf(const Command& command, std::string_view path) {
   return path.empty() || command.name.starts_with(std::string(path) + " ");
 }
 
 // Those that can be run, by their names below `path`.
-Lines CommandsBelow(const Program& program, std::string_view path, bool next_only) {
+Lines SubcommandLines(const Program& program, std::string_view path, bool direct_only) {
   Lines lines;
   for (const Command& command : program.commands) {
-    if (!IsBelow(command, path)) continue;
+    if (!IsSubcommandOf(command, path)) continue;
     const std::string_view name = command.name.substr(path.empty() ? 0 : path.size() + 1);
-    const bool next = name.find(' ') == std::string_view::npos;
-    if (next_only ? next : command.run != nullptr) lines.emplace_back(name, command.help);
+    const bool is_direct = name.find(' ') == std::string_view::npos;
+    if (direct_only ? is_direct : command.run != nullptr) lines.emplace_back(name, command.help);
   }
   if (path.empty()) lines.emplace_back("help", "Help about any command");
   std::sort(lines.begin(), lines.end());
@@ -104,18 +104,18 @@ std::string UsageLine(const Program& program, const Command* command) {
   return line + " [flags]";
 }
 
-std::string PlainUsage(const Program& program, const Command* command) {
+std::string CobraUsageText(const Program& program, const Command* command) {
   const bool group = command == nullptr || command->run == nullptr;
   const std::string path = std::string(program.name) + (command == nullptr ? "" : " " + std::string(command->name));
   std::string text = "Usage:\n  " + (group ? path + " [command]" : UsageLine(program, command)) + "\n\n";
   if (group) {
-    Lines lines = CommandsBelow(program, command == nullptr ? "" : command->name, true);
+    Lines lines = SubcommandLines(program, command == nullptr ? "" : command->name, true);
     for (auto& [name, help] : lines) name.insert(0, "  ").resize(std::max<std::size_t>(name.size(), 13), ' ');
-    text += "Available Commands:\n" + Columns(lines, 1) + "\n";
+    text += "Available Commands:\n" + SpaceAlignedColumns(lines, 1) + "\n";
   }
-  text += "Flags:\n" + PlainFlags(OwnFlags(program, command));
+  text += "Flags:\n" + CobraFlagsText(OwnFlags(program, command));
   const std::vector<Flag> inherited = InheritedFlags(program, command);
-  if (!inherited.empty()) text += "\nGlobal Flags:\n" + PlainFlags(inherited);
+  if (!inherited.empty()) text += "\nGlobal Flags:\n" + CobraFlagsText(inherited);
   if (group) text += "\nUse \"" + path + " [command] --help\" for more information about a command.\n";
   return text;
 }
@@ -124,7 +124,7 @@ std::string PlainUsage(const Program& program, const Command* command) {
 
 std::vector<Flag> OwnFlags(const Program& program, const Command* command) {
   std::vector<Flag> flags = command == nullptr ? program.flags : command->flags;
-  flags.push_back({"help", Kind::kSwitch, "false", "explain this command", 'h'});
+  flags.push_back({"help", FlagType::kSwitch, "false", "explain this command", 'h'});
   std::sort(flags.begin(), flags.end(), [](const Flag& a, const Flag& b) { return a.name < b.name; });
   return flags;
 }
@@ -133,21 +133,21 @@ std::vector<Flag> InheritedFlags(const Program& program, const Command* command)
   if (command == nullptr) return {};
   std::vector<Flag> flags = program.flags;
   for (const Command& other : program.commands) {
-    if (IsBelow(*command, other.name)) flags.insert(flags.end(), other.flags.begin(), other.flags.end());
+    if (IsSubcommandOf(*command, other.name)) flags.insert(flags.end(), other.flags.begin(), other.flags.end());
   }
   std::sort(flags.begin(), flags.end(), [](const Flag& a, const Flag& b) { return a.name < b.name; });
   return flags;
 }
 
 std::string UsageText(const Program& program, const Command* command) {
-  if (program.plain) return PlainUsage(program, command);
+  if (program.cobra_usage) return CobraUsageText(program, command);
   const std::string name(command == nullptr ? program.name : command->name);
   const std::string help(command == nullptr ? program.help : command->help);
   std::string text = "NAME:\n\t" + name + " - " + help + "\n\nUSAGE:\n\t" + UsageLine(program, command) + "\n";
   if (command == nullptr) text += "\nVERSION:\n\t" + Version() + "\n";
   if (command == nullptr || command->run == nullptr) {
     text += "\nAPI VERSION:\n\t" + ApiVersion() + "\n\n\nCOMMANDS:\n" +
-            WithTabs(CommandsBelow(program, command == nullptr ? "" : command->name, false), "\t");
+            TabAlignedColumns(SubcommandLines(program, command == nullptr ? "" : command->name, false), "\t");
   }
   text += "\nOPTIONS:\n" + FlagsWithTabs(OwnFlags(program, command));
   const std::vector<Flag> inherited = InheritedFlags(program, command);

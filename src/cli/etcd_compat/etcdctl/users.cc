@@ -18,62 +18,62 @@ const std::string kNoEnd(1, '\0');  // also the least key
 
 template <class Response>
 Result<Response> InvokeAuth(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request,
-                   bool reads = false) {
+                   bool read_only = false) {
   Response response;
-  const Status status = client.Auth(method, request, &response, reads);
+  const Status status = client.Auth(method, request, &response, read_only);
   if (!status.ok()) return status;
   return response;
 }
 
 // Asks and says `done`.
 template <class Response>
-int Change(Call& call, const char* method, const google::protobuf::MessageLite& request, const std::string& done) {
+int RunAuthChange(Invocation& call, const char* method, const google::protobuf::MessageLite& request, const std::string& success_message) {
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, InvokeAuth<Response>(client, method, request), [&](const auto&) { PrintLine(done); });
+    return PrintResponse(call, InvokeAuth<Response>(client, method, request), [&](const auto&) { PrintLine(success_message); });
   });
 }
 
 // Asks for what etcdctl does not print with `-w fields`.
-template <class Response, class Simple>
-int RunAuthQuery(Call& call, const char* method, const google::protobuf::MessageLite& request, Simple simple) {
+template <class Response, class SimplePrinter>
+int RunAuthQuery(Invocation& call, const char* method, const google::protobuf::MessageLite& request, SimplePrinter print_simple) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<Response> response = InvokeAuth<Response>(client, method, request, true);
-    if (response.ok() && call.connection.write_out == "fields") return RefuseForm("fields");
-    return PrintResponse(call, response, simple);
+    if (response.ok() && call.connection.write_out == "fields") return FailUnsupportedFormat("fields");
+    return PrintResponse(call, response, print_simple);
   });
 }
 
-bool HasCount(const Call& call, std::size_t count) {
+bool HasArgumentCount(const Invocation& call, std::size_t count) {
   return call.arguments.size() == count;
 }
 
-int WantsNone(const char* command) {
-  return Refuse(kExitBadArguments, std::string(command) + " command does not accept any arguments");
+int FailUnexpectedArguments(const char* command) {
+  return ReportError(kExitBadArguments, std::string(command) + " command does not accept any arguments");
 }
 
-struct Keys {
+struct PermissionRange {
   std::string key;
   std::string end;
 };
 
 // Of the arguments from `at` on. The empty key stands for the least one: with --prefix or --from-key for all.
-Result<Keys> PermittedKeys(const Call& call, std::size_t at) {
-  const bool prefix = call.flags.Is("prefix");
-  const bool from_key = call.flags.Is("from-key");
+Result<PermissionRange> ParsePermissionRange(const Invocation& call, std::size_t key_index) {
+  const bool prefix = call.flags.GetBool("prefix");
+  const bool from_key = call.flags.GetBool("from-key");
   if (prefix && from_key) return Status::InvalidArgument("--from-key and --prefix flags are mutually exclusive");
-  const std::string& key = call.arguments[at];
-  if (key.empty()) return Keys{kNoEnd, prefix || from_key ? kNoEnd : ""};
-  const bool with_end = call.arguments.size() > at + 1;
+  const std::string& key = call.arguments[key_index];
+  if (key.empty()) return PermissionRange{kNoEnd, prefix || from_key ? kNoEnd : ""};
+  const bool with_end = call.arguments.size() > key_index + 1;
   if (with_end && (prefix || from_key)) {
     return Status::InvalidArgument(std::string("unexpected endkey argument with --") +
                                    (prefix ? "prefix" : "from-key") + " flag");
   }
-  if (prefix) return Keys{key, PrefixEnd(key)};
-  if (from_key) return Keys{key, kNoEnd};
-  return Keys{key, with_end ? call.arguments[at + 1] : ""};
+  if (prefix) return PermissionRange{key, PrefixEnd(key)};
+  if (from_key) return PermissionRange{key, kNoEnd};
+  return PermissionRange{key, with_end ? call.arguments[key_index + 1] : ""};
 }
 
-int PrintAlarms(const Call& call, const Result<etcdserverpb::AlarmResponse>& response) {
+int PrintAlarms(const Invocation& call, const Result<etcdserverpb::AlarmResponse>& response) {
   return PrintResponse(call, response, [](const auto& alarms) {
     for (const auto& alarm : alarms.alarms()) {
       PrintLine("memberID:" + std::to_string(alarm.memberid()) +
@@ -84,19 +84,19 @@ int PrintAlarms(const Call& call, const Result<etcdserverpb::AlarmResponse>& res
 
 }  // namespace
 
-int ListAlarms(Call& call) {
-  if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "alarm list command accepts no arguments");
+int ListAlarms(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "alarm list command accepts no arguments");
   return WithClient(
       call, [&](client::EtcdClient& client) { return PrintAlarms(call, client.Alarm(etcdserverpb::AlarmRequest())); });
 }
 
-int DisarmAlarms(Call& call) {
-  if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "alarm disarm command accepts no arguments");
+int DisarmAlarms(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "alarm disarm command accepts no arguments");
   return WithClient(call, [&](client::EtcdClient& client) { return PrintAlarms(call, DisarmAll(client)); });
 }
 
-int EnableUsers(Call& call) {
-  if (!HasCount(call, 0)) return WantsNone("auth enable");
+int RunAuthEnable(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return FailUnexpectedArguments("auth enable");
   return WithClient(call, [](client::EtcdClient& client) {
     const Status enabled = EnableAuth(client);
     if (!enabled.ok()) return ReportRpcError(enabled);
@@ -105,8 +105,8 @@ int EnableUsers(Call& call) {
   });
 }
 
-int DisableUsers(Call& call) {
-  if (!HasCount(call, 0)) return WantsNone("auth disable");
+int RunAuthDisable(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return FailUnexpectedArguments("auth disable");
   return WithClient(call, [](client::EtcdClient& client) {
     const Status disabled =
         InvokeAuth<etcdserverpb::AuthDisableResponse>(client, "AuthDisable", etcdserverpb::AuthDisableRequest()).status();
@@ -116,8 +116,8 @@ int DisableUsers(Call& call) {
   });
 }
 
-int ShowAuthStatus(Call& call) {
-  if (!HasCount(call, 0)) return WantsNone("auth status");
+int ShowAuthStatus(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return FailUnexpectedArguments("auth status");
   return RunAuthQuery<etcdserverpb::AuthStatusResponse>(
       call, "AuthStatus", etcdserverpb::AuthStatusRequest(), [](const auto& status) {
         PrintLine(std::string("Authentication Status: ") + (status.enabled() ? "true" : "false"));
@@ -125,42 +125,42 @@ int ShowAuthStatus(Call& call) {
       });
 }
 
-int AddUser(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "user add command requires user name as its argument");
+int AddUser(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user add command requires user name as its argument");
   std::string name = call.arguments[0];
   etcdserverpb::AuthUserAddRequest request;
   const std::size_t colon = name.find(':');
-  if (call.flags.Is("no-password")) {
+  if (call.flags.GetBool("no-password")) {
     request.mutable_options()->set_no_password(true);
-  } else if (call.flags.Given("new-user-password")) {
-    request.set_password(call.flags.Text("new-user-password"));
+  } else if (call.flags.IsSet("new-user-password")) {
+    request.set_password(call.flags.GetString("new-user-password"));
   } else if (colon != std::string::npos) {
     request.set_password(name.substr(colon + 1));
     name.resize(colon);
-    if (name.empty()) return Refuse(kExitBadArguments, "empty user name is not allowed");
+    if (name.empty()) return ReportError(kExitBadArguments, "empty user name is not allowed");
   } else {
-    const Result<std::string> typed = call.flags.Is("interactive") ? AskNewPassword(name) : ReadPassword();
-    if (!typed.ok()) return Refuse(kExitBadArguments, typed.status().message());
-    request.set_password(*typed);
+    const Result<std::string> password = call.flags.GetBool("interactive") ? AskNewPassword(name) : ReadPassword();
+    if (!password.ok()) return ReportError(kExitBadArguments, password.status().message());
+    request.set_password(*password);
   }
   request.set_name(name);
-  return Change<etcdserverpb::AuthUserAddResponse>(call, "UserAdd", request, "User " + name + " created");
+  return RunAuthChange<etcdserverpb::AuthUserAddResponse>(call, "UserAdd", request, "User " + name + " created");
 }
 
-int DeleteUser(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "user delete command requires user name as its argument");
+int DeleteUser(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user delete command requires user name as its argument");
   const std::string& name = call.arguments[0];
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(name);
-  return Change<etcdserverpb::AuthUserDeleteResponse>(call, "UserDelete", request, "User " + name + " deleted");
+  return RunAuthChange<etcdserverpb::AuthUserDeleteResponse>(call, "UserDelete", request, "User " + name + " deleted");
 }
 
-int GetUser(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "user get command requires user name as its argument");
+int GetUser(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user get command requires user name as its argument");
   const std::string& name = call.arguments[0];
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(name);
-  if (!call.flags.Is("detail")) {
+  if (!call.flags.GetBool("detail")) {
     return RunAuthQuery<etcdserverpb::AuthUserGetResponse>(call, "UserGet", request, [&](const auto& user) {
       std::string roles;
       for (const std::string& role : user.roles()) roles += " " + role;
@@ -173,9 +173,9 @@ int GetUser(Call& call) {
     PrintLine("User: " + name);
     for (const std::string& role : user->roles()) {
       PrintLine("");
-      etcdserverpb::AuthRoleGetRequest of;
-      of.set_role(role);
-      const int exit = PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", of, true),
+      etcdserverpb::AuthRoleGetRequest role_request;
+      role_request.set_role(role);
+      const int exit = PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", role_request, true),
                             [&](const auto& response) { PrintRole(role, response, false); });
       if (exit != 0) return exit;
     }
@@ -183,64 +183,64 @@ int GetUser(Call& call) {
   });
 }
 
-int ListUsers(Call& call) {
-  if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "user list command requires no arguments");
+int ListUsers(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "user list command requires no arguments");
   return RunAuthQuery<etcdserverpb::AuthUserListResponse>(call, "UserList", etcdserverpb::AuthUserListRequest(),
                                                   [](const auto& list) {
                                                     for (const std::string& name : list.users()) PrintLine(name);
                                                   });
 }
 
-int SetPassword(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "user passwd command requires user name as its argument");
+int SetPassword(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user passwd command requires user name as its argument");
   const std::string& name = call.arguments[0];
-  const Result<std::string> typed = call.flags.Is("interactive") ? AskNewPassword(name) : ReadPassword();
-  if (!typed.ok()) return Refuse(kExitBadArguments, typed.status().message());
+  const Result<std::string> password = call.flags.GetBool("interactive") ? AskNewPassword(name) : ReadPassword();
+  if (!password.ok()) return ReportError(kExitBadArguments, password.status().message());
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(name);
-  request.set_password(*typed);
-  return Change<etcdserverpb::AuthUserChangePasswordResponse>(call, "UserChangePassword", request, "Password updated");
+  request.set_password(*password);
+  return RunAuthChange<etcdserverpb::AuthUserChangePasswordResponse>(call, "UserChangePassword", request, "Password updated");
 }
 
-int GrantRole(Call& call) {
-  if (!HasCount(call, 2)) {
-    return Refuse(kExitBadArguments, "user grant command requires user name and role name as its argument");
+int GrantRole(Invocation& call) {
+  if (!HasArgumentCount(call, 2)) {
+    return ReportError(kExitBadArguments, "user grant command requires user name and role name as its argument");
   }
   etcdserverpb::AuthUserGrantRoleRequest request;
   request.set_user(call.arguments[0]);
   request.set_role(call.arguments[1]);
-  return Change<etcdserverpb::AuthUserGrantRoleResponse>(
+  return RunAuthChange<etcdserverpb::AuthUserGrantRoleResponse>(
       call, "UserGrantRole", request, "Role " + request.role() + " is granted to user " + request.user());
 }
 
-int RevokeRole(Call& call) {
-  if (!HasCount(call, 2)) {
-    return Refuse(kExitBadArguments, "user revoke-role requires user name and role name as its argument");
+int RevokeRole(Invocation& call) {
+  if (!HasArgumentCount(call, 2)) {
+    return ReportError(kExitBadArguments, "user revoke-role requires user name and role name as its argument");
   }
   etcdserverpb::AuthUserRevokeRoleRequest request;
   request.set_name(call.arguments[0]);
   request.set_role(call.arguments[1]);
-  return Change<etcdserverpb::AuthUserRevokeRoleResponse>(
+  return RunAuthChange<etcdserverpb::AuthUserRevokeRoleResponse>(
       call, "UserRevokeRole", request, "Role " + request.role() + " is revoked from user " + request.name());
 }
 
-int AddRole(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "role add command requires role name as its argument");
+int AddRole(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role add command requires role name as its argument");
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(call.arguments[0]);
-  return Change<etcdserverpb::AuthRoleAddResponse>(call, "RoleAdd", request, "Role " + request.name() + " created");
+  return RunAuthChange<etcdserverpb::AuthRoleAddResponse>(call, "RoleAdd", request, "Role " + request.name() + " created");
 }
 
-int DeleteRole(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "role delete command requires role name as its argument");
+int DeleteRole(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role delete command requires role name as its argument");
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(call.arguments[0]);
-  return Change<etcdserverpb::AuthRoleDeleteResponse>(call, "RoleDelete", request,
+  return RunAuthChange<etcdserverpb::AuthRoleDeleteResponse>(call, "RoleDelete", request,
                                                       "Role " + request.role() + " deleted");
 }
 
-int GetRole(Call& call) {
-  if (!HasCount(call, 1)) return Refuse(kExitBadArguments, "role get command requires role name as its argument");
+int GetRole(Invocation& call) {
+  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role get command requires role name as its argument");
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(call.arguments[0]);
   return WithClient(call, [&](client::EtcdClient& client) {
@@ -249,8 +249,8 @@ int GetRole(Call& call) {
   });
 }
 
-int ListRoles(Call& call) {
-  if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "role list command requires no arguments");
+int ListRoles(Invocation& call) {
+  if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "role list command requires no arguments");
   return WithClient(call, [&](client::EtcdClient& client) {
     return PrintResponse(call,
                 InvokeAuth<etcdserverpb::AuthRoleListResponse>(client, "RoleList", etcdserverpb::AuthRoleListRequest(), true),
@@ -260,45 +260,45 @@ int ListRoles(Call& call) {
   });
 }
 
-int GrantPermission(Call& call) {
+int GrantPermission(Invocation& call) {
   if (call.arguments.size() < 3) {
-    return Refuse(kExitBadArguments,
+    return ReportError(kExitBadArguments,
                   "role grant command requires role name, permission type, and key [endkey] as its argument");
   }
   std::string type;
   for (const char c : call.arguments[1]) type += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
   authpb::Permission::Type parsed{};
   if (!authpb::Permission::Type_Parse(type, &parsed)) {
-    return Refuse(kExitBadArguments, "invalid permission type: " + call.arguments[1]);
+    return ReportError(kExitBadArguments, "invalid permission type: " + call.arguments[1]);
   }
-  const Result<Keys> keys = PermittedKeys(call, 2);
-  if (!keys.ok()) return Refuse(kExitBadArguments, keys.status().message());
+  const Result<PermissionRange> keys = ParsePermissionRange(call, 2);
+  if (!keys.ok()) return ReportError(kExitBadArguments, keys.status().message());
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   request.set_name(call.arguments[0]);
   request.mutable_perm()->set_permtype(parsed);
   request.mutable_perm()->set_key(keys->key);
   request.mutable_perm()->set_range_end(keys->end);
-  return Change<etcdserverpb::AuthRoleGrantPermissionResponse>(call, "RoleGrantPermission", request,
+  return RunAuthChange<etcdserverpb::AuthRoleGrantPermissionResponse>(call, "RoleGrantPermission", request,
                                                                "Role " + request.name() + " updated");
 }
 
-int RevokePermission(Call& call) {
+int RevokePermission(Invocation& call) {
   if (call.arguments.size() < 2) {
-    return Refuse(kExitBadArguments,
+    return ReportError(kExitBadArguments,
                   "role revoke-permission command requires role name and key [endkey] as its argument");
   }
-  const Result<Keys> keys = PermittedKeys(call, 1);
-  if (!keys.ok()) return Refuse(kExitBadArguments, keys.status().message());
+  const Result<PermissionRange> keys = ParsePermissionRange(call, 1);
+  if (!keys.ok()) return ReportError(kExitBadArguments, keys.status().message());
   etcdserverpb::AuthRoleRevokePermissionRequest request;
   request.set_role(call.arguments[0]);
   request.set_key(keys->key);
   request.set_range_end(keys->end);
   const std::string& key = call.arguments[1];
-  const std::string of = keys->end.empty()     ? "key " + key
+  const std::string range_text = keys->end.empty()     ? "key " + key
                          : keys->end == kNoEnd ? "range [" + key + ", <open ended>"
                                                : "range [" + key + ", " + keys->end + ")";
-  return Change<etcdserverpb::AuthRoleRevokePermissionResponse>(
-      call, "RoleRevokePermission", request, "Permission of " + of + " is revoked from role " + request.role());
+  return RunAuthChange<etcdserverpb::AuthRoleRevokePermissionResponse>(
+      call, "RoleRevokePermission", request, "Permission of " + range_text + " is revoked from role " + request.role());
 }
 
 }  // namespace quorate::cli::etcdctl

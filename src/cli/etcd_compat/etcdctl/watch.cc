@@ -24,20 +24,20 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-struct Watch {
+struct WatchSpec {
   etcdserverpb::WatchCreateRequest create;
   std::vector<std::string> command;  // run on each event
 };
 
-std::string FromEnvironment(const char* name) {
+std::string GetEnvOrEmpty(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
 }
 
 // What stands behind "--" is the command; the rest of `words` is flags and keys. ETCDCTL_WATCH_KEY stands for the keys,
 // and not beside them.
-Result<Watch> ReadWatch(Flags flags, std::vector<std::string> words) {
-  Watch watch;
+Result<WatchSpec> ParseWatchSpec(Flags flags, std::vector<std::string> words) {
+  WatchSpec watch;
   const auto separator = std::find(words.begin(), words.end(), "--");
   if (separator != words.end()) {
     watch.command.assign(separator + 1, words.end());
@@ -48,44 +48,44 @@ Result<Watch> ReadWatch(Flags flags, std::vector<std::string> words) {
   }
   std::vector<std::string> keys;
   RETURN_IF_ERROR(flags.Parse(words, &keys));
-  if (const std::string key = FromEnvironment("ETCDCTL_WATCH_KEY"); !key.empty()) {
+  if (const std::string key = GetEnvOrEmpty("ETCDCTL_WATCH_KEY"); !key.empty()) {
     if (!keys.empty()) {
       return Status::InvalidArgument("bad number of arguments (found conflicting environment key)");
     }
     keys.push_back(key);
-    if (const std::string end = FromEnvironment("ETCDCTL_WATCH_RANGE_END"); !end.empty()) keys.push_back(end);
+    if (const std::string end = GetEnvOrEmpty("ETCDCTL_WATCH_RANGE_END"); !end.empty()) keys.push_back(end);
   }
   if (keys.empty()) return Status::InvalidArgument("bad number of arguments");
-  const bool prefix = flags.Is("prefix");
+  const bool prefix = flags.GetBool("prefix");
   if (keys.size() > 1 && prefix) {
     return Status::FailedPrecondition("`range_end` and `--prefix` are mutually exclusive");
   }
   watch.create.set_key(keys[0].empty() ? std::string(1, '\0') : keys[0]);
   if (keys.size() > 1) watch.create.set_range_end(keys[1]);
   if (prefix) watch.create.set_range_end(PrefixEnd(keys[0]));
-  watch.create.set_start_revision(flags.Int("rev"));
-  watch.create.set_prev_kv(flags.Is("prev-kv"));
-  watch.create.set_progress_notify(flags.Is("progress-notify"));
+  watch.create.set_start_revision(flags.GetInt("rev"));
+  watch.create.set_prev_kv(flags.GetBool("prev-kv"));
+  watch.create.set_progress_notify(flags.GetBool("progress-notify"));
   return watch;
 }
 
-void RunOnEvents(const Watch& watch, const etcdserverpb::WatchResponse& response) {
+void RunOnEvents(const WatchSpec& watch, const etcdserverpb::WatchResponse& response) {
   for (const mvccpb::Event& event : response.events()) {
     Subprocess process(watch.command, EventVariables(event, response.header().revision()));
     const int exit = process.error().empty() ? process.WaitForEnd() : 1;
     if (exit == 0) continue;
     std::string words;
     for (const std::string& word : watch.command) words += (words.empty() ? "" : " ") + GoQuoted(word);
-    const std::string why = process.error().empty() ? "exit status " + std::to_string(exit) : process.error();
-    std::fprintf(stderr, "command [%s] error (%s)\n", words.c_str(), why.c_str());
+    const std::string reason = process.error().empty() ? "exit status " + std::to_string(exit) : process.error();
+    std::fprintf(stderr, "command [%s] error (%s)\n", words.c_str(), reason.c_str());
     ::_exit(kExitError);
   }
 }
 
 // One answer: shown first, then the command for each of its events.
-void HandleWatchResponse(const Call& call, const Watch& watch, const etcdserverpb::WatchResponse& response) {
-  static std::mutex printing;
-  const std::lock_guard<std::mutex> lock(printing);
+void HandleWatchResponse(const Invocation& call, const WatchSpec& watch, const etcdserverpb::WatchResponse& response) {
+  static std::mutex print_mutex;
+  const std::lock_guard<std::mutex> lock(print_mutex);
   if (response.events_size() == 0 && response.created() && !response.canceled()) return;
   if (response.canceled()) {
     const std::string reason = response.compact_revision() != 0
@@ -105,7 +105,7 @@ void HandleWatchResponse(const Call& call, const Watch& watch, const etcdserverp
 }
 
 // Until the server or Ctrl-C ends it.
-Status RunWatchStream(const Call& call, const Watch& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
+Status RunWatchStream(const Invocation& call, const WatchSpec& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
   const auto show = [&](const etcdserverpb::WatchResponse& response) {
     HandleWatchResponse(call, watch, response);
     return true;
@@ -114,31 +114,31 @@ Status RunWatchStream(const Call& call, const Watch& watch, client::EtcdClient& 
 }
 
 // Each watch has a thread and a client of its own.
-int RunInteractiveWatches(Call& call) {
+int RunInteractiveWatches(Invocation& call) {
   std::vector<std::shared_ptr<client::EtcdClient>> clients;
   for (;;) {
-    const std::optional<Result<std::string>> typed = ReadLine();
-    if (!typed) ::_exit(Refuse(kExitInvalidInput, "Error reading watch request line: EOF"));
-    if (!typed->ok()) ::_exit(Refuse(kExitInvalidInput, typed->status().message()));
-    const std::string& line = **typed;
-    const std::vector<std::string> words = WordsOfLine(line).value_or(std::vector<std::string>());
+    const std::optional<Result<std::string>> input = ReadStdinLine();
+    if (!input) ::_exit(ReportError(kExitInvalidInput, "Error reading watch request line: EOF"));
+    if (!input->ok()) ::_exit(ReportError(kExitInvalidInput, input->status().message()));
+    const std::string& line = **input;
+    const std::vector<std::string> words = SplitIntoWords(line).value_or(std::vector<std::string>());
     if (words.empty()) {
       std::fprintf(stderr, "Invalid command: %s (watch and progress supported)\n", line.c_str());
     } else if (words[0] == "progress") {
       for (const auto& client : clients) client->RequestProgress();
     } else if (words[0] != "watch") {
       std::fprintf(stderr, "Invalid command %s (only support watch)\n", line.c_str());
-    } else if (words.size() < 2 && FromEnvironment("ETCDCTL_WATCH_KEY").empty()) {
+    } else if (words.size() < 2 && GetEnvOrEmpty("ETCDCTL_WATCH_KEY").empty()) {
       std::fprintf(stderr, "Invalid command %s (command type or key is not provided)\n", line.c_str());
     } else {
-      Result<Watch> watch = ReadWatch(Flags(call.flags.known()), {words.begin() + 1, words.end()});
+      Result<WatchSpec> watch = ParseWatchSpec(Flags(call.flags.definitions()), {words.begin() + 1, words.end()});
       if (watch.status().code() == StatusCode::kFailedPrecondition) {
         std::fprintf(stderr, "Invalid command %s (%s)\n", line.c_str(), watch.status().message().c_str());
         continue;
       }
       Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
-      if (!watch.ok()) ::_exit(Refuse(kExitBadArguments, watch.status().message()));
-      if (!client.ok()) ::_exit(Refuse(kExitBadArguments, client.status().message()));
+      if (!watch.ok()) ::_exit(ReportError(kExitBadArguments, watch.status().message()));
+      if (!client.ok()) ::_exit(ReportError(kExitBadArguments, client.status().message()));
       clients.emplace_back(*std::move(client));
       std::thread([&call, watch = *std::move(watch), client = clients.back()] {
         // It asks often enough to pass RequestProgress on. What the server said has been shown.
@@ -150,26 +150,26 @@ int RunInteractiveWatches(Call& call) {
 
 }  // namespace
 
-int WatchKeys(Call& call) {
-  const std::string end = FromEnvironment("ETCDCTL_WATCH_RANGE_END");
-  if (FromEnvironment("ETCDCTL_WATCH_KEY").empty() && !end.empty()) {
-    return Refuse(kExitBadArguments, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=" + GoQuoted(end));
+int WatchKeys(Invocation& call) {
+  const std::string end = GetEnvOrEmpty("ETCDCTL_WATCH_RANGE_END");
+  if (GetEnvOrEmpty("ETCDCTL_WATCH_KEY").empty() && !end.empty()) {
+    return ReportError(kExitBadArguments, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=" + GoQuoted(end));
   }
-  if (call.flags.Is("interactive")) {
-    const int exit = ReadConnection(call);
-    call.connection.timeout_seconds = kForever;
+  if (call.flags.GetBool("interactive")) {
+    const int exit = ReadConnectionFlags(call);
+    call.connection.timeout_seconds = kNoTimeoutSeconds;
     return exit != 0 ? exit : RunInteractiveWatches(call);
   }
-  const Result<Watch> watch = ReadWatch(Flags(call.flags.known()), call.words);
-  if (!watch.ok()) return Refuse(kExitBadArguments, watch.status().message());
+  const Result<WatchSpec> watch = ParseWatchSpec(Flags(call.flags.definitions()), call.raw_arguments);
+  if (!watch.ok()) return ReportError(kExitBadArguments, watch.status().message());
   return WithClient(
       call,
       [&](client::EtcdClient& client) {
-        const Status ended = RunWatchStream(call, *watch, client, {});
-        if (ended.code() == StatusCode::kUnauthenticated) return ReportRpcError(ended);
-        return Refuse(kExitInterrupted, "watch is canceled by the server");
+        const Status result = RunWatchStream(call, *watch, client, {});
+        if (result.code() == StatusCode::kUnauthenticated) return ReportRpcError(result);
+        return ReportError(kExitInterrupted, "watch is canceled by the server");
       },
-      kForever);
+      kNoTimeoutSeconds);
 }
 
 }  // namespace quorate::cli::etcdctl

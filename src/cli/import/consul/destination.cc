@@ -11,27 +11,27 @@ using state::Verb;
 
 constexpr char kImportRoute[] = "quorate/import";
 constexpr char kMembersService[] = "consul";
-constexpr std::size_t kImportBytesAtOnce = 512 << 10;
+constexpr std::size_t kImportBatchBytes = 512 << 10;
 constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
 
 // The keys of those in `held` that have the same `field` as one in `wanted`.
 template <class Record>
-void AddTwins(const Rows& existing, const Rows& wanted, std::string Record::*field, std::set<RowKey>* twins) {
+void AddConflictingKeys(const Rows& existing, const Rows& desired, std::string Record::*field, std::set<RowKey>* conflicts) {
   std::set<std::string> desired_values;
-  for (const Record& record : RecordsIn<Record>(wanted)) desired_values.insert(record.*field);
+  for (const Record& record : RecordsIn<Record>(desired)) desired_values.insert(record.*field);
   for (const Record& record : RecordsIn<Record>(existing)) {
-    if (desired_values.contains(record.*field)) twins->insert(RowKeyOf(record));
+    if (desired_values.contains(record.*field)) conflicts->insert(RowKeyOf(record));
   }
 }
 
 }  // namespace
 
 Status Destination::Read() {
-  Question question = servers_.Get(kImportRoute);
-  question.timeout_ns = kReadTimeoutNs;
-  Result<std::string> body = BodyOf(servers_.Await(std::move(question)));
+  ServerRequest server_request = servers_.MakeGet(kImportRoute);
+  server_request.timeout_ns = kReadTimeoutNs;
+  Result<std::string> body = BodyOf(servers_.SendAndWait(std::move(server_request)));
   RETURN_IF_ERROR(body.status());
-  const std::optional<state::Operations> operations = state::OperationsOf({*std::move(body)});
+  const std::optional<state::Operations> operations = state::DecodeOperations({*std::move(body)});
   if (!operations) return Status::InvalidArgument("its answer is not one of this version of Quorate");
   existing_.clear();
   for (const state::Operation& operation : *operations) {
@@ -43,15 +43,15 @@ Status Destination::Read() {
   for (const state::Service& service : RecordsIn<state::Service>(existing_)) {
     if (service.id == kMembersService) members_.insert(state::Lower(service.node));
   }
-  known_ = true;
+  existing_valid_ = true;
   return Status::Ok();
 }
 
-bool Destination::IsOwn(const RowKey& key) const {
+bool Destination::IsMemberRecord(const RowKey& key) const {
   if (key.first == RecordKind::kNode) return members_.contains(key.second);
   for (const std::string& member : members_) {
-    if (key.first == RecordKind::kService && key.second == state::OnNode(member, kMembersService)) return true;
-    if (key.first == RecordKind::kCheck && key.second == state::OnNode(member, state::kSerfHealth)) return true;
+    if (key.first == RecordKind::kService && key.second == state::NodeScopedKey(member, kMembersService)) return true;
+    if (key.first == RecordKind::kCheck && key.second == state::NodeScopedKey(member, state::kSerfHealth)) return true;
   }
   return false;
 }
@@ -60,47 +60,47 @@ std::size_t Destination::ClaimExistingRecords() {
   const std::set kinds{RecordKind::kEntry,   RecordKind::kSession, RecordKind::kNode,
                        RecordKind::kService, RecordKind::kCheck,   RecordKind::kPreparedQuery};
   for (const auto& [key, record] : existing_) {
-    if (kinds.contains(key.first) && !IsOwn(key)) imported_.insert(key);
+    if (kinds.contains(key.first) && !IsMemberRecord(key)) imported_.insert(key);
   }
   return imported_.size();
 }
 
-state::Operations Destination::Differences(const Rows& wanted) const {
+state::Operations Destination::Differences(const Rows& desired) const {
   state::Operations operations;
-  for (const auto& [key, record] : wanted) {
+  for (const auto& [key, record] : desired) {
     const auto existing = existing_.find(key);
-    if ((existing == existing_.end() || existing->second.bytes != record.bytes) && !IsOwn(key))
+    if ((existing == existing_.end() || existing->second.bytes != record.bytes) && !IsMemberRecord(key))
       operations.push_back({Verb::kImport, record});
   }
   for (const auto& [key, record] : existing_) {
-    if (!wanted.contains(key) && imported_.contains(key) && !IsOwn(key)) operations.push_back({Verb::kForget, record});
+    if (!desired.contains(key) && imported_.contains(key) && !IsMemberRecord(key)) operations.push_back({Verb::kErase, record});
   }
   return operations;
 }
 
-Status Destination::Write(const Rows& wanted, state::Index index) {
-  if (!known_) RETURN_IF_ERROR(Read());
-  for (const auto& row : wanted) imported_.insert(row.first);
-  AddTwins(existing_, wanted, &state::Token::secret, &imported_);
-  AddTwins(existing_, wanted, &state::Policy::name, &imported_);
-  AddTwins(existing_, wanted, &state::Role::name, &imported_);
-  state::Operations operations = Differences(wanted);
-  operations.push_back(Op(Verb::kLift, state::Mark{"", index}));
-  known_ = false;
+Status Destination::Write(const Rows& desired, state::Index index) {
+  if (!existing_valid_) RETURN_IF_ERROR(Read());
+  for (const auto& row : desired) imported_.insert(row.first);
+  AddConflictingKeys(existing_, desired, &state::Token::secret, &imported_);
+  AddConflictingKeys(existing_, desired, &state::Policy::name, &imported_);
+  AddConflictingKeys(existing_, desired, &state::Role::name, &imported_);
+  state::Operations operations = Differences(desired);
+  operations.push_back(Op(Verb::kRaiseIndex, state::TopicMark{"", index}));
+  existing_valid_ = false;
   RETURN_IF_ERROR(Send(operations));
   std::erase_if(existing_, [this](const auto& row) { return imported_.contains(row.first); });
-  std::erase_if(imported_, [&wanted](const RowKey& key) { return !wanted.contains(key); });
-  existing_.insert(wanted.begin(), wanted.end());
-  known_ = true;
+  std::erase_if(imported_, [&desired](const RowKey& key) { return !desired.contains(key); });
+  existing_.insert(desired.begin(), desired.end());
+  existing_valid_ = true;
   return Status::Ok();
 }
 
-Status Destination::Verify(const Rows& wanted) {
+Status Destination::Verify(const Rows& desired) {
   RETURN_IF_ERROR(Read());
-  state::Operations left = Differences(wanted);
-  std::erase_if(left, [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
-  if (left.empty()) return Status::Ok();
-  return Status::FailedPrecondition(std::to_string(left.size()) +
+  state::Operations differences = Differences(desired);
+  std::erase_if(differences, [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
+  if (differences.empty()) return Status::Ok();
+  return Status::FailedPrecondition(std::to_string(differences.size()) +
                                     " records are not as they were sent: has it clients already?");
 }
 
@@ -118,10 +118,10 @@ Status Destination::RenewTtls() {
 Status Destination::Send(const state::Operations& operations) {
   for (auto next = operations.begin(); next != operations.end();) {
     state::Operations batch;
-    for (std::size_t bytes = 0; next != operations.end() && bytes < kImportBytesAtOnce; ++next) {
+    for (std::size_t bytes = 0; next != operations.end() && bytes < kImportBatchBytes; ++next) {
       bytes += batch.emplace_back(*next).record.bytes.size();
     }
-    RETURN_IF_ERROR(BodyOf(servers_.Await(servers_.Put(kImportRoute, CommandOf(batch).operations))).status());
+    RETURN_IF_ERROR(BodyOf(servers_.SendAndWait(servers_.MakePut(kImportRoute, EncodeOperations(batch).operations))).status());
   }
   return Status::Ok();
 }

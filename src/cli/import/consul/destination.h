@@ -19,7 +19,7 @@ namespace quorate::cli::consul {
 
 class Destination {
  public:
-  explicit Destination(Servers& servers) : servers_(servers) {}
+  explicit Destination(ServerPool& servers) : servers_(servers) {}
 
   Status Read();  // what it holds now
   // What clients or an earlier import have put there is the import's to remove. How many records those are.
@@ -27,19 +27,19 @@ class Destination {
   bool IsMember(const std::string& node) const { return members_.contains(coord::consul::Lower(node)); }
 
   // Sends what differs from what it is known to hold.
-  Status Write(const Rows& wanted, coord::consul::Index index);
+  Status Write(const Rows& desired, coord::consul::Index index);
   // Reads it back. Checks, which the members may run already, can have moved on.
-  Status Verify(const Rows& wanted);
+  Status Verify(const Rows& desired);
   Status RenewTtls();  // their clients still renew them at the source
 
  private:
-  coord::consul::Operations Differences(const Rows& wanted) const;
-  bool IsOwn(const RowKey& key) const;
+  coord::consul::Operations Differences(const Rows& desired) const;
+  bool IsMemberRecord(const RowKey& key) const;
   Status Send(const coord::consul::Operations& operations);
 
-  Servers& servers_;
+  ServerPool& servers_;
   Rows existing_;
-  bool known_ = false;  // held_ is what it holds
+  bool existing_valid_ = false;  // held_ is what it holds
   std::set<RowKey> imported_;
   std::set<std::string> members_;
 };

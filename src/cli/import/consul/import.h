@@ -12,7 +12,7 @@
 namespace quorate::cli::consul {
 
 struct ImportArguments {
-  ServersArguments from, to;
+  ServerPoolArguments from, to;
   std::vector<std::string> directories;
   bool once = false, replace = false, json = false;
 };

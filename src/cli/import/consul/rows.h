@@ -11,7 +11,7 @@
 namespace quorate::cli::consul {
 
 using RowKey = std::pair<coord::consul::RecordKind, std::string>;
-using Rows = std::map<RowKey, coord::consul::Packed>;
+using Rows = std::map<RowKey, coord::consul::PackedRecord>;
 
 template <class Record>
 RowKey RowKeyOf(const Record& record) {
@@ -26,8 +26,8 @@ void AddRow(const Record& record, Rows* rows) {
 template <class Record>
 std::vector<Record> RecordsIn(const Rows& rows) {
   std::vector<Record> records;
-  for (auto at = rows.lower_bound({Record::kKind, ""}); at != rows.end() && at->first.first == Record::kKind; ++at) {
-    records.push_back(*coord::consul::Unpack<Record>(at->second));
+  for (auto it = rows.lower_bound({Record::kKind, ""}); it != rows.end() && it->first.first == Record::kKind; ++it) {
+    records.push_back(*coord::consul::Unpack<Record>(it->second));
   }
   return records;
 }

@@ -13,7 +13,7 @@ namespace {
 namespace api = frontend::consul;
 using api::RecordKind;
 
-constexpr std::uint64_t kListNs = 120 * kNsPerSecond;
+constexpr std::uint64_t kListTimeoutNs = 120 * kNsPerSecond;
 
 // The old servers' own service is not taken, nor the proxies and gateways of a mesh.
 void AddServicesAndChecks(api::Value node, Rows* rows) {
@@ -40,14 +40,14 @@ void AddParsed(RecordKind kind, api::Value json, Rows* rows) {
   if (kind == RecordKind::kToken) AddRow(api::ParseToken(json), rows);
 }
 
-api::Index IndexOfAclRecord(const api::Packed& packed) {
+api::Index IndexOfAclRecord(const api::PackedRecord& packed) {
   const auto token = api::Unpack<api::Token>(packed);
   return token ? token->modify_index : api::Unpack<api::Policy>(packed)->modify_index;
 }
 
 }  // namespace
 
-Source::Source(Servers& servers, bool with_acls)
+Source::Source(ServerPool& servers, bool with_acls)
     : servers_(servers),
       lists_{{"keys", "kv/?recurse&", RecordKind::kEntry},
              {"sessions", "session/list?", RecordKind::kSession},
@@ -60,79 +60,79 @@ Source::Source(Servers& servers, bool with_acls)
   lists_.push_back({"tokens", "acl/tokens?", RecordKind::kToken});
 }
 
-Question Source::QuestionFor(const List& list, const std::string& parameters) const {
-  Question question = servers_.Get(list.path + parameters);
-  question.timeout_ns = kListNs;
-  return question;
+ServerRequest Source::MakeListRequest(const List& list, const std::string& parameters) const {
+  ServerRequest server_request = servers_.MakeGet(list.path + parameters);
+  server_request.timeout_ns = kListTimeoutNs;
+  return server_request;
 }
 
 Result<bool> Source::PollChanges() {
   Status failure;
   bool changed = false;
   for (List& list : lists_) {
-    if (list.news) {
-      const Result<bool> applied = ApplyListReply(list, *std::exchange(list.news, std::nullopt), "stale");
+    if (list.pending_reply) {
+      const Result<bool> applied = ApplyListReply(list, *std::exchange(list.pending_reply, std::nullopt), "stale");
       if (!applied.ok()) failure = applied.status();
       changed = changed || (applied.ok() && *applied);
       list.watch = 0;
     }
     if (list.watch != 0) continue;
-    list.watch = servers_.Send(QuestionFor(list, "stale&wait=60s&index=" + std::to_string(list.index)),
-                              [&list](Result<net::HttpReply> reply) { list.news = std::move(reply); });
+    list.watch = servers_.Send(MakeListRequest(list, "stale&wait=60s&index=" + std::to_string(list.index)),
+                              [&list](Result<net::HttpReply> reply) { list.pending_reply = std::move(reply); });
   }
   if (!changed) RETURN_IF_ERROR(failure);
   return changed;
 }
 
 Result<std::string> Source::ReadAll() {
-  const Result<std::string> leader = BodyOf(servers_.Await(servers_.Get("status/leader")));
+  const Result<std::string> leader = BodyOf(servers_.SendAndWait(servers_.MakeGet("status/leader")));
   RETURN_IF_ERROR(leader.status());
   leaderless_ = Trim(*leader) == "\"\"";
   const std::string consistency = leaderless_ ? "stale" : "consistent";
-  std::string written;
+  std::string changed_list;
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
-    list.news.reset();
-    const Result<bool> changed = ApplyListReply(list, servers_.Await(QuestionFor(list, consistency)), consistency);
+    list.pending_reply.reset();
+    const Result<bool> changed = ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency);
     RETURN_IF_ERROR(changed.status());
-    if (*changed && list.kind != RecordKind::kService) written = list.name;  // checks change by themselves
+    if (*changed && list.kind != RecordKind::kService) changed_list = list.name;  // checks change by themselves
   }
-  return written;
+  return changed_list;
 }
 
 Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency) {
   RETURN_IF_ERROR(reply.status());
-  const std::string about = std::string("the list of ") + list.name + ": ";
+  const std::string error_prefix = std::string("the list of ") + list.name + ": ";
   const std::string* header = net::FindHeader(reply->headers, "x-consul-index");
   const api::Index index = header == nullptr ? 0 : std::strtoull(header->c_str(), nullptr, 10);
   const Result<std::string> body = reply->status == 404 && index != 0 ? std::string("[]") : BodyOf(std::move(reply));
-  if (!body.ok()) return Status(body.status().code(), about + body.status().message());
-  if (index < list.index && consistency == "stale") return Status::Unavailable(about + "this server is behind another");
+  if (!body.ok()) return Status(body.status().code(), error_prefix + body.status().message());
+  if (index < list.index && consistency == "stale") return Status::Unavailable(error_prefix + "this server is behind another");
   api::Input input(*body);
   Rows rows;
   for (const api::Value& item : input.root().Items()) {
     if (list.kind == RecordKind::kPolicy || list.kind == RecordKind::kToken) {
-      RETURN_IF_ERROR(AddDetailed(list, item, consistency, &rows));
+      RETURN_IF_ERROR(FetchAclRecord(list, item, consistency, &rows));
     } else {
       AddParsed(list.kind, item, &rows);
     }
   }
-  RETURN_IF_ERROR(input.status(about.c_str()));
+  RETURN_IF_ERROR(input.status(error_prefix.c_str()));
   list.rows = std::move(rows);
   return std::exchange(list.index, index) != index;
 }
 
 // Their lists have neither rules nor secrets.
-Status Source::AddDetailed(const List& list, api::Value stub, const std::string& consistency, Rows* rows) {
-  const bool token = list.kind == RecordKind::kToken;
-  const std::string id = stub[token ? "AccessorID" : "ID"].Text();
-  const auto known = list.rows.find({list.kind, api::Lower(id)});
-  if (known != list.rows.end() && IndexOfAclRecord(known->second) == stub["ModifyIndex"].Unsigned()) {
-    rows->insert(*known);
+Status Source::FetchAclRecord(const List& list, api::Value stub, const std::string& consistency, Rows* rows) {
+  const bool is_token = list.kind == RecordKind::kToken;
+  const std::string id = stub[is_token ? "AccessorID" : "ID"].Text();
+  const auto cached = list.rows.find({list.kind, api::Lower(id)});
+  if (cached != list.rows.end() && IndexOfAclRecord(cached->second) == stub["ModifyIndex"].Unsigned()) {
+    rows->insert(*cached);
     return Status::Ok();
   }
-  const std::string path = (token ? "acl/token/" : "acl/policy/") + api::EscapeUrl(id);
-  const Result<std::string> body = BodyOf(servers_.Await(servers_.Get(path + "?" + consistency)));
+  const std::string path = (is_token ? "acl/token/" : "acl/policy/") + api::EscapeUrl(id);
+  const Result<std::string> body = BodyOf(servers_.SendAndWait(servers_.MakeGet(path + "?" + consistency)));
   if (!body.ok()) return Status::Unavailable(path + ": " + body.status().message());
   api::Input input(*body);
   AddParsed(list.kind, input.root(), rows);

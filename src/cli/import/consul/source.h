@@ -17,7 +17,7 @@ namespace quorate::cli::consul {
 
 class Source {
  public:
-  Source(Servers& servers, bool with_acls);
+  Source(ServerPool& servers, bool with_acls);
 
   // Takes in what blocking queries have brought since, and asks again. Whether anything has changed.
   Result<bool> PollChanges();
@@ -35,15 +35,15 @@ class Source {
     coord::consul::RecordKind kind;
     coord::consul::Index index = 0;
     Rows rows = {};
-    Servers::Id watch = 0;
-    std::optional<Result<net::HttpReply>> news = {};
+    ServerPool::Id watch = 0;
+    std::optional<Result<net::HttpReply>> pending_reply = {};
   };
 
-  Question QuestionFor(const List& list, const std::string& parameters) const;
+  ServerRequest MakeListRequest(const List& list, const std::string& parameters) const;
   Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
-  Status AddDetailed(const List& list, frontend::consul::Value stub, const std::string& consistency, Rows* rows);
+  Status FetchAclRecord(const List& list, frontend::consul::Value stub, const std::string& consistency, Rows* rows);
 
-  Servers& servers_;
+  ServerPool& servers_;
   std::vector<List> lists_;
   bool leaderless_ = false;
 };

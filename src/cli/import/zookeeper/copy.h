@@ -29,7 +29,7 @@ class TreeWriter {
   void Erase(const std::string& path);         // with all below it
   std::vector<std::string> ChildrenOf(std::string_view path) const;
   Status Flush();
-  Status Check();  // that the cluster holds exactly what was put
+  Status Verify();  // that the cluster holds exactly what was put
   // Makes it equal to `image`, checks that, and ends the import.
   Status Finish(const Image& image, Revision zxid);
 
@@ -44,15 +44,15 @@ class TreeWriter {
   };
 
   void ReserveInBatch(std::size_t bytes);
-  Status Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* response);
-  Status Insist(const std::function<Status()>& call) const;
-  Status End(const Image& image, Revision zxid);
+  Status Send(const v1::ImportZnodesRequest& batch, v1::ImportZnodesResponse* response);
+  Status RetryUntilTimeout(const std::function<Status()>& call) const;
+  Status CommitImport(const Image& image, Revision zxid);
 
   client::EtcdClient& cluster_;
   const std::chrono::duration<double> timeout_;
   std::map<std::string, WrittenZnode, std::less<>> written_;  // once step_ is executed
-  v1::ImportZnodesRequest step_;
-  std::size_t step_bytes_ = 0;
+  v1::ImportZnodesRequest batch_;
+  std::size_t batch_bytes_ = 0;
   std::uint64_t changes_ = 0;
   Status status_;
 };

@@ -12,8 +12,8 @@ constexpr std::int64_t kEpochMax = std::int64_t{1} << 30;
 
 // Of "host:2888:3888", or several with | between them.
 void AddElectionPorts(const std::string& addresses, Voters* voters) {
-  std::istringstream all(addresses);
-  for (std::string address; std::getline(all, address, '|');) {
+  std::istringstream stream(addresses);
+  for (std::string address; std::getline(stream, address, '|');) {
     const std::size_t second = address.rfind(':');
     const std::size_t first = address.substr(0, second).rfind(':');
     if (first == std::string::npos) continue;
@@ -24,25 +24,25 @@ void AddElectionPorts(const std::string& addresses, Voters* voters) {
 
 Status CheckMajority(const std::vector<ServerFiles>& servers, const Voters& voters) {
   if (servers.size() == 1 && servers.front().standalone && voters.ids.size() <= 1) return Status::Ok();
-  std::set<std::int64_t> given;
+  std::set<std::int64_t> given_ids;
   for (const ServerFiles& server : servers) {
-    const auto refuse = [&](const std::string& why) { return Status::FailedPrecondition(server.name + why); };
-    const std::string is = " is of server " + std::to_string(server.id);
+    const auto refuse = [&](const std::string& reason) { return Status::FailedPrecondition(server.name + reason); };
+    const std::string is_of_server = " is of server " + std::to_string(server.id);
     if (server.standalone) return refuse(" has no currentEpoch: it is not of a member of an ensemble");
-    if (voters.ids.empty()) return refuse(is + " of an ensemble: name all that voted in it, as --voters 1,2,3");
-    if (!voters.ids.contains(server.id)) return refuse(is + ", which does not vote: leave it out");
-    if (!given.insert(server.id).second) return refuse(is + ", as another directory is");
+    if (voters.ids.empty()) return refuse(is_of_server + " of an ensemble: name all that voted in it, as --voters 1,2,3");
+    if (!voters.ids.contains(server.id)) return refuse(is_of_server + ", which does not vote: leave it out");
+    if (!given_ids.insert(server.id).second) return refuse(is_of_server + ", as another directory is");
   }
   const std::size_t needed = voters.grouped ? voters.ids.size() : voters.ids.size() / 2 + 1;
-  if (given.size() >= needed) return Status::Ok();
-  return Status::FailedPrecondition("the directories of " + std::to_string(given.size()) + " of " +
+  if (given_ids.size() >= needed) return Status::Ok();
+  return Status::FailedPrecondition("the directories of " + std::to_string(given_ids.size()) + " of " +
                                     std::to_string(voters.ids.size()) +
                                     " voters may lack acknowledged writes: " + std::to_string(needed) + " are needed");
 }
 
 }  // namespace
 
-Voters VotersOfConfig(const std::string& config) {
+Voters ParseVotersFromConfig(const std::string& config) {
   constexpr std::string_view kServer = "server.";
   Voters voters;
   std::istringstream lines(config);
@@ -59,20 +59,20 @@ Voters VotersOfConfig(const std::string& config) {
   return voters;
 }
 
-Result<Voters> VotersOfList(const std::string& list) {
+Result<Voters> ParseVoterList(const std::string& list) {
   Voters voters;
-  std::istringstream words(list);
-  for (std::string word; std::getline(words, word, ',');) {
+  std::istringstream stream(list);
+  for (std::string item; std::getline(stream, item, ',');) {
     std::int64_t id = -1;
-    if (*std::from_chars(word.data(), word.data() + word.size(), id).ptr != '\0' || id < 0) {
-      return Status::InvalidArgument("--voters: \"" + word + "\" is no server's number");
+    if (*std::from_chars(item.data(), item.data() + item.size(), id).ptr != '\0' || id < 0) {
+      return Status::InvalidArgument("--voters: \"" + item + "\" is no server's number");
     }
     voters.ids.insert(id);
   }
   return voters;
 }
 
-Result<Elected> Elect(const std::vector<std::string>& directories, const Voters& voters) {
+Result<ElectionResult> ElectServer(const std::vector<std::string>& directories, const Voters& voters) {
   std::vector<ServerFiles> servers;
   std::int64_t epoch = 0;
   for (const std::string& directory : directories) {
@@ -84,7 +84,7 @@ Result<Elected> Elect(const std::vector<std::string>& directories, const Voters&
   }
   RETURN_IF_ERROR(CheckMajority(servers, voters));
   const auto vote = [](const ServerFiles& server) { return std::pair(server.current_epoch, server.last_zxid); };
-  return Elected{*std::ranges::max_element(servers, {}, vote), (epoch + 1) << kCounterBits};
+  return ElectionResult{*std::ranges::max_element(servers, {}, vote), (epoch + 1) << kCounterBits};
 }
 
 }  // namespace quorate::cli::zookeeper

@@ -19,13 +19,13 @@ struct Voters {
   bool grouped = false;  // then a majority by heads proves nothing, and all are needed
   std::vector<client::Endpoint> election_ports;
 };
-Voters VotersOfConfig(const std::string& config);      // the data of /zookeeper/config
-Result<Voters> VotersOfList(const std::string& list);  // "1,2,3"
+Voters ParseVotersFromConfig(const std::string& config);      // the data of /zookeeper/config
+Result<Voters> ParseVoterList(const std::string& list);  // "1,2,3"
 
-struct Elected {
+struct ElectionResult {
   ServerFiles winner;
   Revision next_epoch = 0;  // as a zxid
 };
-Result<Elected> Elect(const std::vector<std::string>& directories, const Voters& voters);
+Result<ElectionResult> ElectServer(const std::vector<std::string>& directories, const Voters& voters);
 
 }  // namespace quorate::cli::zookeeper

@@ -6,62 +6,62 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-constexpr int kReadAtOnce = 64;  // their answers wait in the old server's heap
+constexpr int kReadBatchSize = 64;  // their answers wait in the old server's heap
 
 }  // namespace
 
-Status Follower::Connect() {
+Status EnsembleMirror::Connect() {
   Result<std::unique_ptr<Client>> opened = Client::Open(source_);
   RETURN_IF_ERROR(opened.status());
-  if (watches_) {
+  if (has_recursive_watch_) {
     const Result<Client::Reply> watch = (*opened)->AddWatch("/", true);
     RETURN_IF_ERROR(watch.status());
-    watches_ = watch->code == Code::kOk;
-    if (!watches_) return Connect();  // it hangs up after an operation that it does not know
+    has_recursive_watch_ = watch->code == Code::kOk;
+    if (!has_recursive_watch_) return Connect();  // it hangs up after an operation that it does not know
   }
   client_ = *std::move(opened);
   round_.clear();
-  next_.clear();
-  unlisted_ = 0;
-  Note("/", true);
-  Note(std::string(coord::kConfigZnode), false);
+  next_round_.clear();
+  pending_listings_ = 0;
+  Enqueue("/", true);
+  Enqueue(std::string(coord::kConfigZnode), false);
   return Status::Ok();
 }
 
-Status Follower::Advance() {
+Status EnsembleMirror::Advance() {
   if (client_ == nullptr) return Connect();
-  Status status = round_.empty() ? BeginRound() : ReadSome();
-  seen_ = std::max(seen_, client_->seen());
+  Status status = round_.empty() ? BeginRound() : ReadBatch();
+  last_zxid_ = std::max(last_zxid_, client_->last_zxid());
   if (!status.ok()) client_.reset();
   return status;
 }
 
-void Follower::Note(const std::string& path, bool list) {
+void EnsembleMirror::Enqueue(const std::string& path, bool list_children) {
   if (!coord::IsValidPath(path)) return;
-  bool& lists = next_[path];
-  if (list && !std::exchange(lists, true)) ++unlisted_;
+  bool& queued_list_children = next_round_[path];
+  if (list_children && !std::exchange(queued_list_children, true)) ++pending_listings_;
 }
 
-Status Follower::BeginRound() {
+Status EnsembleMirror::BeginRound() {
   (void)writer_.Flush();  // it keeps its failure
-  const Result<std::vector<Client::Event>> events = client_->Events();
+  const Result<std::vector<Client::Event>> events = client_->PollEvents();
   RETURN_IF_ERROR(events.status());
   for (const Client::Event& event : *events) {
     if (!coord::IsValidPath(event.path)) continue;
-    Note(event.path, false);
-    Note(std::string(coord::ParentOf(event.path)), false);  // for its counters
+    Enqueue(event.path, false);
+    Enqueue(std::string(coord::ParentOf(event.path)), false);  // for its counters
   }
-  round_.swap(next_);
+  round_.swap(next_round_);
   return Status::Ok();
 }
 
-Status Follower::ReadSome() {
+Status EnsembleMirror::ReadBatch() {
   auto end = round_.begin();
-  for (int count = 0; end != round_.end() && count < kReadAtOnce; ++end, ++count) {
-    const auto& [path, list] = *end;
+  for (int count = 0; end != round_.end() && count < kReadBatchSize; ++end, ++count) {
+    const auto& [path, list_children] = *end;
     client_->BeginRequest(Op::kGetData).Buffer(path).Bool(false);
     client_->BeginRequest(Op::kGetAcl).Buffer(path);
-    if (list) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
+    if (list_children) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
   }
   for (auto at = round_.begin(); at != end; at = round_.erase(at)) {
     RETURN_IF_ERROR(ReceiveZnode(at->first));
@@ -70,12 +70,12 @@ Status Follower::ReadSome() {
   return Status::Ok();
 }
 
-Status Follower::ReceiveZnode(const std::string& path) {
-  const Result<Client::Reply> data = client_->Next();
+Status EnsembleMirror::ReceiveZnode(const std::string& path) {
+  const Result<Client::Reply> data = client_->NextReply();
   RETURN_IF_ERROR(data.status());
-  const Result<Client::Reply> acl = client_->Next();
+  const Result<Client::Reply> acl = client_->NextReply();
   RETURN_IF_ERROR(acl.status());
-  if (data->code == Code::kNoAuth && !walked()) unreadable_.insert(path);
+  if (data->code == Code::kNoAuth && !walk_complete()) unreadable_.insert(path);
   if (data->code != Code::kOk || acl->code != Code::kOk) {
     writer_.Erase(path);
     return Status::Ok();
@@ -86,7 +86,7 @@ Status Follower::ReceiveZnode(const std::string& path) {
   ReadData(data_in, &node);
   node.stat = data_in.Stat();
   node.acl = ReadAcl(acl_in);
-  if (!data_in.ok() || !acl_in.ok()) return client_->Garbled();
+  if (!data_in.ok() || !acl_in.ok()) return client_->MalformedReplyError();
   // Clients are shown creations plus deletions, modulo 2^32.
   const auto doubled = static_cast<std::uint32_t>(std::int64_t{node.stat.cversion} + node.stat.children);
   node.stat.cversion = static_cast<std::int32_t>(doubled / 2);
@@ -96,15 +96,15 @@ Status Follower::ReceiveZnode(const std::string& path) {
   return Status::Ok();
 }
 
-Status Follower::ReceiveChildren(const std::string& path) {
-  const Result<Client::Reply> listed = client_->Next();
-  RETURN_IF_ERROR(listed.status());
-  --unlisted_;
-  if (listed->code != Code::kOk) return Status::Ok();
-  JuteReader in(listed->body);
-  for (const std::string_view name : in.Texts()) Note(coord::ChildOf(path, name), true);
-  for (const std::string& child : writer_.ChildrenOf(path)) Note(child, false);  // it may have gone unseen
-  return in.ok() ? Status::Ok() : client_->Garbled();
+Status EnsembleMirror::ReceiveChildren(const std::string& path) {
+  const Result<Client::Reply> reply = client_->NextReply();
+  RETURN_IF_ERROR(reply.status());
+  --pending_listings_;
+  if (reply->code != Code::kOk) return Status::Ok();
+  JuteReader in(reply->body);
+  for (const std::string_view name : in.Strings()) Enqueue(coord::ChildOf(path, name), true);
+  for (const std::string& child : writer_.ChildrenOf(path)) Enqueue(child, false);  // it may have gone unseen
+  return in.ok() ? Status::Ok() : client_->MalformedReplyError();
 }
 
 }  // namespace quorate::cli::zookeeper

@@ -16,38 +16,38 @@
 
 namespace quorate::cli::zookeeper {
 
-class Follower {
+class EnsembleMirror {
  public:
-  Follower(Ensemble source, TreeWriter& writer) : source_(std::move(source)), writer_(writer) {}
+  EnsembleMirror(Ensemble source, TreeWriter& writer) : source_(std::move(source)), writer_(writer) {}
 
   Status Connect();
   // Does a little. A failure is the source's; the next call connects again and walks anew.
   Status Advance();
 
-  bool walked() const { return client_ != nullptr && unlisted_ == 0; }
-  bool watches() const { return watches_; }  // not before 3.6
-  std::size_t unreadable() const { return unreadable_.size(); }
+  bool walk_complete() const { return client_ != nullptr && pending_listings_ == 0; }
+  bool has_recursive_watch() const { return has_recursive_watch_; }  // not before 3.6
+  std::size_t unreadable_count() const { return unreadable_.size(); }
   const std::string& config() const { return config_; }
-  Revision seen() const { return seen_; }
+  Revision last_zxid() const { return last_zxid_; }
 
  private:
   using Round = std::map<std::string, bool>;  // paths to read; true: and to list
 
-  void Note(const std::string& path, bool list);
+  void Enqueue(const std::string& path, bool list_children);
   Status BeginRound();
-  Status ReadSome();
+  Status ReadBatch();
   Status ReceiveZnode(const std::string& path);
   Status ReceiveChildren(const std::string& path);
 
   const Ensemble source_;
   TreeWriter& writer_;
   std::unique_ptr<Client> client_;
-  Round round_, next_;  // two, so that busy znodes keep no others waiting
-  std::size_t unlisted_ = 0;
-  bool watches_ = true;
+  Round round_, next_round_;  // two, so that busy znodes keep no others waiting
+  std::size_t pending_listings_ = 0;
+  bool has_recursive_watch_ = true;
   std::set<std::string> unreadable_;
   std::string config_;
-  Revision seen_ = 0;
+  Revision last_zxid_ = 0;
 };
 
 }  // namespace quorate::cli::zookeeper

@@ -22,19 +22,19 @@ std::int64_t Adler32(std::string_view bytes) {
   return static_cast<std::int64_t>(::adler32_z(1, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
 }
 
-std::string_view BehindHeader(std::string_view file) {
+std::string_view SkipHeader(std::string_view file) {
   return file.substr(std::min(file.size(), kFileHeaderBytes));
 }
 
 // As far as it is whole.
-std::string Unsnapped(std::string_view file) {
-  std::string all, plain;
-  for (JuteReader in(BehindHeader(file)); !in.rest().empty(); all += plain) {
-    const std::string_view block = in.Text();
+std::string DecompressSnappy(std::string_view file) {
+  std::string output, decompressed;
+  for (JuteReader in(SkipHeader(file)); !in.rest().empty(); output += decompressed) {
+    const std::string_view block = in.String();
     if (!snappy::IsValidCompressedBuffer(block.data(), block.size())) break;  // before its length is believed
-    snappy::Uncompress(block.data(), block.size(), &plain);
+    snappy::Uncompress(block.data(), block.size(), &decompressed);
   }
-  return all;
+  return output;
 }
 
 struct LogRecord {
@@ -45,7 +45,7 @@ struct LogRecord {
 
 std::optional<LogRecord> TakeRecord(std::string_view* rest) {
   JuteReader in(*rest);
-  const LogRecord record{in.Long(), in.Text()};
+  const LogRecord record{in.Long(), in.String()};
   if (record.bytes.empty() || in.Byte() != kEndOfRecord) return std::nullopt;
   *rest = in.rest();
   return record;
@@ -54,8 +54,8 @@ std::optional<LogRecord> TakeRecord(std::string_view* rest) {
 // Tells damage in the middle from the end, behind which are zeros or a part of one record.
 bool ContainsIntactRecord(std::string_view rest) {
   for (std::size_t at = rest.find(kEndOfRecord); at != std::string_view::npos; at = rest.find(kEndOfRecord, at + 1)) {
-    std::string_view behind = rest.substr(at + 1);
-    if (const auto record = TakeRecord(&behind); record && record->intact()) return true;
+    std::string_view tail = rest.substr(at + 1);
+    if (const auto record = TakeRecord(&tail); record && record->intact()) return true;
   }
   return false;
 }
@@ -67,12 +67,12 @@ Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
   gzFile in = ::gzopen(file.c_str(), "rbe");
   if (in == nullptr) return Status::NotFound(file.string() + ": " + std::strerror(errno));
   std::string bytes;
-  std::error_code unknown;
-  if (const auto size = std::filesystem::file_size(file, unknown); !unknown) bytes.reserve(size);
+  std::error_code size_error;
+  if (const auto size = std::filesystem::file_size(file, size_error); !size_error) bytes.reserve(size);
   char buffer[65536];
-  int got = 0;
-  while ((got = ::gzread(in, buffer, sizeof buffer)) > 0) bytes.append(buffer, static_cast<std::size_t>(got));
-  const Status status = got == 0 ? Status::Ok() : Status::DataLoss(::gzerror(in, &got));
+  int bytes_read = 0;
+  while ((bytes_read = ::gzread(in, buffer, sizeof buffer)) > 0) bytes.append(buffer, static_cast<std::size_t>(bytes_read));
+  const Status status = bytes_read == 0 ? Status::Ok() : Status::DataLoss(::gzerror(in, &bytes_read));
   ::gzclose_r(in);
   RETURN_IF_ERROR(status);
   return bytes;
@@ -81,10 +81,10 @@ Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
 Result<Image> ReadSnapshotFile(const std::filesystem::path& file) {
   Result<std::string> read = ReadWholeFile(file);
   RETURN_IF_ERROR(read.status());
-  if (read->starts_with(kSnappyMagic)) *read = Unsnapped(*read);
+  if (read->starts_with(kSnappyMagic)) *read = DecompressSnappy(*read);
   const std::string_view bytes = *read;
   if (!bytes.starts_with(kSnapshotMagic)) return Status::DataLoss(file.string() + " is no snapshot of ZooKeeper");
-  JuteReader in(BehindHeader(bytes));
+  JuteReader in(SkipHeader(bytes));
   Image image;
   image.ReadSnapshot(in);
   const std::int64_t checksum = Adler32(bytes.substr(0, bytes.size() - in.rest().size()));
@@ -98,7 +98,7 @@ Status ReadLogFile(const std::filesystem::path& file, const std::function<Status
   if (!bytes->starts_with(kLogMagic) && bytes->find_first_not_of('\0', kFileHeaderBytes) != std::string::npos) {
     return Status::DataLoss(file.string() + " is no log of ZooKeeper");
   }
-  for (std::string_view rest = BehindHeader(*bytes);;) {
+  for (std::string_view rest = SkipHeader(*bytes);;) {
     const std::size_t offset = bytes->size() - rest.size();
     const std::optional<LogRecord> record = TakeRecord(&rest);
     if (!record && !ContainsIntactRecord(rest)) return Status::Ok();

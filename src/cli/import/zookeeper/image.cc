@@ -60,16 +60,16 @@ coord::Acl ReadAcl(JuteReader& in) {
 }
 
 void Image::ReadSnapshot(JuteReader& in) {
-  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
+  for (std::int32_t remaining = in.Int(); remaining > 0 && in.ok(); --remaining) {
     const std::int64_t session = in.Long();
-    timeouts_[session] = in.Int();
+    session_timeouts_[session] = in.Int();
   }
   std::map<std::int64_t, coord::Acl> acls{{-1, {}}};
-  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
+  for (std::int32_t remaining = in.Int(); remaining > 0 && in.ok(); --remaining) {
     const std::int64_t number = in.Long();
     acls[number] = ReadAcl(in);
   }
-  for (std::string_view path = in.Text(); path != "/" && in.ok(); path = in.Text()) {
+  for (std::string_view path = in.String(); path != "/" && in.ok(); path = in.String()) {
     ImportedZnode node;
     node.path = path.empty() ? "/" : path;
     ReadData(in, &node);
@@ -83,9 +83,9 @@ void Image::ReadSnapshot(JuteReader& in) {
 }
 
 void Image::Add(ImportedZnode node) {
-  if (node.lifetime == Lifetime::kEphemeral) created_[node.stat.ephemeral_owner].insert(node.path);
-  ImportedZnode& place = znodes_[node.path];
-  place = std::move(node);
+  if (node.lifetime == Lifetime::kEphemeral) ephemerals_[node.stat.ephemeral_owner].insert(node.path);
+  ImportedZnode& slot = znodes_[node.path];
+  slot = std::move(node);
 }
 
 ImportedZnode* Image::Find(std::string_view path) {
@@ -100,22 +100,22 @@ bool Image::Apply(const LoggedTxn& txn) {
     case Op::kCreate2:
     case Op::kCreateContainer:
     case Op::kCreateTtl:
-      Create(txn, in);
+      ApplyCreate(txn, in);
       break;
     case Op::kDelete:
     case Op::kDeleteContainer:
-      Delete(in.Text(), txn.zxid);
+      Delete(in.String(), txn.zxid);
       break;
     case Op::kSetData:
     case Op::kReconfig:
     case Op::kSetAcl:
-      Change(txn, in);
+      ApplyUpdate(txn, in);
       break;
     case Op::kCreateSession:
-      timeouts_[txn.session] = in.Int();
+      session_timeouts_[txn.session] = in.Int();
       break;
     case Op::kCloseSession:
-      CloseSession(txn);
+      ApplyCloseSession(txn);
       break;
     case Op::kMulti:
       return ApplyMulti(txn);
@@ -125,9 +125,9 @@ bool Image::Apply(const LoggedTxn& txn) {
   return in.ok();
 }
 
-void Image::Create(const LoggedTxn& txn, JuteReader& in) {
+void Image::ApplyCreate(const LoggedTxn& txn, JuteReader& in) {
   ImportedZnode node;
-  node.path = in.Text();
+  node.path = in.String();
   ReadData(in, &node);
   node.acl = ReadAcl(in);
   node.stat = {.czxid = txn.zxid, .mzxid = txn.zxid, .ctime = txn.time, .mtime = txn.time, .pzxid = txn.zxid};
@@ -137,13 +137,13 @@ void Image::Create(const LoggedTxn& txn, JuteReader& in) {
     node.lifetime = Lifetime::kEphemeral;
     node.stat.ephemeral_owner = txn.session;
   }
-  const std::int32_t created = in.Int();
+  const std::int32_t parent_cversion = in.Int();
   if (txn.op == Op::kCreateTtl) node.ttl_ms = static_cast<std::uint64_t>(in.Long());
   if (!node.path.starts_with('/')) return in.Fail();
   Delete(node.path, txn.zxid);
   ImportedZnode* const parent = Find(coord::ParentOf(node.path));
   if (parent == nullptr) return;  // it was gone when the snapshot came by
-  parent->stat.cversion = std::max(parent->stat.cversion, created);
+  parent->stat.cversion = std::max(parent->stat.cversion, parent_cversion);
   Add(std::move(node));
 }
 
@@ -153,12 +153,12 @@ void Image::Delete(std::string_view path, Revision zxid) {
     parent->stat.pzxid = std::max(parent->stat.pzxid, zxid);
   }
   if (znodes_.erase(std::string(path)) == 0) return;
-  const auto [first, last] = Below(znodes_, path);
+  const auto [first, last] = DescendantRange(znodes_, path);
   znodes_.erase(first, last);
 }
 
-void Image::Change(const LoggedTxn& txn, JuteReader& in) {
-  ImportedZnode* const node = Find(in.Text());
+void Image::ApplyUpdate(const LoggedTxn& txn, JuteReader& in) {
+  ImportedZnode* const node = Find(in.String());
   if (node == nullptr) return;
   if (txn.op == Op::kSetAcl) {
     node->acl = ReadAcl(in);
@@ -171,26 +171,26 @@ void Image::Change(const LoggedTxn& txn, JuteReader& in) {
   node->stat.mtime = txn.time;
 }
 
-void Image::CloseSession(const LoggedTxn& txn) {
+void Image::ApplyCloseSession(const LoggedTxn& txn) {
   JuteReader in(txn.body);
-  const std::vector<std::string_view> listed = in.Texts();  // since 3.6
+  const std::vector<std::string_view> listed_paths = in.Strings();  // since 3.6
   if (in.ok()) {
-    for (const std::string_view path : listed) Delete(path, txn.zxid);
+    for (const std::string_view path : listed_paths) Delete(path, txn.zxid);
   }
-  for (const std::string& path : created_[txn.session]) {
+  for (const std::string& path : ephemerals_[txn.session]) {
     const ImportedZnode* const node = Find(path);
     if (node != nullptr && node->stat.ephemeral_owner == txn.session) Delete(path, txn.zxid);
   }
-  created_.erase(txn.session);
-  timeouts_.erase(txn.session);
+  ephemerals_.erase(txn.session);
+  session_timeouts_.erase(txn.session);
 }
 
 // One that failed is logged too, with the operations before the error.
 bool Image::ApplyMulti(const LoggedTxn& txn) {
   JuteReader in(txn.body);
   std::vector<LoggedTxn> parts;
-  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
-    parts.push_back({txn.session, txn.zxid, txn.time, static_cast<Op>(in.Int()), in.Text()});
+  for (std::int32_t remaining = in.Int(); remaining > 0 && in.ok(); --remaining) {
+    parts.push_back({txn.session, txn.zxid, txn.time, static_cast<Op>(in.Int()), in.String()});
     if (parts.back().op == Op::kError) return true;
   }
   return in.ok() &&
@@ -203,28 +203,28 @@ Status Image::Finalize() {
     if (!coord::IsValidPath(path)) return Status::DataLoss("no znode may have the path " + path);
     if (node.acl == unknown) return Status::DataLoss("neither snapshot nor log has the ACL of " + path);
     // What a quota has counted is in no transaction.
-    if (path.starts_with("/zookeeper/quota/") && coord::LastPartOf(path) == "zookeeper_stats") {
-      node.data = UseOf(coord::ParentOf(path).substr(coord::kQuotaZnode.size()));
+    if (path.starts_with("/zookeeper/quota/") && coord::BaseNameOf(path) == "zookeeper_stats") {
+      node.data = QuotaUsage(coord::ParentOf(path).substr(coord::kQuotaZnode.size()));
       node.null_data = false;
     }
   }
   return Status::Ok();
 }
 
-std::string Image::UseOf(std::string_view path) {
+std::string Image::QuotaUsage(std::string_view path) {
   std::size_t count = 0, bytes = 0;
   if (const ImportedZnode* const top = Find(path)) {
     count = 1;
     bytes = top->data.size();
-    for (auto [at, last] = Below(znodes_, path); at != last; ++at, ++count) bytes += at->second.data.size();
+    for (auto [at, last] = DescendantRange(znodes_, path); at != last; ++at, ++count) bytes += at->second.data.size();
   }
   return "count=" + std::to_string(count) + ",bytes=" + std::to_string(bytes);
 }
 
 std::vector<coord::OpenZnodeSession> Image::Sessions() const {
   std::vector<coord::OpenZnodeSession> sessions;
-  sessions.reserve(timeouts_.size());
-  for (const auto& [session, timeout_ms] : timeouts_) {
+  sessions.reserve(session_timeouts_.size());
+  for (const auto& [session, timeout_ms] : session_timeouts_) {
     const SessionId id(static_cast<std::uint64_t>(session));
     const std::uint64_t ttl_ms = std::max(timeout_ms, 0);
     sessions.push_back(

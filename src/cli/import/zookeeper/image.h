@@ -22,8 +22,8 @@ namespace quorate::cli::zookeeper {
 
 // The part of a map by paths that is below `path`.
 template <class Map>
-auto Below(Map& map, std::string_view path) {
-  const std::string stem(coord::StemOf(path));
+auto DescendantRange(Map& map, std::string_view path) {
+  const std::string stem(coord::ChildPrefixOf(path));
   return std::pair(map.upper_bound(stem + '/'), map.lower_bound(stem + static_cast<char>('/' + 1)));
 }
 
@@ -53,16 +53,16 @@ class Image {
  private:
   void Add(coord::ImportedZnode node);
   coord::ImportedZnode* Find(std::string_view path);
-  void Create(const LoggedTxn& txn, frontend::zookeeper::JuteReader& in);
+  void ApplyCreate(const LoggedTxn& txn, frontend::zookeeper::JuteReader& in);
   void Delete(std::string_view path, Revision zxid);
-  void Change(const LoggedTxn& txn, frontend::zookeeper::JuteReader& in);
-  void CloseSession(const LoggedTxn& txn);
+  void ApplyUpdate(const LoggedTxn& txn, frontend::zookeeper::JuteReader& in);
+  void ApplyCloseSession(const LoggedTxn& txn);
   bool ApplyMulti(const LoggedTxn& txn);
-  std::string UseOf(std::string_view path);
+  std::string QuotaUsage(std::string_view path);
 
   Znodes znodes_;
-  std::map<std::int64_t, std::int32_t> timeouts_;          // of the sessions
-  std::map<std::int64_t, std::set<std::string>> created_;  // their ephemerals, and some that are gone
+  std::map<std::int64_t, std::int32_t> session_timeouts_;          // of the sessions
+  std::map<std::int64_t, std::set<std::string>> ephemerals_;  // their ephemerals, and some that are gone
 };
 
 }  // namespace quorate::cli::zookeeper

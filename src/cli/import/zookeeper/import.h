@@ -12,7 +12,7 @@
 
 namespace quorate::cli::zookeeper {
 
-struct MoveArguments {
+struct ImportArguments {
   ConnectionArguments from, to;  // from.endpoints may be empty
   std::vector<std::string> directories;
   std::string voters;
@@ -20,6 +20,6 @@ struct MoveArguments {
   double unavailable_timeout_seconds = 60;
 };
 
-int MoveIn(const MoveArguments& arguments);  // the exit status
+int RunImport(const ImportArguments& arguments);  // the exit status
 
 }  // namespace quorate::cli::zookeeper

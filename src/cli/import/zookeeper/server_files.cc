@@ -20,7 +20,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* kVersionFolder = "version-2";
 // File systems that refuse a lease for reasons of their own.
-constexpr std::int64_t kLeasedByServer[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
+constexpr std::int64_t kNetworkFileSystems[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
 
 // Those named `prefix`, a zxid, and perhaps how they are compressed.
 Status ListByZxid(const fs::path& folder, std::string_view prefix, ServerFiles::ByZxid* files) {
@@ -47,67 +47,67 @@ bool IsOpenForWriting(const fs::path& file) {
   const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0) return false;
   struct statfs system {};
-  const bool remote = ::fstatfs(descriptor, &system) == 0 && std::ranges::count(kLeasedByServer, system.f_type) > 0;
-  const bool written = !remote && ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+  const bool remote = ::fstatfs(descriptor, &system) == 0 && std::ranges::count(kNetworkFileSystems, system.f_type) > 0;
+  const bool has_writer = !remote && ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
   ::close(descriptor);
-  return written;
+  return has_writer;
 }
 
 Status FindLastZxid(ServerFiles* files) {
-  Revision logged = 0;
-  for (auto log = files->logs.rbegin(); log != files->logs.rend() && logged == 0; ++log) {
+  Revision last_logged = 0;
+  for (auto log = files->logs.rbegin(); log != files->logs.rend() && last_logged == 0; ++log) {
     if (IsOpenForWriting(log->second)) {
       return Status::FailedPrecondition(log->second.string() + " is still being written: stop its server");
     }
-    RETURN_IF_ERROR(ReadLogFile(log->second, [&logged](const LoggedTxn& txn) {
-      logged = std::max(logged, txn.zxid);
+    RETURN_IF_ERROR(ReadLogFile(log->second, [&last_logged](const LoggedTxn& txn) {
+      last_logged = std::max(last_logged, txn.zxid);
       return Status::Ok();
     }));
   }
-  files->last_zxid = std::max(logged, files->snapshots.rbegin()->first);
+  files->last_zxid = std::max(last_logged, files->snapshots.rbegin()->first);
   return Status::Ok();
 }
 
 // An epoch's counter 0 names no transaction.
-bool NothingBetween(Revision before, Revision zxid) {
-  return zxid - 1 == before || static_cast<std::uint32_t>(zxid) <= 1;
+bool IsNextZxid(Revision previous, Revision zxid) {
+  return zxid - 1 == previous || static_cast<std::uint32_t>(zxid) <= 1;
 }
 
 Status ReplayLogs(const ServerFiles& files, Revision applied, Image* image) {
-  const auto gap = [&] { return Status::DataLoss(files.name + ": no log has what followed " + ZxidText(applied)); };
+  const auto gap_error = [&] { return Status::DataLoss(files.name + ": no log has what followed " + FormatZxid(applied)); };
   auto log = files.logs.upper_bound(applied);
   if (log != files.logs.begin()) --log;
   for (; log != files.logs.end(); ++log) {
     RETURN_IF_ERROR(ReadLogFile(log->second, [&](const LoggedTxn& txn) {
       if (txn.zxid <= applied) return Status::Ok();
-      if (!NothingBetween(applied, txn.zxid)) return gap();
+      if (!IsNextZxid(applied, txn.zxid)) return gap_error();
       applied = txn.zxid;
       if (image->Apply(txn)) return Status::Ok();
-      return Status::DataLoss(log->second.string() + ": transaction " + ZxidText(txn.zxid) + " of type " +
+      return Status::DataLoss(log->second.string() + ": transaction " + FormatZxid(txn.zxid) + " of type " +
                               std::to_string(static_cast<int>(txn.op)) + " cannot be read");
     }));
   }
-  return applied < files.last_zxid ? gap() : image->Finalize();
+  return applied < files.last_zxid ? gap_error() : image->Finalize();
 }
 
 }  // namespace
 
-std::string ZxidText(Revision zxid) {
+std::string FormatZxid(Revision zxid) {
   return "0x" + Hex(static_cast<std::uint64_t>(zxid));
 }
 
 Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
   std::error_code error;
   const std::size_t colon = fs::is_directory(directories, error) ? std::string::npos : directories.find(':');
-  const bool apart = colon != std::string::npos;
+  const bool separate_log_dir = colon != std::string::npos;
   ServerFiles files;
   files.name = directories.substr(0, colon);
   const fs::path data = fs::path(files.name) / kVersionFolder;
   RETURN_IF_ERROR(ListByZxid(data, "snapshot.", &files.snapshots));
   RETURN_IF_ERROR(
-      ListByZxid(apart ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.", &files.logs));
+      ListByZxid(separate_log_dir ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.", &files.logs));
   if (files.snapshots.empty()) return Status::NotFound(data.string() + " has no snapshot");
-  if (files.logs.empty() && !apart) {
+  if (files.logs.empty() && !separate_log_dir) {
     return Status::NotFound(data.string() + " has no log: name the server's dataLogDir too, as DATADIR:DATALOGDIR");
   }
   files.standalone = !fs::exists(data / "currentEpoch", error);
@@ -122,17 +122,17 @@ Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
 
 // A server that is stopped while it writes a snapshot leaves it unfinished. The one before, and more log, do as well.
 Result<Image> ServerFiles::Load() const {
-  std::string passed_over;
+  std::string skipped_errors;
   for (auto snapshot = snapshots.rbegin(); snapshot != snapshots.rend(); ++snapshot) {
     Result<Image> image = ReadSnapshotFile(snapshot->second);
     if (image.ok()) {
       const Status replayed = ReplayLogs(*this, snapshot->first, &*image);
       if (replayed.ok()) return image;
-      return Status::DataLoss(passed_over + replayed.message());
+      return Status::DataLoss(skipped_errors + replayed.message());
     }
-    passed_over += image.status().message() + "; ";
+    skipped_errors += image.status().message() + "; ";
   }
-  return Status::DataLoss(passed_over + "no snapshot is left");
+  return Status::DataLoss(skipped_errors + "no snapshot is left");
 }
 
 }  // namespace quorate::cli::zookeeper

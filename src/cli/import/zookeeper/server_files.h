@@ -14,7 +14,7 @@
 namespace quorate::cli::zookeeper {
 
 inline constexpr int kCounterBits = 32;  // of a zxid; above them is its epoch
-std::string ZxidText(Revision zxid);
+std::string FormatZxid(Revision zxid);
 
 struct ServerFiles {
   using ByZxid = std::multimap<Revision, std::filesystem::path>;

@@ -14,7 +14,7 @@ constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
 constexpr std::uint64_t kTokenTtlMinNs = 60 * kNsPerSecond, kTokenTtlMaxNs = 86'400 * kNsPerSecond;
 
 template <class Record>
-std::string Noun() {
+std::string KindName() {
   return std::is_same_v<Record, Policy> ? "Policy" : std::is_same_v<Record, Role> ? "Role" : "Token";
 }
 
@@ -22,14 +22,14 @@ template <class Record>
 const Record* FindAcl(const Call& call, std::string_view id) {
   const Record* found = call.store().Find<Record>(Lower(id));
   if constexpr (std::is_same_v<Record, Token>) {
-    if (found != nullptr && call.api.authority().IsExpired(*found)) return nullptr;
+    if (found != nullptr && call.api.acl_resolver().IsExpired(*found)) return nullptr;
   }
   return found;
 }
 
 // ---- showing. The object is open already.
 
-enum class Detail : std::uint8_t { kListed, kWithoutSecret, kWhole };
+enum class Detail : std::uint8_t { kListed, kWithoutSecret, kFull };
 
 // LinkTargets replaces the store for a Renderer that shows links to policies and roles.
 class LinkTargets {
@@ -50,32 +50,32 @@ class LinkTargets {
 
 // A link outlives what it names, and is not shown then.
 template <class Record>
-void WriteLinks(Output& out, const auto& store, Output::Name name, const Texts& ids) {
-  bool any = false;
+void WriteLinks(Output& out, const auto& store, Output::Name name, const Strings& ids) {
+  bool array_open = false;
   for (const std::string& id : ids) {
     const Record* record = store.template Find<Record>(Lower(id));
     if (record == nullptr) continue;
-    if (!std::exchange(any, true)) out.Array(name);
+    if (!std::exchange(array_open, true)) out.Array(name);
     out.Object().Text("ID", record->id).Text("Name", record->name).End();
   }
-  if (any) out.End();
+  if (array_open) out.End();
 }
 
 void WriteGrants(Output& out, const auto& store, const Grants& grants) {
   WriteLinks<Policy>(out, store, "Policies", grants.policies);
   if (!grants.services.empty()) {
     out.Array("ServiceIdentities");
-    for (const Persona& one : grants.services) {
-      out.Object().Text("ServiceName", one.name);
-      if (!one.datacenters.empty()) out.List("Datacenters", one.datacenters);
+    for (const AclIdentity& identity : grants.services) {
+      out.Object().Text("ServiceName", identity.name);
+      if (!identity.datacenters.empty()) out.List("Datacenters", identity.datacenters);
       out.End();
     }
     out.End();
   }
   if (grants.nodes.empty()) return;
   out.Array("NodeIdentities");
-  for (const Persona& one : grants.nodes)
-    out.Object().Text("NodeName", one.name).Text("Datacenter", one.datacenters.empty() ? "" : one.datacenters[0]).End();
+  for (const AclIdentity& identity : grants.nodes)
+    out.Object().Text("NodeName", identity.name).Text("Datacenter", identity.datacenters.empty() ? "" : identity.datacenters[0]).End();
   out.End();
 }
 
@@ -98,30 +98,30 @@ Output& WriteAcl(Output& out, const auto& store, const Role& role, Detail) {
 
 Output& WriteAcl(Output& out, const auto& store, const Token& token, Detail detail) {
   out.Text("AccessorID", token.id);
-  if (detail != Detail::kListed) out.Text("SecretID", detail == Detail::kWhole ? token.secret : kHiddenSecret);
+  if (detail != Detail::kListed) out.Text("SecretID", detail == Detail::kFull ? token.secret : kHiddenSecret);
   WriteGrants(out.Text("Description", token.description), store, token.grants);
   WriteLinks<Role>(out, store, "Roles", token.roles);
   if (!token.legacy_rules.empty())
-    detail == Detail::kListed ? out.Flag("Legacy", true) : out.Text("Rules", token.legacy_rules);
-  out.Flag("Local", token.local);
-  if (token.expires_ns != 0) out.Text("ExpirationTime", TimeText(token.expires_ns));
-  return EndAcl(out.Text("CreateTime", TimeText(token.created_ns)), token);
+    detail == Detail::kListed ? out.Bool("Legacy", true) : out.Text("Rules", token.legacy_rules);
+  out.Bool("Local", token.local);
+  if (token.expires_ns != 0) out.Text("ExpirationTime", FormatRfc3339Nano(token.expires_ns));
+  return EndAcl(out.Text("CreateTime", FormatRfc3339Nano(token.created_ns)), token);
 }
 
 // ---- reading
 
 template <class Record>
 Status ListAcls(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAcl));
-  if (call.Blocks(About::kAcls)) return {};
-  [[maybe_unused]] const auto among = [&call](const char* parameter, const Texts& ids) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAcl));
+  if (call.BlockIfUnchanged(TopicKind::kAcls)) return {};
+  [[maybe_unused]] const auto matches_parameter = [&call](const char* parameter, const Strings& ids) {
     return call.request[parameter].empty() || std::ranges::count(ids, call.request[parameter]) != 0;
   };
   std::vector<const Record*> records;
   for (const Record& record : call.store().All<Record>()) {
     bool wanted = FindAcl<Record>(call, record.id) != nullptr;
-    if constexpr (requires { record.grants; }) wanted = wanted && among("policy", record.grants.policies);
-    if constexpr (requires { record.roles; }) wanted = wanted && among("role", record.roles) && among("authmethod", {});
+    if constexpr (requires { record.grants; }) wanted = wanted && matches_parameter("policy", record.grants.policies);
+    if constexpr (requires { record.roles; }) wanted = wanted && matches_parameter("role", record.roles) && matches_parameter("authmethod", {});
     if (wanted) records.push_back(&record);
   }
   return call.RenderArray(std::move(records), [targets = LinkTargets(call.store())](Output& out, const Record* record) {
@@ -131,34 +131,34 @@ Status ListAcls(Call& call) {
 
 template <class Record, bool kNamed = false>
 Status GetAcl(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAcl));
-  if (call.Blocks(About::kAcls)) return {};
-  const Record* found = kNamed ? call.store().Linked<Record>(By::kName, Lower(call.request.name)).first()
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAcl));
+  if (call.BlockIfUnchanged(TopicKind::kAcls)) return {};
+  const Record* found = kNamed ? call.store().Lookup<Record>(By::kName, Lower(call.request.name)).first()
                                : FindAcl<Record>(call, call.request.name);
   if (found == nullptr) return std::is_same_v<Record, Role> ? call.Send(404) : AclNotFound();
-  return call.Json(WriteAcl(Output().Object(), call.store(), *found,
-                           call.rights().Writes(Resource::kAcl) ? Detail::kWhole : Detail::kWithoutSecret));
+  return call.SendJson(WriteAcl(Output().Object(), call.store(), *found,
+                           call.rights().CanWrite(Resource::kAcl) ? Detail::kFull : Detail::kWithoutSecret));
 }
 
 Status GetOwnToken(Call& call) {
-  if (call.Blocks(About::kAcls)) return {};
-  const Token* token = call.api.authority().TokenOf(call.store(), call.request.token);
+  if (call.BlockIfUnchanged(TopicKind::kAcls)) return {};
+  const Token* token = call.api.acl_resolver().TokenOf(call.store(), call.request.token);
   if (token == nullptr || (call.request.token.empty() && token->id == kAnonymousToken)) return AclNotFound();
-  return call.Json(WriteAcl(Output().Object(), call.store(), *token, Detail::kWhole));
+  return call.SendJson(WriteAcl(Output().Object(), call.store(), *token, Detail::kFull));
 }
 
 // ---- writing
 
 template <class Record>
-Status ResolveLinks(const Store& store, Texts* links) {
-  Texts ids;
+Status ResolveLinks(const Store& store, Strings* links) {
+  Strings ids;
   std::set<std::string_view> seen;
   for (const std::string& link : *links) {
-    const bool named = link.starts_with(kByName);
+    const bool named = link.starts_with(kLinkByNamePrefix);
     const Record* found =
-        named ? store.Linked<Record>(By::kName, Lower(link.substr(1))).first() : store.Find<Record>(Lower(link));
+        named ? store.Lookup<Record>(By::kName, Lower(link.substr(1))).first() : store.Find<Record>(Lower(link));
     if (found == nullptr)
-      return Error("No such ACL " + Lower(Noun<Record>()) + (named ? " with name " : " with ID ") +
+      return Error("No such ACL " + Lower(KindName<Record>()) + (named ? " with name " : " with ID ") +
                    Quote(link.substr(named ? 1 : 0)));
     if (seen.insert(found->id).second) ids.push_back(found->id);
   }
@@ -168,10 +168,10 @@ Status ResolveLinks(const Store& store, Texts* links) {
 
 Status ResolveGrants(const Store& store, Grants* grants) {
   constexpr char kInvalid[] = " has an invalid name. Only alphanumeric characters, '-' and '_' are allowed";
-  for (const Persona& service : grants->services) {
+  for (const AclIdentity& service : grants->services) {
     if (!IsPlainName(service.name)) return Error("Service identity " + Quote(service.name) + kInvalid);
   }
-  for (const Persona& node : grants->nodes) {
+  for (const AclIdentity& node : grants->nodes) {
     if (!IsPlainName(node.name)) return Error(std::string("Node identity") + kInvalid);
     if (node.datacenters[0].empty()) return Error("Node identity is missing the datacenter field");
   }
@@ -179,17 +179,17 @@ Status ResolveGrants(const Store& store, Grants* grants) {
 }
 
 // Newer clients give identities as templates.
-Status AddTemplated(const Call& call, Value json, Grants* grants) {
-  for (const Value& one : json["TemplatedPolicies"].Items()) {
-    const std::string kind = one["TemplateName"].Text(), name = one["TemplateVariables"]["Name"].Text();
-    const Texts datacenters = one["Datacenters"].List();
+Status AddTemplatedPolicies(const Call& call, Value json, Grants* grants) {
+  for (const Value& templated : json["TemplatedPolicies"].Items()) {
+    const std::string kind = templated["TemplateName"].Text(), name = templated["TemplateVariables"]["Name"].Text();
+    const Strings datacenters = templated["Datacenters"].List();
     if (kind == "builtin/service") {
       grants->services.push_back({name, datacenters});
     } else if (kind == "builtin/node") {
-      const std::string& own = call.options().datacenter;
-      if (datacenters.empty() || std::ranges::count(datacenters, own) != 0) grants->nodes.push_back({name, {own}});
+      const std::string& local_datacenter = call.options().datacenter;
+      if (datacenters.empty() || std::ranges::count(datacenters, local_datacenter) != 0) grants->nodes.push_back({name, {local_datacenter}});
     } else {
-      return NotHere("the templates are builtin/service and builtin/node: write a policy");
+      return Unsupported("the templates are builtin/service and builtin/node: write a policy");
     }
   }
   return {};
@@ -200,24 +200,24 @@ template <class Record>
 Status SaveAcl(Call& call, Record record) {
   const Record* old = FindAcl<Record>(call, record.id);
   record.modify_index = old == nullptr ? 0 : old->modify_index;
-  return call.Write({Op(Verb::kCas, record)}, [](Call& same, const Outcome& outcome) {
-    return same.Json(WriteAcl(Output().Object(), same.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
-                             Detail::kWhole));
+  return call.Write({Op(Verb::kCas, record)}, [](Call& resumed, const Outcome& outcome) {
+    return resumed.SendJson(WriteAcl(Output().Object(), resumed.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
+                             Detail::kFull));
   });
 }
 
 // Of a policy or a role.
 template <class Record>
-Status Identify(const Call& call, Record* record) {
-  const std::string noun = Noun<Record>();
+Status ValidateAndAssignId(const Call& call, Record* record) {
+  const std::string kind_name = KindName<Record>();
   const std::string& id = call.request.name;
   if (!record->id.empty() && record->id != id)
-    return BadRequest("Bad request: " + noun + " ID in URL and payload do not match");
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
-  if (record->name.empty()) return Error("Invalid " + noun + ": no Name is set");
+    return BadRequest("Bad request: " + kind_name + " ID in URL and payload do not match");
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
+  if (record->name.empty()) return Error("Invalid " + kind_name + ": no Name is set");
   if (!IsPlainName(record->name))
-    return Error("Invalid " + noun + ": invalid Name. Only alphanumeric characters, '-' and '_' are allowed");
-  if (!id.empty() && FindAcl<Record>(call, id) == nullptr) return Error("cannot find " + Lower(noun) + " " + id);
+    return Error("Invalid " + kind_name + ": invalid Name. Only alphanumeric characters, '-' and '_' are allowed");
+  if (!id.empty() && FindAcl<Record>(call, id) == nullptr) return Error("cannot find " + Lower(kind_name) + " " + id);
   record->id = id.empty() ? NewUuid(call.api.group().random) : id;
   return {};
 }
@@ -226,7 +226,7 @@ Status PutPolicy(Call& call) {
   Input in(call.request.body);
   Policy policy = ParsePolicy(in.root());
   RETURN_IF_ERROR(in.status("Bad request: Policy decoding failed: "));
-  RETURN_IF_ERROR(Identify(call, &policy));
+  RETURN_IF_ERROR(ValidateAndAssignId(call, &policy));
   if (policy.id == kManagementPolicy &&
       (!policy.datacenters.empty() || policy.rules != FindAcl<Policy>(call, policy.id)->rules)) {
     return Error("Changing the Rules for the builtin global-management policy is not permitted");
@@ -238,9 +238,9 @@ Status PutPolicy(Call& call) {
 Status PutRole(Call& call) {
   Input in(call.request.body);
   Role role = ParseRole(in.root());
-  RETURN_IF_ERROR(AddTemplated(call, in.root(), &role.grants));
+  RETURN_IF_ERROR(AddTemplatedPolicies(call, in.root(), &role.grants));
   RETURN_IF_ERROR(in.status("Bad request: Role decoding failed: "));
-  RETURN_IF_ERROR(Identify(call, &role));
+  RETURN_IF_ERROR(ValidateAndAssignId(call, &role));
   RETURN_IF_ERROR(ResolveGrants(call.store(), &role.grants));
   return SaveAcl(call, std::move(role));
 }
@@ -248,14 +248,14 @@ Status PutRole(Call& call) {
 Status ChooseId(const Call& call, const std::string& field, std::string* id) {
   if (id->empty()) *id = NewUuid(call.api.group().random);
   if (!IsUuid(*id)) return Error("Invalid Token: " + field + " is not a valid UUID");
-  if (call.store().Find<Token>(Lower(*id)) != nullptr || !call.store().Linked<Token>(By::kName, *id).empty())
+  if (call.store().Find<Token>(Lower(*id)) != nullptr || !call.store().Lookup<Token>(By::kName, *id).empty())
     return Error("Invalid Token: " + field + " is already in use");
   return id->starts_with(kReservedIds)
              ? Error("Invalid Token: UUIDs with the prefix " + Quote(kReservedIds) + " are reserved")
              : Status();
 }
 
-Status BeginToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
+Status InitNewToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
   RETURN_IF_ERROR(ChooseId(call, "AccessorID", &token->id));
   RETURN_IF_ERROR(ChooseId(call, "SecretID", &token->secret));
   token->created_ns = call.api.group().clock.WallNs();
@@ -265,15 +265,15 @@ Status BeginToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
     ttl_ns = static_cast<std::uint64_t>(token->expires_ns - token->created_ns);
   }
   if (ttl_ns == 0) return {};
-  if (const std::uint64_t bound = std::clamp(ttl_ns, kTokenTtlMinNs, kTokenTtlMaxNs); bound != ttl_ns) {
-    return Error(std::string("ExpirationTime cannot be ") + (ttl_ns < bound ? "less" : "more") + " than " +
-                 DurationText(bound) + " in the future (was " + DurationText(ttl_ns) + ")");
+  if (const std::uint64_t clamped_ns = std::clamp(ttl_ns, kTokenTtlMinNs, kTokenTtlMaxNs); clamped_ns != ttl_ns) {
+    return Error(std::string("ExpirationTime cannot be ") + (ttl_ns < clamped_ns ? "less" : "more") + " than " +
+                 FormatGoDuration(clamped_ns) + " in the future (was " + FormatGoDuration(ttl_ns) + ")");
   }
   token->expires_ns = token->created_ns + static_cast<std::int64_t>(ttl_ns);
   return {};
 }
 
-Status ContinueToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
+Status ValidateTokenUpdate(const Call& call, std::uint64_t ttl_ns, Token* token) {
   const std::string& id = call.request.name;
   if (!token->id.empty() && token->id != id)
     return BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
@@ -300,20 +300,20 @@ Status CloneToken(Call& call, const std::string& description) {
               .roles = old->roles,
               .local = old->local,
               .expires_ns = old->expires_ns};
-  RETURN_IF_ERROR(BeginToken(call, 0, &token));
+  RETURN_IF_ERROR(InitNewToken(call, 0, &token));
   return SaveAcl(call, std::move(token));
 }
 
 Status PutToken(Call& call) {
   Input in(call.request.BodyOrEmptyObject());
   Token token = ParseToken(in.root());
-  RETURN_IF_ERROR(AddTemplated(call, in.root(), &token.grants));
+  RETURN_IF_ERROR(AddTemplatedPolicies(call, in.root(), &token.grants));
   const std::uint64_t ttl_ns = in["ExpirationTTL"].Duration();
   if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
   RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
-  RETURN_IF_ERROR(call.request.name.empty() ? BeginToken(call, ttl_ns, &token) : ContinueToken(call, ttl_ns, &token));
+  RETURN_IF_ERROR(call.request.name.empty() ? InitNewToken(call, ttl_ns, &token) : ValidateTokenUpdate(call, ttl_ns, &token));
   RETURN_IF_ERROR(ResolveGrants(call.store(), &token.grants));
   RETURN_IF_ERROR(ResolveLinks<Role>(call.store(), &token.roles));
   return token.legacy_rules.empty() ? SaveAcl(call, std::move(token))
@@ -322,12 +322,12 @@ Status PutToken(Call& call) {
 
 template <class Record>
 Status DeleteAcl(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const std::string id = Lower(call.request.name);
   if (id == kManagementPolicy) return Error("Delete operation not permitted on the builtin global-management policy");
   if (id == kAnonymousToken) return Error("Delete operation not permitted on the anonymous token");
-  const Token* own = call.api.authority().TokenOf(call.store(), call.request.token);
-  if (own != nullptr && KeyOf(*own) == id)
+  const Token* request_token = call.api.acl_resolver().TokenOf(call.store(), call.request.token);
+  if (request_token != nullptr && KeyOf(*request_token) == id)
     return Error("Deletion of the request's authorization token is not permitted");
   return call.Write({Op(Verb::kDelete, Record{id})}, Call::RespondTrue);
 }
@@ -344,30 +344,30 @@ Status Bootstrap(Call& call) {
   Token token{.description = "Bootstrap Token (Global Management)",
               .grants = {{kManagementPolicy}},
               .legacy_type = "management"};
-  RETURN_IF_ERROR(BeginToken(call, 0, &token));
+  RETURN_IF_ERROR(InitNewToken(call, 0, &token));
   return call.Propose(
-      {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& same, const Outcome& outcome) {
-        if (!outcome.failures.empty()) return kRefusal(same.store());
-        const Token made = Unpack<Token>(outcome.results[0]).value_or(Token());
-        return same.Json(WriteAcl(Output().Object().Text("ID", made.secret), same.store(), made, Detail::kWhole));
+      {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& resumed, const Outcome& outcome) {
+        if (!outcome.failures.empty()) return kRefusal(resumed.store());
+        const Token created = Unpack<Token>(outcome.results[0]).value_or(Token());
+        return resumed.SendJson(WriteAcl(Output().Object().Text("ID", created.secret), resumed.store(), created, Detail::kFull));
       });
 }
 
 Status GetReplicationStatus(Call& call) {
   constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
   Output out;
-  out.Object().Flag("Enabled", false).Flag("Running", false).Text("SourceDatacenter", "").Text("ReplicationType", "");
+  out.Object().Bool("Enabled", false).Bool("Running", false).Text("SourceDatacenter", "").Text("ReplicationType", "");
   out.Number("ReplicatedIndex", 0).Number("ReplicatedRoleIndex", 0).Number("ReplicatedTokenIndex", 0);
-  return call.Json(out.Text("LastSuccess", kNever).Text("LastError", kNever));
+  return call.SendJson(out.Text("LastSuccess", kNever).Text("LastError", kNever));
 }
 
 }  // namespace
 
 Routes AclRoutes() {
-  constexpr unsigned kAcl = Route::kOfAcls;
+  constexpr unsigned kAcl = Route::kNeedsAcls;
   return {
-      {"PUT", "/v1/acl/bootstrap", Bootstrap, kAcl | Route::kOpen},
-      {"GET", "/v1/acl/replication", GetReplicationStatus, kAcl | Route::kOpen},
+      {"PUT", "/v1/acl/bootstrap", Bootstrap, kAcl | Route::kNoToken},
+      {"GET", "/v1/acl/replication", GetReplicationStatus, kAcl | Route::kNoToken},
       {"GET", "/v1/acl/policies", ListAcls<Policy>, kAcl},
       {"PUT", "/v1/acl/policy", PutPolicy, kAcl},
       {"GET", "/v1/acl/policy/", GetAcl<Policy>, kAcl, "Bad request: Missing policy ID"},
@@ -382,7 +382,7 @@ Routes AclRoutes() {
       {"GET", "/v1/acl/role/name/", GetAcl<Role, true>, kAcl, "Bad request: Missing role Name"},
       {"GET", "/v1/acl/tokens", ListAcls<Token>, kAcl},
       {"PUT", "/v1/acl/token", PutToken, kAcl},
-      {"GET", "/v1/acl/token/self", GetOwnToken, kAcl | Route::kOpen},
+      {"GET", "/v1/acl/token/self", GetOwnToken, kAcl | Route::kNoToken},
       {"GET", "/v1/acl/token/", GetAcl<Token>, kAcl, "Bad request: Missing token ID"},
       {"PUT", "/v1/acl/token/", PutToken, kAcl},
       {"DELETE", "/v1/acl/token/", DeleteAcl<Token>, kAcl, "Bad request: Missing token ID"},

@@ -17,42 +17,42 @@ constexpr std::size_t kOutputBytesMax = 4'096;
 
 // Hosts without a member reach another one with each call. But what has neither an id nor an address of its own
 // runs beside its member, and the same id on another member means another instance.
-bool Roams(const Store& store, const Service& service) {
+bool IsNodeIndependent(const Store& store, const Service& service) {
   const Node* node = store.Find<Node>(Lower(service.node));
   return service.id != service.name ||
          (node != nullptr && !service.address.empty() && service.address != node->address);
 }
-bool Roams(const Store& store, const Check& check) {
-  const Service* service = store.Find<Service>(OnNode(check.node, check.service_id));
-  return service != nullptr && Roams(store, *service);
+bool IsNodeIndependent(const Store& store, const Check& check) {
+  const Service* service = store.Find<Service>(NodeScopedKey(check.node, check.service_id));
+  return service != nullptr && IsNodeIndependent(store, *service);
 }
 
 template <class Record>
-const Record* FindOwn(const Call& call, std::string_view id) {
+const Record* FindOnAgent(const Call& call, std::string_view id) {
   const Store& store = call.store();
-  const Record* found = store.Find<Record>(OnNode(call.node(), id));
+  const Record* found = store.Find<Record>(NodeScopedKey(call.node(), id));
   if (found != nullptr || !call.request.node.empty()) return found;
-  for (const Service& member : store.Linked<Service>(By::kName, kConsulService)) {
-    const Record* there = store.Find<Record>(OnNode(member.node, id));
-    if (there != nullptr && std::exchange(found, there) != nullptr) return nullptr;
+  for (const Service& member : store.Lookup<Service>(By::kName, kConsulService)) {
+    const Record* candidate = store.Find<Record>(NodeScopedKey(member.node, id));
+    if (candidate != nullptr && std::exchange(found, candidate) != nullptr) return nullptr;
   }
-  return found != nullptr && Roams(store, *found) ? found : nullptr;
+  return found != nullptr && IsNodeIndependent(store, *found) ? found : nullptr;
 }
 
 // What says that a member or an agent is there. Consul's agent does not have it, so clients that clear their agent of
 // all that the catalogue shows must not end its sessions.
-bool IsOfRoster(const Service& service) {
+bool IsBuiltin(const Service& service) {
   return service.id == kConsulService;
 }
-bool IsOfRoster(const Check& check) {
-  return check.id == kSerfHealth || (check.service_id == kConsulService && !check.hidden);
+bool IsBuiltin(const Check& check) {
+  return check.id == kSerfHealth || (check.service_id == kConsulService && !check.definition_hidden);
 }
 
-Status MayChange(const Call& call, const Service& service) {
-  return call.rights().Changes(call.store(), service) ? Status() : Denied("Missing service:write on " + service.name);
+Status AuthorizeChange(const Call& call, const Service& service) {
+  return call.rights().CanChange(call.store(), service) ? Status() : Denied("Missing service:write on " + service.name);
 }
-Status MayChange(const Call& call, const Check& check) {
-  if (call.rights().Changes(call.store(), check)) return {};
+Status AuthorizeChange(const Call& call, const Check& check) {
+  if (call.rights().CanChange(call.store(), check)) return {};
   return Denied(check.service_id.empty() ? "Missing node:write on " + check.node
                                          : "Missing service:write on " + check.service_name);
 }
@@ -60,40 +60,40 @@ Status MayChange(const Call& call, const Check& check) {
 // ---- writing
 
 Status ScheduleExpiriesAndRespond(Call& call, const Outcome& outcome) {
-  for (const Packed& result : outcome.results) {
-    if (const std::optional<Check> check = Unpack<Check>(result)) call.api.renewals().ExpireOnTime(*check);
+  for (const PackedRecord& result : outcome.results) {
+    if (const std::optional<Check> check = Unpack<Check>(result)) call.api.renewals().ScheduleExpiry(*check);
   }
   return call.Send(200);
 }
 
-Status Define(const Call& call, Check check, Operations* operations) {
-  check.by_agent = !call.request.node.empty();
+Status AddCheckDefinition(const Call& call, Check check, Operations* operations) {
+  check.run_by_agent = !call.request.node.empty();
   std::uint64_t& deregister_after_ns = check.definition.deregister_after_ns;
   if (deregister_after_ns != 0) deregister_after_ns = std::max(deregister_after_ns, call.options().deregister_after_min_ns);
   operations->push_back(Op(Verb::kRedefine, check));
-  return MayChange(call, check);
+  return AuthorizeChange(call, check);
 }
 
 Status RegisterService(Call& call) {
-  Result<Registration> given = ParseAgentService(call.request.body);
-  if (!given.ok()) return given.status();
-  Service& service = given->service;
-  const Service* before = FindOwn<Service>(call, service.id);
-  const bool again = before != nullptr && !service.address.empty() && before->address == service.address &&
-                     before->port == service.port && !service.address.starts_with("127.") &&
+  Result<Registration> registration = ParseAgentService(call.request.body);
+  if (!registration.ok()) return registration.status();
+  Service& service = registration->service;
+  const Service* existing = FindOnAgent<Service>(call, service.id);
+  const bool same_instance = existing != nullptr && !service.address.empty() && existing->address == service.address &&
+                     existing->port == service.port && !service.address.starts_with("127.") &&
                      service.address != "localhost";
-  service.node = again ? before->node : call.node();
-  RETURN_IF_ERROR(MayChange(call, service));
+  service.node = same_instance ? existing->node : call.node();
+  RETURN_IF_ERROR(AuthorizeChange(call, service));
   Operations operations{Op(Verb::kSet, service)};
-  for (Check& check : given->checks) {
+  for (Check& check : registration->checks) {
     check.node = service.node;
-    RETURN_IF_ERROR(Define(call, check, &operations));
+    RETURN_IF_ERROR(AddCheckDefinition(call, check, &operations));
   }
   const std::string& replace = call.request["replace-existing-checks"];
   if (call.request.Has("replace-existing-checks") && (replace.empty() || Lower(replace) == "true")) {
     std::set<std::string> kept;
-    for (const Check& check : given->checks) kept.insert(KeyOf(check));
-    for (const Check& old : call.store().Linked<Check>(By::kInstance, KeyOf(service))) {
+    for (const Check& check : registration->checks) kept.insert(KeyOf(check));
+    for (const Check& old : call.store().Lookup<Check>(By::kInstance, KeyOf(service))) {
       if (!kept.contains(KeyOf(old))) operations.push_back(Op(Verb::kDelete, Check{old.node, old.id}));
     }
   }
@@ -105,84 +105,84 @@ Status RegisterCheck(Call& call) {
   if (!check.ok()) return check.status();
   check->node = call.node();
   if (!check->service_id.empty()) {
-    const Service* service = FindOwn<Service>(call, check->service_id);
+    const Service* service = FindOnAgent<Service>(call, check->service_id);
     if (service == nullptr) return Error("ServiceID " + Quote(check->service_id) + " does not exist");
     check->node = service->node;
     check->service_name = service->name;
   }
   Operations operations;
-  RETURN_IF_ERROR(Define(call, *std::move(check), &operations));
+  RETURN_IF_ERROR(AddCheckDefinition(call, *std::move(check), &operations));
   return call.Write(operations, ScheduleExpiriesAndRespond);
 }
 
 template <class Record>
 Status Deregister(Call& call) {
-  const Record* found = FindOwn<Record>(call, call.request.name);
-  if (found == nullptr || IsOfRoster(*found)) return call.Send(200);
-  RETURN_IF_ERROR(MayChange(call, *found));
+  const Record* found = FindOnAgent<Record>(call, call.request.name);
+  if (found == nullptr || IsBuiltin(*found)) return call.Send(200);
+  RETURN_IF_ERROR(AuthorizeChange(call, *found));
   return call.Write({Op(Verb::kDelete, Record{found->node, found->id})}, Call::RespondEmpty);
 }
 
-std::string Captured(const Check& check, const std::string& output) {
-  const auto own = static_cast<std::size_t>(check.definition.output_max);
-  const std::size_t most = own == 0 ? kOutputBytesMax : std::min(own, kOutputBytesMax);
-  if (output.size() <= most) return output;
-  return output.substr(0, most) + " ... (captured " + std::to_string(most) + " of " + std::to_string(output.size()) +
+std::string TruncateOutput(const Check& check, const std::string& output) {
+  const auto check_limit = static_cast<std::size_t>(check.definition.output_max);
+  const std::size_t max_bytes = check_limit == 0 ? kOutputBytesMax : std::min(check_limit, kOutputBytesMax);
+  if (output.size() <= max_bytes) return output;
+  return output.substr(0, max_bytes) + " ... (captured " + std::to_string(max_bytes) + " of " + std::to_string(output.size()) +
          " bytes)";
 }
 
-bool SaysAlready(const Check& check, const std::string& status, const std::string& output) {
-  return check.status == status && check.output == Captured(check, output);
+bool IsUnchanged(const Check& check, const std::string& status, const std::string& output) {
+  return check.status == status && check.output == TruncateOutput(check, output);
 }
 
 // On a state that is of the present. `wound`: the key of a check whose timer this call has just wound.
-Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output, std::string_view wound = {}) {
-  const Check* check = FindOwn<Check>(call, call.request.name);
-  if (check != nullptr) RETURN_IF_ERROR(MayChange(call, *check));
-  const bool imported_ttl = check != nullptr && check->hidden && check->type == "ttl";  // Consul does not tell how long
-  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->by_agent && !imported_ttl)) {
+Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output, std::string_view renewed_key = {}) {
+  const Check* check = FindOnAgent<Check>(call, call.request.name);
+  if (check != nullptr) RETURN_IF_ERROR(AuthorizeChange(call, *check));
+  const bool imported_ttl = check != nullptr && check->definition_hidden && check->type == "ttl";  // Consul does not tell how long
+  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->run_by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
-  const bool in_time = check->definition.ttl_ns == 0 ||
-                       (KeyOf(*check) == wound && call.store().Find<Timer>(TimerOf(Timed::kCheck, wound)) != nullptr);
-  if (in_time && SaysAlready(*check, status, output)) return call.Send(200);
-  const Check report{.node = check->node, .id = check->id, .status = status, .output = Captured(*check, output)};
+  const bool ttl_is_fresh = check->definition.ttl_ns == 0 ||
+                       (KeyOf(*check) == renewed_key && call.store().Find<Timer>(TimerName(TimerKind::kCheck, renewed_key)) != nullptr);
+  if (ttl_is_fresh && IsUnchanged(*check, status, output)) return call.Send(200);
+  const Check report{.node = check->node, .id = check->id, .status = status, .output = TruncateOutput(*check, output)};
   return call.Write({Op(Verb::kReport, report)}, ScheduleExpiriesAndRespond);
 }
 
-Status Report(Call& call, const std::string& status, const std::string& output) {
-  const Check* check = FindOwn<Check>(call, call.request.name);
-  if (check != nullptr && SaysAlready(*check, status, output) && MayChange(call, *check).ok()) {
-    auto apply_report = [status, output, key = KeyOf(*check)](Call& same) { return ApplyCheckReport(same, status, output, key); };
-    if (call.api.renewals().Add(*check, call.Later(std::move(apply_report)))) return {};
+Status ReportCheckStatus(Call& call, const std::string& status, const std::string& output) {
+  const Check* check = FindOnAgent<Check>(call, call.request.name);
+  if (check != nullptr && IsUnchanged(*check, status, output) && AuthorizeChange(call, *check).ok()) {
+    auto apply_report = [status, output, key = KeyOf(*check)](Call& resumed) { return ApplyCheckReport(resumed, status, output, key); };
+    if (call.api.renewals().Add(*check, call.BindCallback(std::move(apply_report)))) return {};
   }
-  return call.Confirms() ? Status() : ApplyCheckReport(call, status, output);
+  return call.WaitForBarrier() ? Status() : ApplyCheckReport(call, status, output);
 }
 
 template <const char* kStatus>
 Status ReportAs(Call& call) {
-  return Report(call, kStatus, call.request["note"]);
+  return ReportCheckStatus(call, kStatus, call.request["note"]);
 }
 
 Status UpdateCheck(Call& call) {
   Input in(call.request.body);
   const std::string status = in["Status"].Text(), output = in["Output"].Text();
   RETURN_IF_ERROR(in.status());
-  return IsStatus(status) ? Report(call, status, output) : BadRequest("Invalid check status: '" + status + "'");
+  return IsValidCheckStatus(status) ? ReportCheckStatus(call, status, output) : BadRequest("Invalid check status: '" + status + "'");
 }
 
 Status SetMaintenance(Call& call) {
   const Request& request = call.request;
   if (!request.Has("enable")) return BadRequest("Missing value for enable");
-  const Result<bool> on = ParseSwitch(request["enable"]);
-  if (!on.ok()) return BadRequest("Invalid value for enable: " + Quote(request["enable"]));
+  const Result<bool> enable = ParseBoolValue(request["enable"]);
+  if (!enable.ok()) return BadRequest("Invalid value for enable: " + Quote(request["enable"]));
   Check check{call.node(), kNodeMaintenance, "Node Maintenance Mode"};
   if (request.name.empty()) {
-    if (!call.rights().Changes(call.store(), check)) return Denied();
+    if (!call.rights().CanChange(call.store(), check)) return Denied();
   } else {
-    const Service* service = FindOwn<Service>(call, request.name);
+    const Service* service = FindOnAgent<Service>(call, request.name);
     if (service == nullptr) return Status::NotFound("No service registered with ID " + Quote(request.name));
-    RETURN_IF_ERROR(MayChange(call, *service));
+    RETURN_IF_ERROR(AuthorizeChange(call, *service));
     check = {.node = service->node,
              .id = kServiceMaintenance + service->id,
              .name = "Service Maintenance Mode",
@@ -193,16 +193,16 @@ Status SetMaintenance(Call& call) {
   if (check.notes.empty())
     check.notes = std::string("Maintenance mode is enabled for this ") + (request.name.empty() ? "node" : "service") +
                   ", but no reason was provided. This is a default message.";
-  return call.Write({Op(*on ? Verb::kAdd : Verb::kDelete, check)}, Call::RespondEmpty);
+  return call.Write({Op(*enable ? Verb::kAdd : Verb::kDelete, check)}, Call::RespondEmpty);
 }
 
 // ---- reading
 
 bool IsListed(const Rights& rights, const Service& service) {
-  return !IsOfRoster(service) && rights.Reads(Resource::kService, service.name);
+  return !IsBuiltin(service) && rights.CanRead(Resource::kService, service.name);
 }
 bool IsListed(const Rights& rights, const Check& check) {
-  return !IsOfRoster(check) && rights.SeesAlone(check);
+  return !IsBuiltin(check) && rights.CanSeeIgnoringNode(check);
 }
 
 // A service, or a check together with the service whose tags it shows.
@@ -221,39 +221,39 @@ void WriteListing(Output& out, const Listing& listing) {
 }
 
 template <class Record>
-Status ListOwn(Call& call, const Record& specimen) {
-  const Result<Filter> filter = Filter::Of(call.request["filter"], ListingOf(call.store(), specimen), WriteListing);
+Status ListOnAgent(Call& call, const Record& schema_sample) {
+  const Result<Filter> filter = Filter::Create(call.request["filter"], ListingOf(call.store(), schema_sample), WriteListing);
   if (!filter.ok()) return filter.status();
-  if (!call.rights().ReadsAny(Resource::kService) && !call.rights().ReadsAny(Resource::kNode)) return call.Json("{}");
+  if (!call.rights().CanReadAny(Resource::kService) && !call.rights().CanReadAny(Resource::kNode)) return call.SendJson("{}");
   std::vector<std::pair<std::string_view, Listing>> items;
-  for (const Record& record : call.store().Linked<Record>(By::kNode, Lower(call.node()))) {
+  for (const Record& record : call.store().Lookup<Record>(By::kNode, Lower(call.node()))) {
     if (IsListed(call.rights(), record)) items.emplace_back(record.id, ListingOf(call.store(), record));
   }
   auto render = [items = std::move(items), filter = *filter](Output& out) {
     RETURN_IF_ERROR(filter.Prepare(out));
     out.Object();
     for (const auto& [id, listing] : items) {
-      if (!out.full() && filter.Passes(listing, WriteListing, out)) WriteListing(out.Key(id), listing);
+      if (!out.full() && filter.Matches(listing, WriteListing, out)) WriteListing(out.Key(id), listing);
     }
     return Status();
   };
   return call.RenderJson(std::move(render), filter->queue());
 }
 
-Status GetOwnService(Call& call) {
-  const Service* service = FindOwn<Service>(call, call.request.name);
+Status GetAgentService(Call& call) {
+  const Service* service = FindOnAgent<Service>(call, call.request.name);
   if (service == nullptr) return Status::NotFound("unknown service ID: " + call.request.name);
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
   Output plain, out;
   WriteAgentJson(plain, *service);
   const std::string hash = HexOf(Sha256Of(plain.Take()).substr(0, 8));
-  if (call.request["hash"] == hash && call.Awaits({TopicOf(About::kService, service->name)})) return {};
-  call.Header("X-Consul-ContentHash", hash);
+  if (call.request["hash"] == hash && call.WaitForChange({TopicOf(TopicKind::kService, service->name)})) return {};
+  call.AddHeader("X-Consul-ContentHash", hash);
   WriteAgentJson(out, *service, hash);
-  return call.Json(out);
+  return call.SendJson(out);
 }
 
-struct Verdict {
+struct AggregatedHealth {
   int code = 200;
   std::string status = kPassing;
 };
@@ -261,10 +261,10 @@ struct Verdict {
 // Finds the health of instances that come ordered by node.
 class HealthAggregator {
  public:
-  Verdict Of(const Instance& instance) {
+  AggregatedHealth Aggregate(const Instance& instance) {
     if (maintenance_.Matches(instance)) return {503, "maintenance"};
     if (critical_.Matches(instance)) return {503, kCritical};
-    return warning_.Matches(instance) ? Verdict{429, kWarning} : Verdict();
+    return warning_.Matches(instance) ? AggregatedHealth{429, kWarning} : AggregatedHealth();
   }
 
  private:
@@ -276,59 +276,59 @@ class HealthAggregator {
   CheckMatcher warning_{[](const Check* check) { return check->id != kSerfHealth && check->status == kWarning; }};
 };
 
-void WriteHealth(Output& out, const Instance& instance, const Verdict& verdict) {
+void WriteHealth(Output& out, const Instance& instance, const AggregatedHealth& aggregated) {
   constexpr std::string_view kNoDefinition =
       R"({"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,)"
       R"("Method":"","Body":"","TLSSkipVerify":false,"TCP":""})";
-  WriteAgentJson(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), *instance.service);
+  WriteAgentJson(out.Object().Text("AggregatedStatus", aggregated.status).Key("Service"), *instance.service);
   out.Array("Checks");
   instance.AnyCheck([&](const Check* check) {
     if (check->id == kSerfHealth) return false;
     Check untyped_check = *check;
     untyped_check.type.clear();
-    WriteAgentJson(out, untyped_check, instance.service, kNoDefinition, NoTags::kNull);
+    WriteAgentJson(out, untyped_check, instance.service, kNoDefinition, EmptyTags::kNull);
     return out.full();
   });
   out.End().End();
 }
 
 // Load balancers read the code. `worst` is the verdict if there are no instances.
-Status RespondWithHealth(Call& call, std::vector<Instance> instances, Verdict worst, bool as_array) {
+Status RespondWithHealth(Call& call, std::vector<Instance> instances, AggregatedHealth worst, bool as_array) {
   HealthAggregator health;
   for (const Instance& instance : instances) {
-    if (Verdict one = health.Of(instance); worst.code == 404 || one.code > worst.code) worst = std::move(one);
+    if (AggregatedHealth current = health.Aggregate(instance); worst.code == 404 || current.code > worst.code) worst = std::move(current);
   }
-  call.Header("X-Consul-Reason", worst.status);
-  call.Header("X-Content-Type-Options", "nosniff");
+  call.AddHeader("X-Consul-Reason", worst.status);
+  call.AddHeader("X-Content-Type-Options", "nosniff");
   if (call.request.wants_text) return call.Send(worst.code, "text/plain", worst.status);
   auto render = [instances = std::move(instances), as_array](Output& out) {
-    HealthAggregator each;
+    HealthAggregator aggregator;
     if (as_array) out.Array();
-    for (auto one = instances.begin(); one != instances.end() && !out.full(); ++one)
-      WriteHealth(out, *one, each.Of(*one));
+    for (auto current = instances.begin(); current != instances.end() && !out.full(); ++current)
+      WriteHealth(out, *current, aggregator.Aggregate(*current));
     return Status();
   };
-  return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = worst.code](Call& same, Output& out) {
-    return same.Send(code, kJsonType, out.Take());
+  return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = worst.code](Call& resumed, Output& out) {
+    return resumed.Send(code, kJsonType, out.Take());
   });
 }
 
 Status HealthById(Call& call) {
-  if (const Service* service = FindOwn<Service>(call, call.request.name)) {
-    RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
+  if (const Service* service = FindOnAgent<Service>(call, call.request.name)) {
+    RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
     return RespondWithHealth(call, {InstanceOf(call.store(), *service)}, {}, false);
   }
   const std::string reason = "ServiceId " + call.request.name + " not found";
-  call.Header("X-Consul-Reason", reason);
-  if (call.request.wants_text) return call.Json(Output().Text({}, reason), 404);
-  return call.Json(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})", 404);
+  call.AddHeader("X-Consul-Reason", reason);
+  if (call.request.wants_text) return call.SendJson(Output().Text({}, reason), 404);
+  return call.SendJson(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})", 404);
 }
 
 Status HealthByName(Call& call) {
   const std::string& name = call.request.name;
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, name));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, name));
   std::vector<Instance> instances;
-  for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node()))) {
+  for (const Service& service : call.store().Lookup<Service>(By::kNode, Lower(call.node()))) {
     if (service.name != name) continue;
     instances.push_back(InstanceOf(call.store(), service, instances.empty() ? nullptr : &instances.back()));
   }
@@ -345,13 +345,13 @@ Routes AgentRoutes() {
       {"PUT", "/v1/agent/maintenance", SetMaintenance},
       {"PUT", "/v1/agent/check/register", RegisterCheck},
       {"PUT", "/v1/agent/check/deregister/", Deregister<Check>, 0, "CheckID missing"},
-      {"PUT", "/v1/agent/check/pass/", ReportAs<kPassing>, Route::kBlind},
-      {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>, Route::kBlind},
-      {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>, Route::kBlind},
-      {"PUT", "/v1/agent/check/update/", UpdateCheck, Route::kBlind},
-      {"GET", "/v1/agent/services", [](Call& call) { return ListOwn(call, *Specimen().service); }, Route::kLocal},
-      {"GET", "/v1/agent/checks", [](Call& call) { return ListOwn(call, *Specimen().checks[0]); }, Route::kLocal},
-      {"GET", "/v1/agent/service/", GetOwnService, Route::kLocal},
+      {"PUT", "/v1/agent/check/pass/", ReportAs<kPassing>, Route::kBlindWrite},
+      {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>, Route::kBlindWrite},
+      {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>, Route::kBlindWrite},
+      {"PUT", "/v1/agent/check/update/", UpdateCheck, Route::kBlindWrite},
+      {"GET", "/v1/agent/services", [](Call& call) { return ListOnAgent(call, *SchemaSample().service); }, Route::kLocal},
+      {"GET", "/v1/agent/checks", [](Call& call) { return ListOnAgent(call, *SchemaSample().checks[0]); }, Route::kLocal},
+      {"GET", "/v1/agent/service/", GetAgentService, Route::kLocal},
       {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
       {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},
   };

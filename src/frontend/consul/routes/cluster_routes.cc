@@ -17,17 +17,17 @@ std::string AddressOf(const Member& member) {
 // Clients take a leader for the sign that all is ready.
 std::string LeaderAddress(Api& api) {
   for (const Member& member : api.group().members()) {
-    if (member.id == api.group().view().leader && api.roster().enrolled()) return AddressOf(member);
+    if (member.id == api.group().view().leader && api.registrar().registered()) return AddressOf(member);
   }
   return {};
 }
 
 Status ListPeers(Call& call) {
-  Texts peers;
+  Strings peers;
   for (const Member& member : call.api.group().members()) {
     if (member.voter) peers.push_back(AddressOf(member));
   }
-  return call.Json(Output().List({}, peers));
+  return call.SendJson(Output().List({}, peers));
 }
 
 // ---- the agent
@@ -48,22 +48,22 @@ void WriteMember(Output& out, const Member& member, const Node* node, const std:
 }
 
 std::vector<Member> MembersAndAgents(const Call& call) {
-  std::vector<Member> all = call.api.group().members();
+  std::vector<Member> members = call.api.group().members();
   for (const Node& node : call.store().All<Node>()) {
-    const Check* serf_check = call.store().Find<Check>(OnNode(node.name, kSerfHealth));
-    if (serf_check != nullptr && serf_check->by_agent)
-      all.push_back({{}, node.name, node.address, 0, false, serf_check->status != kCritical});
+    const Check* serf_check = call.store().Find<Check>(NodeScopedKey(node.name, kSerfHealth));
+    if (serf_check != nullptr && serf_check->run_by_agent)
+      members.push_back({{}, node.name, node.address, 0, false, serf_check->status != kCritical});
   }
-  return all;
+  return members;
 }
 
 Status ListMembers(Call& call) {
   const bool wan = !call.request["wan"].empty();
-  if (!call.rights().ReadsAny(Resource::kNode)) return call.Json("[]");
+  if (!call.rights().CanReadAny(Resource::kNode)) return call.SendJson("[]");
   std::vector<std::pair<Member, const Node*>> items;
   for (Member& member : wan ? call.api.group().members() : MembersAndAgents(call)) {
     const Node* node = call.store().Find<Node>(Lower(member.name));
-    if (call.rights().Reads(Resource::kNode, member.name)) items.emplace_back(std::move(member), node);
+    if (call.rights().CanRead(Resource::kNode, member.name)) items.emplace_back(std::move(member), node);
   }
   return call.RenderArray(std::move(items),
                           [wan, datacenter = call.options().datacenter](Output& out, const auto& item) {
@@ -72,24 +72,24 @@ Status ListMembers(Call& call) {
 }
 
 void WriteStats(Output& out, const Call& call, const Member& self) {
-  const Group::View view = call.api.group().view();
-  const bool leads = self.id && view.leader == self.id;
+  const GroupClient::View view = call.api.group().view();
+  const bool is_leader = self.id && view.leader == self.id;
   const std::string index = std::to_string(view.index);
   out.Object("Stats").Object("build").Text("revision", "quorate").Text("version", kConsulVersion).End();
   out.Object("consul").Text("acl", call.options().acl.enabled ? "enabled" : "disabled").Text("known_datacenters", "1");
-  out.Text("leader", leads ? "true" : "false")
+  out.Text("leader", is_leader ? "true" : "false")
       .Text("leader_addr", LeaderAddress(call.api))
       .Text("server", self.id ? "true" : "false")
       .End();
   out.Object("raft").Text("applied_index", index).Text("commit_index", index).Text("last_log_index", index);
-  out.Text("state", leads ? "Leader" : "Follower").Text("term", std::to_string(view.term)).End().End();
+  out.Text("state", is_leader ? "Leader" : "Follower").Text("term", std::to_string(view.term)).End().End();
 }
 
 Status GetSelf(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAgent, call.node()));
   const Options& options = call.options();
-  const Node* known = call.store().Find<Node>(Lower(call.node()));
-  const Node node = known == nullptr ? Node{call.node(), NodeIdOf(call.node()), options.address} : *known;
+  const Node* stored = call.store().Find<Node>(Lower(call.node()));
+  const Node node = stored == nullptr ? Node{call.node(), NodeIdOf(call.node()), options.address} : *stored;
   const std::vector<Member> members = call.api.group().members();
   const auto member = std::ranges::find(members, node.name, &Member::name);
   const Member self = member == members.end() ? Member{{}, node.name, node.address} : *member;
@@ -103,52 +103,52 @@ Status GetSelf(Call& call) {
         .Text("Version", kConsulVersion);
   };
   out.Object();
-  begin("Config").Flag("Server", member != members.end()).End();
-  begin("DebugConfig").Flag("ServerMode", member != members.end()).Flag("ACLsEnabled", options.acl.enabled);
-  out.Text("ACLDefaultPolicy", options.acl.allow ? "allow" : "deny")
+  begin("Config").Bool("Server", member != members.end()).End();
+  begin("DebugConfig").Bool("ServerMode", member != members.end()).Bool("ACLsEnabled", options.acl.enabled);
+  out.Text("ACLDefaultPolicy", options.acl.default_allow ? "allow" : "deny")
       .Text("AdvertiseAddrLAN", node.address)
-      .Flag("ConnectEnabled", false);
+      .Bool("ConnectEnabled", false);
   out.Text("SerfAdvertiseAddrLAN", "tcp://" + AddressOf(self));
   out.Number("KVMaxValueSize", options.value_bytes_max)
       .Text("PrimaryDatacenter", options.datacenter)
-      .Text("SessionTTLMin", DurationText(options.session_ttl_min_ns))
+      .Text("SessionTTLMin", FormatGoDuration(options.session_ttl_min_ns))
       .End();
-  WriteMember(out.Raw("Coord", kNowhere).Key("Member"), self, known, options.datacenter);
+  WriteMember(out.Raw("Coord", kDefaultCoordinateJson).Key("Member"), self, stored, options.datacenter);
   WriteStats(out, call, self);
-  return call.Json(out.Map("Meta", node.meta, "{}"));
+  return call.SendJson(out.Map("Meta", node.meta, "{}"));
 }
 
 Status GetMetrics(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAgent, call.node()));
   const std::string text = call.api.group().metrics();
   if (call.request["format"] == "prometheus") return call.Send(200, "text/plain; version=0.0.4; charset=utf-8", text);
   Output out;
   out.Object().Text("Timestamp", FormatTime(call.api.group().clock.WallNs())).Array("Gauges");
   for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != text.npos; at = end + 1) {
-    const std::size_t blank = text.rfind(' ', end);
+    const std::size_t space = text.rfind(' ', end);
     if (text[at] != '#')
       out.Object()
-          .Text("Name", text.substr(at, blank - at))
-          .Raw("Value", text.substr(blank + 1, end - blank - 1))
+          .Text("Name", text.substr(at, space - at))
+          .Raw("Value", text.substr(space + 1, end - space - 1))
           .Raw("Labels", "{}")
           .End();
   }
-  return call.Json(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
+  return call.SendJson(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
 }
 
 // Only the default token is of use: members need none among themselves.
 Status SetAgentToken(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.options().node));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.options().node));
   Input in(call.request.body);
   std::string secret = in["Token"].Text();
   RETURN_IF_ERROR(in.status());
   const std::string& kind = call.request.name;
   if (kind == "default" || kind == "acl_token") {
-    if (!call.request.node.empty()) return NotHere("an agent's token is set when it starts");
-    call.api.authority().SetDefaultToken(std::move(secret));
+    if (!call.request.node.empty()) return Unsupported("an agent's token is set when it starts");
+    call.api.acl_resolver().SetDefaultToken(std::move(secret));
     return call.Send(200);
   }
-  if (kind == "dns") return NotHere("the token of DNS is in --dns token_file");
+  if (kind == "dns") return Unsupported("the token of DNS is in --dns token_file");
   for (const std::string name :
        {"agent", "agent_master", "agent_recovery", "replication", "config_file_service_registration"}) {
     if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
@@ -158,24 +158,24 @@ Status SetAgentToken(Call& call) {
 
 // Of what Consul would read again there are only certificates here, and each connection finds the newest.
 Status Reload(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.node()));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.node()));
   return call.Send(200);
 }
 
 Status Join(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.node()));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.node()));
   for (const Member& member : MembersAndAgents(call)) {
     if (call.request.name == member.host || call.request.name == AddressOf(member)) return call.Send(200);
   }
-  return NotHere("there is no gossip to join: use `quorate member add`, or `quorate agent`");
+  return Unsupported("there is no gossip to join: use `quorate member add`, or `quorate agent`");
 }
 
 Status ForceLeave(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kOperator));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kOperator));
   for (const Member& member : MembersAndAgents(call)) {
     if (member.name != call.request.name) continue;
     if (member.alive) return call.Send(200);
-    if (member.id) return NotHere("a member leaves by `quorate member remove`");
+    if (member.id) return Unsupported("a member leaves by `quorate member remove`");
     return call.Write({Op(Verb::kDelete, Node{member.name})}, Call::RespondEmpty);
   }
   return Error("agent: No node found with name '" + call.request.name + "'");
@@ -184,15 +184,15 @@ Status ForceLeave(Call& call) {
 // ---- the operator
 
 Status GetRaftConfiguration(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
-  const Group::View view = call.api.group().view();
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
+  const GroupClient::View view = call.api.group().view();
   Output out;
   out.Object().Array("Servers");
   for (const Member& member : call.api.group().members()) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Node", member.name).Text("Address", AddressOf(member));
-    out.Flag("Leader", member.id == view.leader).Text("ProtocolVersion", "3").Flag("Voter", member.voter).End();
+    out.Bool("Leader", member.id == view.leader).Text("ProtocolVersion", "3").Bool("Voter", member.voter).End();
   }
-  return call.Json(out.End().Number("Index", 0));
+  return call.SendJson(out.End().Number("Index", 0));
 }
 
 Status RemovePeer(Call& call) {
@@ -202,65 +202,65 @@ Status RemovePeer(Call& call) {
         by_id ? "Bad request: Must specify only one of ?id or ?address"
               : "Bad request: Must specify either ?id with the server's ID or ?address with IP:port of peer to remove");
   }
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kOperator));
-  const std::string how = by_id ? "id" : "address";
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kOperator));
+  const std::string parameter = by_id ? "id" : "address";
   for (const Member& member : call.api.group().members()) {
-    if (call.request[how] != (by_id ? NodeIdOf(member.name) : AddressOf(member))) continue;
-    if (!call.options().removes_members) return NotHere("the members of a space are placed by the cluster");
-    call.api.group().RemoveMember(member.id, call.Later([](Call& same) { return same.Send(200); }));
+    if (call.request[parameter] != (by_id ? NodeIdOf(member.name) : AddressOf(member))) continue;
+    if (!call.options().can_remove_members) return Unsupported("the members of a space are placed by the cluster");
+    call.api.group().RemoveMember(member.id, call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
     return {};
   }
-  return Error(how + " " + Quote(call.request[how]) + " was not found in the Raft configuration");
+  return Error(parameter + " " + Quote(call.request[parameter]) + " was not found in the Raft configuration");
 }
 
 Status GetAutopilotHealth(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
   const std::vector<Member> members = call.api.group().members();
   const bool healthy = std::ranges::all_of(members, &Member::alive);
   const std::int64_t quorum = std::ranges::count(members, true, &Member::voter) / 2 + 1;
-  const std::int64_t there = std::ranges::count_if(members, [](const Member& one) { return one.voter && one.alive; });
+  const std::int64_t live_voters = std::ranges::count_if(members, [](const Member& peer) { return peer.voter && peer.alive; });
   Output out;
-  out.Object().Flag("Healthy", healthy).Signed("FailureTolerance", std::max(there, quorum) - quorum).Array("Servers");
+  out.Object().Bool("Healthy", healthy).Signed("FailureTolerance", std::max(live_voters, quorum) - quorum).Array("Servers");
   for (const Member& member : members) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Name", member.name).Text("Address", AddressOf(member));
     out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
-    out.Flag("Leader", member.id == call.api.group().view().leader)
-        .Flag("Healthy", member.alive)
-        .Flag("Voter", member.voter)
+    out.Bool("Leader", member.id == call.api.group().view().leader)
+        .Bool("Healthy", member.alive)
+        .Bool("Voter", member.voter)
         .End();
   }
-  return call.Json(out, healthy ? 200 : 429);
+  return call.SendJson(out, healthy ? 200 : 429);
 }
 
 // What this cluster does, in autopilot's words: nobody is removed for being dead, and who has caught up votes.
 Status GetAutopilotConfiguration(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
   Output out;
   out.Object()
-      .Flag("CleanupDeadServers", false)
+      .Bool("CleanupDeadServers", false)
       .Text("LastContactThreshold", "0s")
       .Number("MaxTrailingLogs", 1'000)
       .Number("MinQuorum", 0);
-  out.Text("ServerStabilizationTime", "0s").Text("RedundancyZoneTag", "").Flag("DisableUpgradeMigration", false);
-  return call.Json(out.Text("UpgradeVersionTag", "").Number("CreateIndex", 1).Number("ModifyIndex", 1));
+  out.Text("ServerStabilizationTime", "0s").Text("RedundancyZoneTag", "").Bool("DisableUpgradeMigration", false);
+  return call.SendJson(out.Text("UpgradeVersionTag", "").Number("CreateIndex", 1).Number("ModifyIndex", 1));
 }
 
-Status Absent(Call&) {
-  return NotHere("this part of Consul is not here; docs/compat/consul.md says what to use");
+Status UnsupportedRoute(Call&) {
+  return Unsupported("this part of Consul is not here; docs/compat/consul.md says what to use");
 }
 
 }  // namespace
 
 Routes ClusterRoutes() {
-  constexpr unsigned kAnybody = Route::kLocal | Route::kOpen;
+  constexpr unsigned kPublic = Route::kLocal | Route::kNoToken;
   Routes routes{
-      {"GET", "/v1/status/leader", [](Call& call) { return call.Json(Output().Text({}, LeaderAddress(call.api))); },
-       kAnybody},
-      {"GET", "/v1/status/peers", ListPeers, kAnybody},
+      {"GET", "/v1/status/leader", [](Call& call) { return call.SendJson(Output().Text({}, LeaderAddress(call.api))); },
+       kPublic},
+      {"GET", "/v1/status/peers", ListPeers, kPublic},
       {"GET", "/v1/agent/self", GetSelf, Route::kLocal},
       {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
       {"GET", "/v1/agent/metrics", GetMetrics, Route::kLocal},
-      {"PUT", "/v1/agent/token/", SetAgentToken, Route::kOfAcls},
+      {"PUT", "/v1/agent/token/", SetAgentToken, Route::kNeedsAcls},
       {"PUT", "/v1/agent/reload", Reload, Route::kLocal},
       {"PUT", "/v1/agent/join/", Join},
       {"PUT", "/v1/agent/force-leave/", ForceLeave},
@@ -272,9 +272,9 @@ Routes ClusterRoutes() {
   for (const char* path : {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
                            "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/monitor", "/v1/agent/host",
                            "/v1/operator/keyring", "/v1/operator/autopilot/configuration"}) {
-    routes.push_back({"", path, Absent, Route::kLocal});
+    routes.push_back({"", path, UnsupportedRoute, Route::kLocal});
   }
-  routes.push_back({"", "/v1/acl/", Absent, Route::kLocal | Route::kOfAcls});
+  routes.push_back({"", "/v1/acl/", UnsupportedRoute, Route::kLocal | Route::kNeedsAcls});
   return routes;
 }
 

@@ -9,7 +9,7 @@
 namespace quorate::frontend::consul {
 namespace {
 
-std::string RealText(double number) {
+std::string FormatDouble(double number) {
   std::array<char, 32> digits{};
   return {digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr};
 }
@@ -17,30 +17,30 @@ std::string RealText(double number) {
 Status UpdateCoordinate(Call& call) {
   Input in(call.request.body);
   const std::string node = ParseName(in["Node"]);
-  const Coordinate given(in["Coord"]);
+  const Coordinate coordinate(in["Coord"]);
   RETURN_IF_ERROR(in.status());
-  if (given.place.size() != Coordinate::kDimensions) return Error("incompatible coordinate");
-  if (!call.rights().Changes(call.store(), Node{node})) return Denied();
+  if (coordinate.vec.size() != Coordinate::kDimensions) return Error("incompatible coordinate");
+  if (!call.rights().CanChange(call.store(), Node{node})) return Denied();
   if (call.store().Find<Node>(Lower(node)) == nullptr) return call.Send(200);
   Output out;
   out.Object().Array("Vec");
-  for (const double part : given.place) out.Raw({}, RealText(part));
+  for (const double part : coordinate.vec) out.Raw({}, FormatDouble(part));
   out.End()
-      .Raw("Error", RealText(given.error))
-      .Raw("Adjustment", RealText(given.adjustment))
-      .Raw("Height", RealText(given.height));
-  return call.Write({Op(Verb::kSet, Note{kCoordinateNote + node, out.Take()})}, Call::RespondEmpty);
+      .Raw("Error", FormatDouble(coordinate.error))
+      .Raw("Adjustment", FormatDouble(coordinate.adjustment))
+      .Raw("Height", FormatDouble(coordinate.height));
+  return call.Write({Op(Verb::kSet, Note{kCoordinateNotePrefix + node, out.Take()})}, Call::RespondEmpty);
 }
 
 Status ListCoordinates(Call& call) {
-  if (call.Blocks(About::kNotes)) return {};
+  if (call.BlockIfUnchanged(TopicKind::kNotes)) return {};
   const std::string requested_node = Lower(call.request.name);
-  if (!call.rights().ReadsAny(Resource::kNode)) return requested_node.empty() ? call.Json("[]") : call.Send(404);
+  if (!call.rights().CanReadAny(Resource::kNode)) return requested_node.empty() ? call.SendJson("[]") : call.Send(404);
   std::vector<std::pair<std::string_view, const Note*>> items;
-  for (const Note& note : call.store().All<Note>(kCoordinateNote + requested_node)) {
-    const std::string_view node = std::string_view(note.id).substr(std::string_view(kCoordinateNote).size());
+  for (const Note& note : call.store().All<Note>(kCoordinateNotePrefix + requested_node)) {
+    const std::string_view node = std::string_view(note.id).substr(std::string_view(kCoordinateNotePrefix).size());
     if (!requested_node.empty() && (Lower(node) != requested_node || !Input(note.text).root())) break;
-    if (call.rights().Reads(Resource::kNode, node)) items.emplace_back(node, &note);
+    if (call.rights().CanRead(Resource::kNode, node)) items.emplace_back(node, &note);
   }
   if (items.empty() && !requested_node.empty()) return call.Send(404);
   return call.RenderArray(std::move(items), [](Output& out, const auto& item) {
@@ -50,12 +50,12 @@ Status ListCoordinates(Call& call) {
   });
 }
 
-Status ListAreas(Call& call) {
+Status ListDatacenterCoordinates(Call& call) {
   Output out;
   out.Array().Object().Text("Datacenter", call.options().datacenter).Text("AreaID", "wan").Array("Coordinates");
   for (const Member& member : call.api.group().members())
-    out.Object().Text("Node", member.name).Text("Segment", "").Raw("Coord", kNowhere).End();
-  return call.Json(out);
+    out.Object().Text("Node", member.name).Text("Segment", "").Raw("Coord", kDefaultCoordinateJson).End();
+  return call.SendJson(out);
 }
 
 }  // namespace
@@ -65,7 +65,7 @@ Routes CoordinateRoutes() {
       {"PUT", "/v1/coordinate/update", UpdateCoordinate},
       {"GET", "/v1/coordinate/nodes", ListCoordinates},
       {"GET", "/v1/coordinate/node/", ListCoordinates, 0, "Missing node name"},
-      {"GET", "/v1/coordinate/datacenters", ListAreas, Route::kLocal | Route::kOpen},
+      {"GET", "/v1/coordinate/datacenters", ListDatacenterCoordinates, Route::kLocal | Route::kNoToken},
   };
 }
 

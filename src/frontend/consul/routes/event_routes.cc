@@ -28,35 +28,35 @@ Status FireEvent(Call& call) {
                     request["tag"]};
   if (!event.tag_filter.empty() && event.service_filter.empty())
     return Error("Cannot provide tag filter without service filter");
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kEvent, event.name));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kEvent, event.name));
   if (Pack(event).bytes.size() > kEventBytesMax)
     return Error("user event exceeds configured limit of 512 bytes before encoding");
   for (const char* filter : {"node", "service", "tag"}) {
-    const std::string fault = Pattern(request[filter]).fault();
-    if (!fault.empty()) return Error(std::string("Invalid ") + filter + " filter: " + fault);
+    const std::string error = Pattern(request[filter]).error();
+    if (!error.empty()) return Error(std::string("Invalid ") + filter + " filter: " + error);
   }
-  return call.Write({Op(Verb::kSet, event)}, [event](Call& same, const Outcome&) {
+  return call.Write({Op(Verb::kSet, event)}, [event](Call& resumed, const Outcome&) {
     Output out;
     WriteEvent(out, event);
-    return same.Json(out);
+    return resumed.SendJson(out);
   });
 }
 
 // For a Renderer: it reports its work to `out`, and its result means nothing once `out` is full.
 bool IsForNode(const Event& event, const std::string& node, const std::vector<const Service*>& services, Output& out) {
   if (event.node_filter.empty() && event.service_filter.empty()) return true;
-  if (!out.Spend(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter))) return false;
-  const auto finds = [&out](const Pattern& pattern, std::string_view text) {
-    return !out.Spend(pattern.CostOf(text)) || pattern.Finds(text);
+  if (!out.ChargeWork(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter))) return false;
+  const auto matches = [&out](const Pattern& pattern, std::string_view text) {
+    return !out.ChargeWork(pattern.CostOf(text)) || pattern.Matches(text);
   };
-  if (!event.node_filter.empty() && !finds(Pattern(event.node_filter), node)) return false;
+  if (!event.node_filter.empty() && !matches(Pattern(event.node_filter), node)) return false;
   if (event.service_filter.empty()) return true;
   const Pattern id(event.service_filter), tag(event.tag_filter);
   for (const Service* service : services) {
-    if (!finds(id, service->id)) continue;
+    if (!matches(id, service->id)) continue;
     if (event.tag_filter.empty()) return true;
-    for (const std::string_view has : service->tags) {
-      if (finds(tag, has)) return true;
+    for (const std::string_view service_tag : service->tags) {
+      if (matches(tag, service_tag)) return true;
     }
   }
   return false;
@@ -76,12 +76,12 @@ Status ListEvents(Call& call) {
   const std::string& name = call.request["name"];
   std::vector<const Event*> events;
   for (const Event& event : call.store().All<Event>()) {
-    if ((name.empty() || event.name == name) && call.rights().Reads(Resource::kEvent, event.name))
+    if ((name.empty() || event.name == name) && call.rights().CanRead(Resource::kEvent, event.name))
       events.push_back(&event);
   }
   std::vector<const Service*> services;
   if (std::ranges::any_of(events, [](const Event* event) { return !event->service_filter.empty(); })) {
-    for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node())))
+    for (const Service& service : call.store().Lookup<Service>(By::kNode, Lower(call.node())))
       services.push_back(&service);
   }
   const auto index = std::make_shared<Index>();
@@ -95,15 +95,15 @@ Status ListEvents(Call& call) {
     }
     return Status();
   };
-  const std::string topic = TopicOf(About::kEvents);
-  auto respond = [index, topic, listed_at = IndexOf(call.store(), topic)](Call& same, Output& out) {
-    if (*index == same.request.index) {
+  const std::string topic = TopicOf(TopicKind::kEvents);
+  auto respond = [index, topic, listed_at = IndexOf(call.store(), topic)](Call& resumed, Output& out) {
+    if (*index == resumed.request.index) {
       // An event may have been fired while the list was built in the background.
-      if (IndexOf(same.store(), topic) != listed_at) return ListEvents(same);
-      if (same.Awaits({topic})) return Status();
+      if (IndexOf(resumed.store(), topic) != listed_at) return ListEvents(resumed);
+      if (resumed.WaitForChange({topic})) return Status();
     }
-    same.Header("X-Consul-Index", std::to_string(*index));
-    return Call::SendJson(same, out);
+    resumed.AddHeader("X-Consul-Index", std::to_string(*index));
+    return Call::SendRenderedJson(resumed, out);
   };
   return call.RenderJson(std::move(render), RenderQueue::kPatterns, std::move(respond));
 }
@@ -112,7 +112,7 @@ Status ListEvents(Call& call) {
 
 Routes EventRoutes() {
   return {
-      {"PUT", "/v1/event/fire/", FireEvent, Route::kBlind, "Missing name"},
+      {"PUT", "/v1/event/fire/", FireEvent, Route::kBlindWrite, "Missing name"},
       {"GET", "/v1/event/list", ListEvents, Route::kLocal},
   };
 }

@@ -14,11 +14,11 @@
 namespace quorate::frontend::consul {
 
 struct Expression {
-  enum class Is : std::uint8_t { kEqual, kIn, kEmpty, kMatch, kAll, kAny };
-  Is is = Is::kAll;
+  enum class Operator : std::uint8_t { kEqual, kIn, kEmpty, kMatch, kAll, kAny };
+  Operator op = Operator::kAll;
   bool negated = false;
   std::vector<Expression> parts = {};  // of the last two
-  Texts selector = {};
+  Strings selector = {};
   bool result_if_absent = false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
   std::string value = {};
   std::optional<Pattern> pattern = {};
@@ -26,57 +26,57 @@ struct Expression {
 
 namespace {
 
-using Is = Expression::Is;
+using Operator = Expression::Operator;
 constexpr int kFilterDepthMax = 32;
 constexpr int kComparisonsMax = 256;
 constexpr std::size_t kEagerPatternBytesMax = 256;  // compiled while parsing, on the event loop
-constexpr char kFilterFault[] = "Failed to create boolean expression evaluator: ";
+constexpr char kFilterErrorPrefix[] = "Failed to create boolean expression evaluator: ";
 
-std::string Dotted(std::span<const std::string> selector) {
+std::string JoinWithDots(std::span<const std::string> selector) {
   std::string text;
   for (const std::string& part : selector) text.append(text.empty() ? "" : ".").append(part);
   return text;
 }
 
-bool Compares(const Expression& one, Value with) {
-  const bool text = with.kind() == json::Kind::kString;
-  switch (one.is) {
-    case Is::kEqual:
-      return text ? with.Text() == one.value : with.raw() == one.value;
-    case Is::kEmpty:
-      return !with || with.raw().size() == 2;
-    case Is::kMatch:
-      return one.pattern->Finds(with.Text());
+bool Compare(const Expression& expr, Value operand) {
+  const bool is_string = operand.kind() == json::Kind::kString;
+  switch (expr.op) {
+    case Operator::kEqual:
+      return is_string ? operand.Text() == expr.value : operand.raw() == expr.value;
+    case Operator::kEmpty:
+      return !operand || operand.raw().size() == 2;
+    case Operator::kMatch:
+      return expr.pattern->Matches(operand.Text());
     default:
-      if (text) return FindText(with.Text(), one.value) != std::string::npos;
-      return with.kind() == json::Kind::kArray ? std::ranges::count(with.List(), one.value) != 0
-                                               : with.Member(one.value).has_value();
+      if (is_string) return FindSubstring(operand.Text(), expr.value) != std::string::npos;
+      return operand.kind() == json::Kind::kArray ? std::ranges::count(operand.List(), expr.value) != 0
+                                               : operand.Member(expr.value).has_value();
   }
 }
 
 // Returns what is wrong with the pattern, or an empty string.
-std::string CompilePattern(Expression* one) {
-  const std::string fault = one->pattern.emplace(one->value).fault();
-  return fault.empty() ? fault : "Failed to compile regular expression " + json::Quoted(one->value) + ": " + fault;
+std::string CompilePattern(Expression* expr) {
+  const std::string error = expr->pattern.emplace(expr->value).error();
+  return error.empty() ? error : "Failed to compile regular expression " + json::Quoted(expr->value) + ": " + error;
 }
 
-Status CompileDeferredPatterns(Expression* one, Output& out) {
-  for (Expression& part : one->parts) RETURN_IF_ERROR(CompileDeferredPatterns(&part, out));
-  if (one->is != Is::kMatch || one->pattern || !out.Spend(Pattern::CostOfCompiling(one->value))) return {};
-  const std::string fault = CompilePattern(one);
-  return fault.empty() ? Status() : Error(kFilterFault + fault);
+Status CompileDeferredPatterns(Expression* expr, Output& out) {
+  for (Expression& part : expr->parts) RETURN_IF_ERROR(CompileDeferredPatterns(&part, out));
+  if (expr->op != Operator::kMatch || expr->pattern || !out.ChargeWork(Pattern::CostOfCompiling(expr->value))) return {};
+  const std::string error = CompilePattern(expr);
+  return error.empty() ? Status() : Error(kFilterErrorPrefix + error);
 }
 
 class FilterParser {
  public:
-  FilterParser(Cursor& in, Value specimen) : in_(in), specimen_(specimen) {}
+  FilterParser(Lexer& in, Value schema_sample) : in_(in), schema_sample_(schema_sample) {}
 
-  Expression Alternatives(int depth) {
-    Expression any{Is::kAny};
+  Expression ParseOr(int depth) {
+    Expression any{Operator::kAny};
     do {
       Expression& all = any.parts.emplace_back();
       do {
-        all.parts.push_back(Operand(depth));
+        all.parts.push_back(ParseOperand(depth));
       } while (in_.ConsumeWord("and"));
     } while (in_.ConsumeWord("or"));
     return any;
@@ -84,23 +84,23 @@ class FilterParser {
   std::size_t pattern_bytes() const { return pattern_bytes_; }
 
  private:
-  Expression Operand(int depth) {
+  Expression ParseOperand(int depth) {
     if (depth > kFilterDepthMax || ++operands_ > kComparisonsMax) in_.Fail("the expression is too large");
-    if (in_.ConsumeWord("not")) return {Is::kAll, true, {Operand(depth + 1)}};
-    if (!in_.Consume("(")) return Comparison();
-    Expression inner = Alternatives(depth + 1);
+    if (in_.ConsumeWord("not")) return {Operator::kAll, true, {ParseOperand(depth + 1)}};
+    if (!in_.Consume("(")) return ParseComparison();
+    Expression inner = ParseOr(depth + 1);
     in_.Expect(")");
     return inner;
   }
 
   // A value that stands bare looks like a selector.
-  Texts Term() {
-    Texts parts{in_.Text("-")};
+  Strings ParseTerm() {
+    Strings parts{in_.ReadString("-")};
     for (;;) {
       if (in_.Consume(".")) {
-        parts.push_back(in_.Word("-"));
+        parts.push_back(in_.ReadWord("-"));
       } else if (in_.Consume("[")) {
-        parts.push_back(in_.Text());
+        parts.push_back(in_.ReadString());
         in_.Expect("]");
       } else {
         return parts;
@@ -108,113 +108,113 @@ class FilterParser {
     }
   }
 
-  Expression Comparison() {
-    Expression one{.is = Is::kIn, .selector = Term()};
-    const bool is = in_.ConsumeWord("is");
-    const bool differs = !is && in_.Consume("!=");
-    one.negated = differs || in_.ConsumeWord("not");
-    if (is) {
-      one.is = Is::kEmpty;
+  Expression ParseComparison() {
+    Expression expr{.op = Operator::kIn, .selector = ParseTerm()};
+    const bool has_is = in_.ConsumeWord("is");
+    const bool not_equal = !has_is && in_.Consume("!=");
+    expr.negated = not_equal || in_.ConsumeWord("not");
+    if (has_is) {
+      expr.op = Operator::kEmpty;
       in_.Expect("empty");
-    } else if (!differs && in_.ConsumeWord("in")) {
-      one.value = Dotted(std::exchange(one.selector, Term()));
+    } else if (!not_equal && in_.ConsumeWord("in")) {
+      expr.value = JoinWithDots(std::exchange(expr.selector, ParseTerm()));
     } else {
-      if (differs || (!one.negated && in_.Consume("=="))) {
-        one.is = Is::kEqual;
+      if (not_equal || (!expr.negated && in_.Consume("=="))) {
+        expr.op = Operator::kEqual;
       } else if (in_.ConsumeWord("matches")) {
-        one.is = Is::kMatch;
+        expr.op = Operator::kMatch;
       } else if (!in_.ConsumeWord("contains")) {
-        in_.Miss("==, !=, in, contains, matches or is");
+        in_.FailExpected("==, !=, in, contains, matches or is");
       }
-      one.value = Dotted(Term());
+      expr.value = JoinWithDots(ParseTerm());
     }
-    Validate(&one);
-    return one;
+    Validate(&expr);
+    return expr;
   }
 
-  void Validate(Expression* one) {
-    Value at = specimen_;
-    bool of_field = false;
-    for (std::size_t depth = 0; depth < one->selector.size(); ++depth) {
-      if (at.kind() == json::Kind::kArray) at = at.Items().front();
-      std::optional<Value> inner = at.Member(one->selector[depth]);
-      of_field = inner.has_value();
-      if (!inner) inner = at.Member("*");
+  void Validate(Expression* expr) {
+    Value current = schema_sample_;
+    bool is_field = false;
+    for (std::size_t depth = 0; depth < expr->selector.size(); ++depth) {
+      if (current.kind() == json::Kind::kArray) current = current.Items().front();
+      std::optional<Value> inner = current.Member(expr->selector[depth]);
+      is_field = inner.has_value();
+      if (!inner) inner = current.Member("*");
       if (!inner)
-        return in_.Fail("Selector " + json::Quoted(Dotted(std::span(one->selector).first(depth + 1))) +
+        return in_.Fail("Selector " + json::Quoted(JoinWithDots(std::span(expr->selector).first(depth + 1))) +
                         " is not valid");
-      at = *inner;
+      current = *inner;
     }
-    const std::string of = " for selector " + json::Quoted(Dotted(one->selector));
-    const bool text = at.kind() == json::Kind::kString, many = at.kind() >= json::Kind::kArray;
-    if (!text && (one->is == Is::kMatch || many == (one->is == Is::kEqual))) {
+    const std::string error_suffix = " for selector " + json::Quoted(JoinWithDots(expr->selector));
+    const bool is_string = current.kind() == json::Kind::kString, is_collection = current.kind() >= json::Kind::kArray;
+    if (!is_string && (expr->op == Operator::kMatch || is_collection == (expr->op == Operator::kEqual))) {
       constexpr const char* kNames[] = {"Equal", "In", "Is Empty", "Matches"};
-      return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(one->is)]) + of);
+      return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(expr->op)]) + error_suffix);
     }
-    if (!text && !many && !Coerce(at.kind(), &one->value))
-      return in_.Fail("Failed to coerce value " + json::Quoted(one->value) + of);
-    one->result_if_absent = one->is == Is::kEmpty || (one->is == Is::kEqual && of_field && Compares(*one, at));
-    if (one->is != Is::kMatch) return;
-    pattern_bytes_ += one->value.size() + 1;
+    if (!is_string && !is_collection && !Coerce(current.kind(), &expr->value))
+      return in_.Fail("Failed to coerce value " + json::Quoted(expr->value) + error_suffix);
+    expr->result_if_absent = expr->op == Operator::kEmpty || (expr->op == Operator::kEqual && is_field && Compare(*expr, current));
+    if (expr->op != Operator::kMatch) return;
+    pattern_bytes_ += expr->value.size() + 1;
     if (pattern_bytes_ > kEagerPatternBytesMax) return;
-    if (std::string fault = CompilePattern(one); !fault.empty()) in_.Fail(std::move(fault));
+    if (std::string error = CompilePattern(expr); !error.empty()) in_.Fail(std::move(error));
   }
 
   static bool Coerce(json::Kind kind, std::string* value) {
     if (kind == json::Kind::kNumber) return ParseUnsigned(value->substr(value->starts_with('-') ? 1 : 0)).ok();
-    const Result<bool> on = ParseSwitch(*value);
-    if (on.ok()) *value = *on ? "true" : "false";
-    return on.ok();
+    const Result<bool> parsed = ParseBoolValue(*value);
+    if (parsed.ok()) *value = *parsed ? "true" : "false";
+    return parsed.ok();
   }
 
-  Cursor& in_;
-  Value specimen_;
+  Lexer& in_;
+  Value schema_sample_;
   int operands_ = 0;
   std::size_t pattern_bytes_ = 0;
 };
 
 // Of a list on the way, any item will do.
-bool EvaluateAtPath(const Expression& one, Value at, std::size_t depth, Output& out) {
-  if (depth == one.selector.size()) {
-    if (one.is == Is::kMatch && !out.Spend(one.pattern->CostOf(at.raw()))) return false;
-    return Compares(one, at) != one.negated;
+bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Output& out) {
+  if (depth == expr.selector.size()) {
+    if (expr.op == Operator::kMatch && !out.ChargeWork(expr.pattern->CostOf(current.raw()))) return false;
+    return Compare(expr, current) != expr.negated;
   }
-  if (at.kind() == json::Kind::kArray)
-    return std::ranges::any_of(at.Items(), [&](Value item) { return EvaluateAtPath(one, item, depth, out); });
-  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return EvaluateAtPath(one, *inner, depth + 1, out);
-  return one.result_if_absent != one.negated;
+  if (current.kind() == json::Kind::kArray)
+    return std::ranges::any_of(current.Items(), [&](Value item) { return EvaluateAtPath(expr, item, depth, out); });
+  if (const std::optional<Value> inner = current.Member(expr.selector[depth])) return EvaluateAtPath(expr, *inner, depth + 1, out);
+  return expr.result_if_absent != expr.negated;
 }
 
-bool EvaluateForAnyCheck(const Expression& one, const Instance& instance, Output& out) {
+bool EvaluateForAnyCheck(const Expression& expr, const Instance& instance, Output& out) {
   return instance.AnyCheck([&](const Check* check) {
     Output writer;
     WriteJson(writer, *check, instance.service);
     const std::string json = writer.Take();
-    return !out.Spend(json.size()) || EvaluateAtPath(one, Input(json).root(), 1, out);
+    return !out.ChargeWork(json.size()) || EvaluateAtPath(expr, Input(json).root(), 1, out);
   });
 }
 
-bool EvaluateExpression(const Expression& one, Value item, const Instance* with_checks, Output& out) {
-  if (one.is < Is::kAll) {
-    if (!out.Spend(item.raw().size())) return false;
-    const bool of_check = with_checks != nullptr && one.selector.size() > 1 && one.selector[0] == "Checks";
-    return of_check ? EvaluateForAnyCheck(one, *with_checks, out) : EvaluateAtPath(one, item, 0, out);
+bool EvaluateExpression(const Expression& expr, Value item, const Instance* with_checks, Output& out) {
+  if (expr.op < Operator::kAll) {
+    if (!out.ChargeWork(item.raw().size())) return false;
+    const bool selects_check = with_checks != nullptr && expr.selector.size() > 1 && expr.selector[0] == "Checks";
+    return selects_check ? EvaluateForAnyCheck(expr, *with_checks, out) : EvaluateAtPath(expr, item, 0, out);
   }
   const auto evaluate = [&](const Expression& part) { return EvaluateExpression(part, item, with_checks, out); };
-  return (one.is == Is::kAll ? std::ranges::all_of(one.parts, evaluate) : std::ranges::any_of(one.parts, evaluate)) !=
-         one.negated;
+  return (expr.op == Operator::kAll ? std::ranges::all_of(expr.parts, evaluate) : std::ranges::any_of(expr.parts, evaluate)) !=
+         expr.negated;
 }
 
 }  // namespace
 
-Result<Filter> Filter::Parse(std::string_view text, std::string_view specimen) {
-  Cursor in(text);
-  Input shape(specimen);
-  FilterParser parser(in, shape.root());
+Result<Filter> Filter::Parse(std::string_view text, std::string_view schema_sample) {
+  Lexer in(text);
+  Input sample_json(schema_sample);
+  FilterParser parser(in, sample_json.root());
   Filter filter;
-  filter.root_ = std::make_shared<Expression>(parser.Alternatives(0));
-  if (!in.AtEnd()) in.Miss("and, or, or the end");
-  if (!in.fault().empty()) return Error(kFilterFault + in.fault());
+  filter.root_ = std::make_shared<Expression>(parser.ParseOr(0));
+  if (!in.AtEnd()) in.FailExpected("and, or, or the end");
+  if (!in.error().empty()) return Error(kFilterErrorPrefix + in.error());
   if (parser.pattern_bytes() != 0)
     filter.patterns_ = parser.pattern_bytes() > kEagerPatternBytesMax ? Patterns::kDeferred : Patterns::kCompiled;
   return filter;
@@ -224,7 +224,7 @@ Status Filter::Prepare(Output& out) const {
   return patterns_ == Patterns::kDeferred ? CompileDeferredPatterns(root_.get(), out) : Status();
 }
 
-bool Filter::Passes(const Instance& instance, Output& out) const {
+bool Filter::Matches(const Instance& instance, Output& out) const {
   if (root_ == nullptr) return true;
   if (out.full()) return false;
   // One check is enough for comparisons with the list as a whole, such as "Checks is empty".
@@ -233,7 +233,7 @@ bool Filter::Passes(const Instance& instance, Output& out) const {
     sample.checks.push_back(check);
     return true;
   });
-  return Evaluate(ToJson(sample, [](Output& writer, const Instance& one) { WriteJson(writer, one); }), &instance, out);
+  return Evaluate(ToJson(sample, [](Output& writer, const Instance& item) { WriteJson(writer, item); }), &instance, out);
 }
 
 bool Filter::Evaluate(std::string_view json, const Instance* with_checks, Output& out) const {

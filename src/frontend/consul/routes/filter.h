@@ -20,9 +20,9 @@ struct Expression;
 class Filter {
  public:
   // `show(out, item)` writes an item; `specimen` is show.h's. The empty text lets all pass.
-  template <class Item, class Shower>
-  static Result<Filter> Of(std::string_view text, const Item& specimen, Shower write_item) {
-    return text.empty() ? Filter() : Parse(text, ToJson(specimen, write_item));
+  template <class Item, class ItemWriter>
+  static Result<Filter> Create(std::string_view text, const Item& schema_sample, ItemWriter write_item) {
+    return text.empty() ? Filter() : Parse(text, ToJson(schema_sample, write_item));
   }
   RenderQueue queue() const { return patterns_ == Patterns::kNone ? RenderQueue::kPlain : RenderQueue::kPatterns; }
 
@@ -31,22 +31,22 @@ class Filter {
 
   // Compiles the regular expressions that were too long to compile while parsing. Call it before Passes.
   Status Prepare(Output& out) const;
-  template <class Item, class Shower>
-  bool Passes(const Item& item, Shower write_item, Output& out) const {
+  template <class Item, class ItemWriter>
+  bool Matches(const Item& item, ItemWriter write_item, Output& out) const {
     return root_ == nullptr || (!out.full() && Evaluate(ToJson(item, write_item), nullptr, out));
   }
   // For an instance that is shown with its checks. It looks at one check at a time, because together they can be far
   // larger than the state: each repeats the tags of the service.
-  bool Passes(const Instance& instance, Output& out) const;
+  bool Matches(const Instance& instance, Output& out) const;
 
  private:
-  template <class Item, class Shower>
-  static std::string ToJson(const Item& item, Shower write_item) {
+  template <class Item, class ItemWriter>
+  static std::string ToJson(const Item& item, ItemWriter write_item) {
     Output out;
     write_item(out, item);
     return out.Take();
   }
-  static Result<Filter> Parse(std::string_view text, std::string_view specimen);
+  static Result<Filter> Parse(std::string_view text, std::string_view schema_sample);
   bool Evaluate(std::string_view json, const Instance* with_checks, Output& out) const;
 
   enum class Patterns : std::uint8_t { kNone, kCompiled, kDeferred };

@@ -11,15 +11,15 @@ namespace {
 constexpr double kUnknownDistance = std::numeric_limits<double>::infinity();
 
 std::optional<Coordinate> CoordinateOf(const Store& store, std::string_view node) {
-  const Note* note = store.Find<Note>(kCoordinateNote + Lower(node));
+  const Note* note = store.Find<Note>(kCoordinateNotePrefix + Lower(node));
   return note == nullptr ? std::nullopt : std::optional(Coordinate(Input(note->text).root()));
 }
 
 double Distance(const std::optional<Coordinate>& from, const std::optional<Coordinate>& to) {
-  if (!from || !to || from->place.size() != to->place.size()) return kUnknownDistance;
+  if (!from || !to || from->vec.size() != to->vec.size()) return kUnknownDistance;
   double distance = 0;
-  for (std::size_t at = 0; at < to->place.size(); ++at)
-    distance += (from->place[at] - to->place[at]) * (from->place[at] - to->place[at]);
+  for (std::size_t i = 0; i < to->vec.size(); ++i)
+    distance += (from->vec[i] - to->vec[i]) * (from->vec[i] - to->vec[i]);
   distance = std::sqrt(distance) + from->height + to->height + from->adjustment + to->adjustment;
   return std::isfinite(distance) ? distance : kUnknownDistance;
 }
@@ -27,20 +27,20 @@ double Distance(const std::optional<Coordinate>& from, const std::optional<Coord
 }  // namespace
 
 Coordinate::Coordinate(Value json)
-    : error(json["Error"].Real()), adjustment(json["Adjustment"].Real()), height(json["Height"].Real()) {
-  for (const Value& part : json["Vec"].Items()) place.push_back(part.Real());
+    : error(json["Error"].Double()), adjustment(json["Adjustment"].Double()), height(json["Height"].Double()) {
+  for (const Value& part : json["Vec"].Items()) vec.push_back(part.Double());
 }
 
-void SortByNearness(const Store& store, std::string_view to, std::vector<Instance>* instances) {
-  if (to.empty()) return;
-  const std::optional<Coordinate> origin = CoordinateOf(store, to);
+void SortByDistance(const Store& store, std::string_view origin_node, std::vector<Instance>* instances) {
+  if (origin_node.empty()) return;
+  const std::optional<Coordinate> origin = CoordinateOf(store, origin_node);
   std::multimap<double, Instance> sorted;
-  for (Instance& one : *instances) {
-    const std::string node = KeyOf(*one.node);
-    sorted.emplace(node == Lower(to) ? -kUnknownDistance : Distance(origin, CoordinateOf(store, node)), std::move(one));
+  for (Instance& instance : *instances) {
+    const std::string node = KeyOf(*instance.node);
+    sorted.emplace(node == Lower(origin_node) ? -kUnknownDistance : Distance(origin, CoordinateOf(store, node)), std::move(instance));
   }
   instances->clear();
-  for (auto& [distance, one] : sorted) instances->push_back(std::move(one));
+  for (auto& [distance, instance] : sorted) instances->push_back(std::move(instance));
 }
 
 }  // namespace quorate::frontend::consul

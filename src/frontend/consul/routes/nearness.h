@@ -15,12 +15,12 @@ struct Coordinate {
   static constexpr std::size_t kDimensions = 8;
   explicit Coordinate(Value json);
 
-  std::vector<double> place;
+  std::vector<double> vec;
   double error = 0, adjustment = 0, height = 0;
 };
-inline constexpr std::string_view kNowhere = R"({"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001})";
+inline constexpr std::string_view kDefaultCoordinateJson = R"({"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001})";
 
 // Those equally far stay in their order; all do if `to` is empty.
-void SortByNearness(const Store& store, std::string_view to, std::vector<Instance>* instances);
+void SortByDistance(const Store& store, std::string_view origin_node, std::vector<Instance>* instances);
 
 }  // namespace quorate::frontend::consul

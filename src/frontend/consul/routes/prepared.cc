@@ -15,20 +15,20 @@ namespace {
 constexpr std::size_t kPlaceholdersMax = 1'024, kInsertedBytesMax = kPlaceholdersMax * kNameBytesMax;
 constexpr std::size_t kRegexpBytesMax = 512, kRegexpInstructionsMax = 4'000, kRegexpGroupsMax = 32;
 
-struct Blanks {
+struct TemplateVariables {
   std::string_view name, prefix;
-  Texts groups;
+  Strings groups;
   std::size_t placeholders = 0, inserted_bytes = 0;  // so far
 
-  std::optional<std::string_view> Find(std::string_view blank) const {
-    if (blank == "name.full") return name;
-    if (blank == "name.prefix") return prefix;
-    if (blank == "name.suffix") return name.substr(prefix.size());
-    if (blank == "agent.segment") return "";
+  std::optional<std::string_view> Find(std::string_view placeholder) const {
+    if (placeholder == "name.full") return name;
+    if (placeholder == "name.prefix") return prefix;
+    if (placeholder == "name.suffix") return name.substr(prefix.size());
+    if (placeholder == "agent.segment") return "";
     constexpr std::string_view kMatch = "match(";
-    if (!blank.starts_with(kMatch) || !blank.ends_with(')')) return std::nullopt;
+    if (!placeholder.starts_with(kMatch) || !placeholder.ends_with(')')) return std::nullopt;
     const Result<std::uint64_t> group =
-        ParseUnsigned(Trim(blank.substr(kMatch.size(), blank.size() - kMatch.size() - 1)));
+        ParseUnsigned(Trim(placeholder.substr(kMatch.size(), placeholder.size() - kMatch.size() - 1)));
     if (!group.ok()) return std::nullopt;
     return *group < groups.size() ? std::string_view(groups[*group]) : "";
   }
@@ -51,13 +51,13 @@ struct Blanks {
   }
 };
 
-Status MatchRegexp(const std::string& regexp, Blanks* blanks) {
+Status MatchRegexp(const std::string& regexp, TemplateVariables* variables) {
   if (regexp.size() > kRegexpBytesMax) return Error("Bad Regexp: quorate takes at most 512 bytes");
   const Pattern pattern(regexp);
-  if (!pattern.fault().empty()) return Error("Bad Regexp: " + pattern.fault());
+  if (!pattern.error().empty()) return Error("Bad Regexp: " + pattern.error());
   if (pattern.instructions() > kRegexpInstructionsMax || pattern.group_count() > kRegexpGroupsMax)
     return Error("Bad Regexp: it is too complex for quorate: use fewer groups and smaller repeat counts");
-  blanks->groups = pattern.Groups(blanks->name);
+  variables->groups = pattern.Groups(variables->name);
   return {};
 }
 
@@ -65,17 +65,17 @@ Status MatchRegexp(const std::string& regexp, Blanks* blanks) {
 Result<std::size_t> FillPlaceholders(PreparedQuery* query, std::string_view name) {
   if (query->template_type.empty()) return std::size_t{0};
   if (query->template_type != "name_prefix_match") return Error("Bad Template.Type '" + query->template_type + "'");
-  Blanks blanks{name, query->name, {}};
-  if (!query->regexp.empty()) RETURN_IF_ERROR(MatchRegexp(query->regexp, &blanks));
-  for (std::string* text : {&query->service, &query->near}) RETURN_IF_ERROR(blanks.Fill(text));
-  for (Texts* texts : {&query->tags, &query->ignored_checks, &query->datacenters}) {
-    for (std::string& text : *texts) RETURN_IF_ERROR(blanks.Fill(&text));
+  TemplateVariables variables{name, query->name, {}};
+  if (!query->regexp.empty()) RETURN_IF_ERROR(MatchRegexp(query->regexp, &variables));
+  for (std::string* text : {&query->service, &query->near}) RETURN_IF_ERROR(variables.Fill(text));
+  for (Strings* strings : {&query->tags, &query->ignored_checks, &query->datacenters}) {
+    for (std::string& text : *strings) RETURN_IF_ERROR(variables.Fill(&text));
   }
   for (Pairs* pairs : {&query->node_meta, &query->service_meta}) {
-    for (Pair& pair : *pairs) RETURN_IF_ERROR(blanks.Fill(&pair.value));
+    for (Pair& pair : *pairs) RETURN_IF_ERROR(variables.Fill(&pair.value));
   }
   if (query->remove_empty_tags) std::erase(query->tags, "");
-  return blanks.placeholders;
+  return variables.placeholders;
 }
 
 }  // namespace
@@ -85,7 +85,7 @@ Result<PreparedQuery> FillTemplate(PreparedQuery query, std::string_view name) {
   return query;
 }
 
-Status CheckTemplate(const PreparedQuery& query) {
+Status ValidateTemplate(const PreparedQuery& query) {
   PreparedQuery filled = query;
   const Result<std::size_t> placeholders = FillPlaceholders(&filled, query.name);
   if (!placeholders.ok() || *placeholders <= kPlaceholdersMax) return placeholders.status();
@@ -100,7 +100,7 @@ Result<const PreparedQuery*> FindQuery(const Store& store, std::string_view name
   }
   for (std::size_t cut = 0; cut <= lower.size() && lower.size() <= kNameBytesMax; ++cut) {
     const std::string_view prefix(lower.data(), lower.size() - cut);
-    for (const PreparedQuery& query : store.Linked<PreparedQuery>(By::kName, prefix)) {
+    for (const PreparedQuery& query : store.Lookup<PreparedQuery>(By::kName, prefix)) {
       if (cut == 0 || !query.template_type.empty()) return &query;
     }
   }
@@ -122,12 +122,12 @@ std::vector<Instance> RunQuery(const Store& store, const PreparedQuery& query) {
   TagMatcher tags;
   for (const std::string_view tag : query.tags) tag.starts_with('!') ? tags.Forbid(tag.substr(1)) : tags.Require(tag);
   const Node* node = nullptr;
-  bool node_fits = false;
+  bool node_matches = false;
   std::vector<Instance> instances = InstancesOf(store, query.service);
-  std::erase_if(instances, [&](const Instance& one) {
-    if (std::exchange(node, one.node) != one.node) node_fits = HasAll(node->meta, query.node_meta);
-    return !node_fits || failing.Matches(one) || !tags.Matches(*one.service) ||
-           !HasAll(one.service->meta, query.service_meta);
+  std::erase_if(instances, [&](const Instance& instance) {
+    if (std::exchange(node, instance.node) != instance.node) node_matches = ContainsAll(node->meta, query.node_meta);
+    return !node_matches || failing.Matches(instance) || !tags.Matches(*instance.service) ||
+           !ContainsAll(instance.service->meta, query.service_meta);
   });
   return instances;
 }

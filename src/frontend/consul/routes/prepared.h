@@ -19,7 +19,7 @@ Result<PreparedQuery> ResolveQuery(const Store& store, std::string_view name);
 // Fails if the regular expression is too complex, or if the placeholders would insert more than 1 MiB.
 Result<PreparedQuery> FillTemplate(PreparedQuery query, std::string_view name);
 // Checks a query before it is stored. If it passes, FillTemplate succeeds for every name.
-Status CheckTemplate(const PreparedQuery& query);
+Status ValidateTemplate(const PreparedQuery& query);
 // The healthy instances that it asks for, by node and id. Rights (its own token's, if it has one) and order are the
 // caller's.
 std::vector<Instance> RunQuery(const Store& store, const PreparedQuery& query);

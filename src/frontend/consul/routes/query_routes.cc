@@ -13,33 +13,33 @@ bool IsNamed(const PreparedQuery& query) {
   return !query.name.empty() || !query.template_type.empty();
 }
 
-bool MayList(const Rights& rights, const PreparedQuery& query) {
-  return rights.Writes(Resource::kAcl) || (IsNamed(query) && rights.Reads(Resource::kQuery, query.name));
+bool CanList(const Rights& rights, const PreparedQuery& query) {
+  return rights.CanWrite(Resource::kAcl) || (IsNamed(query) && rights.CanRead(Resource::kQuery, query.name));
 }
 
-Status MayDefine(const Call& call, const PreparedQuery& query) {
-  return IsNamed(query) ? call.Need(Level::kWrite, Resource::kQuery, query.name) : Status();
+Status AuthorizeWrite(const Call& call, const PreparedQuery& query) {
+  return IsNamed(query) ? call.Authorize(AccessLevel::kWrite, Resource::kQuery, query.name) : Status();
 }
 
 Output& WriteQuery(Output& out, const Rights& rights, const PreparedQuery& query) {
   out.Object().Text("ID", query.id).Text("Name", query.name).Text("Session", query.session);
-  out.Text("Token", query.token.empty() || rights.Writes(Resource::kAcl) ? query.token : kHiddenSecret);
+  out.Text("Token", query.token.empty() || rights.CanWrite(Resource::kAcl) ? query.token : kHiddenSecret);
   out.Object("Template")
       .Text("Type", query.template_type)
       .Text("Regexp", query.regexp)
-      .Flag("RemoveEmptyTags", query.remove_empty_tags)
+      .Bool("RemoveEmptyTags", query.remove_empty_tags)
       .End();
   out.Object("Service").Text("Service", query.service);
   out.Object("Failover").Signed("NearestN", query.nearest_n).List("Datacenters", query.datacenters, "null").End();
-  out.Flag("OnlyPassing", query.only_passing)
+  out.Bool("OnlyPassing", query.only_passing)
       .List("IgnoreCheckIDs", query.ignored_checks, "null")
       .Text("Near", query.near);
   out.List("Tags", query.tags, "null").Map("NodeMeta", query.node_meta).Map("ServiceMeta", query.service_meta);
-  return out.Flag("Connect", false).End().Object("DNS").Text("TTL", query.dns_ttl).End().Indexes(query).End();
+  return out.Bool("Connect", false).End().Object("DNS").Text("TTL", query.dns_ttl).End().Indexes(query).End();
 }
 
-Status CheckQuery(const PreparedQuery& query) {
-  const auto invalid = [](const std::string& why) { return Error("Invalid prepared query: " + why); };
+Status ValidateQuery(const PreparedQuery& query) {
+  const auto invalid = [](const std::string& reason) { return Error("Invalid prepared query: " + reason); };
   if (!IsNamed(query) && query.session.empty()) return invalid("Must be bound to a session");
   if (query.token == kHiddenSecret)
     return invalid("Bad Token '<hidden>', it looks like a query definition with a redacted token was submitted");
@@ -48,41 +48,41 @@ Status CheckQuery(const PreparedQuery& query) {
   const Result<std::int64_t> ttl = ParseGoDuration(query.dns_ttl.empty() ? "0" : query.dns_ttl);
   if (!ttl.ok()) return invalid("Bad DNS TTL '" + query.dns_ttl + "': " + ttl.status().message());
   if (*ttl < 0) return invalid("DNS TTL '" + std::to_string(*ttl) + "', must be >=0");
-  const Status filled = CheckTemplate(query);
+  const Status filled = ValidateTemplate(query);
   return filled.ok() ? filled : Error("failed compiling template: " + filled.message());
 }
 
-Status MayReplace(const Call& call) {
+Status AuthorizeReplace(const Call& call) {
   const PreparedQuery* old = call.store().Find<PreparedQuery>(Lower(call.request.name));
   return old == nullptr ? Error("Cannot modify non-existent prepared query: '" + call.request.name + "'")
-                        : MayDefine(call, *old);
+                        : AuthorizeWrite(call, *old);
 }
 
 Status PutQuery(Call& call) {
-  const bool creates = call.request.name.empty();
+  const bool is_create = call.request.name.empty();
   Input in(call.request.body);
   PreparedQuery query = ParseQuery(in.root());
-  if (in["Service"]["Connect"].Flag()) return NotHere("there is no service mesh: leave Connect out");
+  if (in["Service"]["Connect"].Bool()) return Unsupported("there is no service mesh: leave Connect out");
   RETURN_IF_ERROR(in.status());
-  if (creates && !query.id.empty()) return Error("ID must be empty when creating a new prepared query");
-  RETURN_IF_ERROR(MayDefine(call, query));
-  if (!creates) RETURN_IF_ERROR(MayReplace(call));
-  RETURN_IF_ERROR(CheckQuery(query));
-  query.id = creates ? NewUuid(call.api.group().random) : call.request.name;
-  return call.Write({Op(Verb::kSet, query)}, creates ? Call::RespondWithId(query.id) : Call::RespondEmpty);
+  if (is_create && !query.id.empty()) return Error("ID must be empty when creating a new prepared query");
+  RETURN_IF_ERROR(AuthorizeWrite(call, query));
+  if (!is_create) RETURN_IF_ERROR(AuthorizeReplace(call));
+  RETURN_IF_ERROR(ValidateQuery(query));
+  query.id = is_create ? NewUuid(call.api.group().random) : call.request.name;
+  return call.Write({Op(Verb::kSet, query)}, is_create ? Call::RespondWithId(query.id) : Call::RespondEmpty);
 }
 
 Status DeleteQuery(Call& call) {
-  RETURN_IF_ERROR(MayReplace(call));
+  RETURN_IF_ERROR(AuthorizeReplace(call));
   return call.Write({Op(Verb::kDelete, PreparedQuery{call.request.name})}, Call::RespondEmpty);
 }
 
 Status ListQueries(Call& call) {
-  if (call.Blocks(About::kQueries)) return {};
-  if (!call.rights().Writes(Resource::kAcl) && !call.rights().ReadsAny(Resource::kQuery)) return call.Json("[]");
+  if (call.BlockIfUnchanged(TopicKind::kQueries)) return {};
+  if (!call.rights().CanWrite(Resource::kAcl) && !call.rights().CanReadAny(Resource::kQuery)) return call.SendJson("[]");
   std::vector<const PreparedQuery*> queries;
   for (const PreparedQuery& query : call.store().All<PreparedQuery>()) {
-    if (MayList(call.rights(), query)) queries.push_back(&query);
+    if (CanList(call.rights(), query)) queries.push_back(&query);
   }
   return call.RenderArray(std::move(queries), [rights = call.shared_rights()](Output& out, const PreparedQuery* query) {
     WriteQuery(out, *rights, *query);
@@ -105,49 +105,49 @@ Status ExecuteQuery(Call& call, const PreparedQuery& query) {
   const Result<std::uint64_t> limit = ParseUnsigned(text.empty() ? "0" : text);
   if (!limit.ok()) return Error("Bad limit: strconv.Atoi: parsing " + Quote(text) + ": invalid syntax");
   const auto rights =
-      call.api.authority().RightsOf(call.store(), query.token.empty() ? call.request.token : query.token);
+      call.api.acl_resolver().RightsOf(call.store(), query.token.empty() ? call.request.token : query.token);
   if (!rights.ok()) return rights.status();
   std::vector<Instance> found;
-  if ((*rights)->SeesAnyInstance()) found = RunQuery(call.store(), query);
-  std::erase_if(found, [&rights](const Instance& one) { return !(*rights)->Sees(one); });
-  for (std::size_t at = 1; at < found.size(); ++at) std::swap(found[at], found[call.api.group().random.Below(at + 1)]);
-  if (!found.empty()) SortByNearness(call.store(), NearNode(call, query), &found);
+  if ((*rights)->CanSeeAnyInstance()) found = RunQuery(call.store(), query);
+  std::erase_if(found, [&rights](const Instance& instance) { return !(*rights)->CanSee(instance); });
+  for (std::size_t i = 1; i < found.size(); ++i) std::swap(found[i], found[call.api.group().random.Below(i + 1)]);
+  if (!found.empty()) SortByDistance(call.store(), NearNode(call, query), &found);
   if (*limit != 0 && found.size() > *limit) found.resize(*limit);
-  call.IndexHeaders(1);
+  call.AddIndexHeaders(1);
   return call.RenderJson([found = std::move(found), service = query.service, ttl = query.dns_ttl,
                           datacenter = call.options().datacenter, known_leader = call.api.leaderless_ns() == 0,
                           consistency = call.request.consistency()](Output& out) {
     out.Object().Text("Service", service).Array("Nodes");
-    for (auto one = found.begin(); one != found.end() && !out.full(); ++one) WriteJson(out, *one, NoTags::kNull);
+    for (auto instance = found.begin(); instance != found.end() && !out.full(); ++instance) WriteJson(out, *instance, EmptyTags::kNull);
     out.End().Object("DNS").Text("TTL", ttl).End().Text("Datacenter", datacenter).Number("Failovers", 0);
     WriteQueryMeta(out, known_leader, consistency);
     return Status();
   });
 }
 
-Status UseQuery(Call& call, std::string_view name, bool executes) {
+Status ExecuteOrExplain(Call& call, std::string_view name, bool execute) {
   const Result<const PreparedQuery*> stored = FindQuery(call.store(), name);
   if (!stored.ok()) return stored.status();
-  if (!executes && !MayList(call.rights(), **stored)) return Denied();
+  if (!execute && !CanList(call.rights(), **stored)) return Denied();
   const Result<PreparedQuery> query = FillTemplate(**stored, name);
   if (!query.ok()) return query.status();
-  if (executes) return ExecuteQuery(call, *query);
+  if (execute) return ExecuteQuery(call, *query);
   Output out;
   WriteQuery(out.Object().Key("Query"), call.rights(), *query);
-  call.IndexHeaders(1);
+  call.AddIndexHeaders(1);
   WriteQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
-  return call.Json(out);
+  return call.SendJson(out);
 }
 
 Status GetQuery(Call& call) {
   const std::string_view name = call.request.name;
   if (name.ends_with("/execute") || name.ends_with("/explain"))
-    return UseQuery(call, name.substr(0, name.rfind('/')), name.ends_with("/execute"));
-  RETURN_IF_ERROR(CheckId("prepared query", name));
+    return ExecuteOrExplain(call, name.substr(0, name.rfind('/')), name.ends_with("/execute"));
+  RETURN_IF_ERROR(CheckIdLength("prepared query", name));
   const PreparedQuery* query = call.store().Find<PreparedQuery>(Lower(name));
   if (query == nullptr) return Status::NotFound("Query not found");
-  if (IsNamed(*query) && !MayList(call.rights(), *query)) return Denied();
-  return call.Blocks(About::kQueries) ? Status() : call.Json(WriteQuery(Output().Array(), call.rights(), *query));
+  if (IsNamed(*query) && !CanList(call.rights(), *query)) return Denied();
+  return call.BlockIfUnchanged(TopicKind::kQueries) ? Status() : call.SendJson(WriteQuery(Output().Array(), call.rights(), *query));
 }
 
 }  // namespace

@@ -12,61 +12,61 @@ constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);  // a resto
 // A record of any kind.
 struct Exportable {
   const void* record;
-  Packed (*pack)(const void* record);
+  PackedRecord (*pack)(const void* record);
 };
 
 template <class Record>
-void Collect(const Store& store, std::vector<Exportable>* all) {
+void Collect(const Store& store, std::vector<Exportable>* records) {
   for (const Record& record : store.All<Record>())
-    all->push_back({&record, [](const void* one) { return Pack(*static_cast<const Record*>(one)); }});
+    records->push_back({&record, [](const void* item) { return Pack(*static_cast<const Record*>(item)); }});
 }
 
 // Answers with what `encode` makes of the state. The export stops a little beyond `most` bytes. `encode` is subject to
 // the rules of a Renderer.
-Status SendExport(Call& call, std::uint64_t most, const char* type, std::function<Status(std::string*)> encode) {
+Status SendExport(Call& call, std::uint64_t max_bytes, const char* type, std::function<Status(std::string*)> encode) {
   constexpr std::uint64_t kWorkPerByte = 16;  // with compression
   std::vector<Exportable> records;
 #define QUORATE_COLLECT(Record) Collect<Record>(call.store(), &records);
   QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_COLLECT)
 #undef QUORATE_COLLECT
   const auto body = std::make_shared<std::string>();
-  auto render = [records = std::move(records), most, encode = std::move(encode), body](Output& out) {
-    Operations all;
+  auto render = [records = std::move(records), max_bytes, encode = std::move(encode), body](Output& out) {
+    Operations operations;
     std::uint64_t bytes = 0;
-    for (auto one = records.begin(); one != records.end() && bytes <= most; ++one) {
-      all.push_back({Verb::kImport, one->pack(one->record)});
-      bytes += all.back().record.bytes.size();
-      if (!out.Spend(kWorkPerByte * all.back().record.bytes.size())) return Status();
+    for (auto item = records.begin(); item != records.end() && bytes <= max_bytes; ++item) {
+      operations.push_back({Verb::kImport, item->pack(item->record)});
+      bytes += operations.back().record.bytes.size();
+      if (!out.ChargeWork(kWorkPerByte * operations.back().record.bytes.size())) return Status();
     }
-    *body = CommandOf(all).operations;
+    *body = EncodeOperations(operations).operations;
     return encode(body.get());
   };
-  auto respond = [type, body, index = call.api.group().view().index](Call& same, Output&) {
-    same.IndexHeaders(index);
-    return same.Send(200, type, std::move(*body));
+  auto respond = [type, body, index = call.api.group().view().index](Call& resumed, Output&) {
+    resumed.AddIndexHeaders(index);
+    return resumed.Send(200, type, std::move(*body));
   };
   return call.Render(std::move(render), RenderQueue::kPlain, std::move(respond));
 }
 
-Result<Operations> ImportsIn(std::string bytes) {
-  std::optional<Operations> all = OperationsOf({std::move(bytes)});
-  if (!all) return BadRequest("quorate: these are no operations, or those of a newer version");
-  for (const auto& [verb, record] : *all) {
-    if (verb != Verb::kImport && verb != Verb::kForget && verb != Verb::kLift && verb != Verb::kClear &&
+Result<Operations> DecodeImport(std::string bytes) {
+  std::optional<Operations> operations = DecodeOperations({std::move(bytes)});
+  if (!operations) return BadRequest("quorate: these are no operations, or those of a newer version");
+  for (const auto& [verb, record] : *operations) {
+    if (verb != Verb::kImport && verb != Verb::kErase && verb != Verb::kRaiseIndex && verb != Verb::kClear &&
         verb != Verb::kRenew)
       return BadRequest("quorate: this is no operation of an import");
   }
-  return *std::move(all);
+  return *std::move(operations);
 }
 
 // It may have replaced this member's node.
 Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
-  call.api.roster().WhenEnrolled(call.Later([](Call& same) { return same.Send(200); }));
+  call.api.registrar().WhenRegistered(call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
   return {};
 }
 
 Status SaveSnapshot(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   return SendExport(call, kStateBytesMax, "application/x-gzip", [view = call.api.group().view()](std::string* state) {
     state->insert(0, kStateMagic);
     if (state->size() > kStateBytesMax)
@@ -81,33 +81,33 @@ Status SaveSnapshot(Call& call) {
 
 // Keys get a new index, as everything else does by the lift: none falls, and who waits is told.
 Status RestoreSnapshot(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const std::optional<Archive> archive = ReadArchive(call.request.body);
   if (!archive) return Error("failed to decompress snapshot: it is damaged, or has more than 16 MiB");
   if (!archive->state.starts_with(kStateMagic))
     return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
-  Result<Operations> records = ImportsIn(archive->state.substr(kStateMagic.size()));
+  Result<Operations> records = DecodeImport(archive->state.substr(kStateMagic.size()));
   if (!records.ok()) return records.status();
-  Operations all{Op(Verb::kLift, Mark{"", Input(archive->meta)["Index"].Unsigned() + 1}), Op(Verb::kClear, Mark())};
-  for (Operation& one : *records) {
-    if (std::optional<Entry> entry = Unpack<Entry>(one.record)) {
+  Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive->meta)["Index"].Unsigned() + 1}), Op(Verb::kClear, TopicMark())};
+  for (Operation& item : *records) {
+    if (std::optional<Entry> entry = Unpack<Entry>(item.record)) {
       entry->modify_index = 0;
-      one.record = Pack(*entry);
+      item.record = Pack(*entry);
     }
-    all.push_back(std::move(one));
+    operations.push_back(std::move(item));
   }
-  return call.Write(all, RegisterBuiltinsAndRespond);
+  return call.Write(operations, RegisterBuiltinsAndRespond);
 }
 
-Status GetImported(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+Status ExportState(Call& call) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   return SendExport(call, UINT64_MAX, "application/octet-stream", [](std::string*) { return Status(); });
 }
 
-Status PutImported(Call& call) {
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
-  const Result<Operations> all = ImportsIn(std::move(call.request.body));
-  return all.ok() ? call.Write(*all, RegisterBuiltinsAndRespond) : all.status();
+Status ImportState(Call& call) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
+  const Result<Operations> operations = DecodeImport(std::move(call.request.body));
+  return operations.ok() ? call.Write(*operations, RegisterBuiltinsAndRespond) : operations.status();
 }
 
 }  // namespace
@@ -115,9 +115,9 @@ Status PutImported(Call& call) {
 Routes SnapshotRoutes() {
   return {
       {"GET", "/v1/snapshot", SaveSnapshot},
-      {"PUT", "/v1/snapshot", RestoreSnapshot, Route::kLarge},
-      {"GET", "/v1/quorate/import", GetImported},
-      {"PUT", "/v1/quorate/import", PutImported, Route::kLarge},
+      {"PUT", "/v1/snapshot", RestoreSnapshot, Route::kLargeBody},
+      {"GET", "/v1/quorate/import", ExportState},
+      {"PUT", "/v1/quorate/import", ImportState, Route::kLargeBody},
   };
 }
 

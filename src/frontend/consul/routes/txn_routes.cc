@@ -26,38 +26,38 @@ constexpr std::pair<std::string_view, Verb> kVerbs[] = {{"set", Verb::kSet},
                                                         {"check-not-exists", Verb::kCheckNotExists}};
 
 Result<Verb> VerbOf(const std::string& kind, const std::string& name) {
-  for (const auto& [known, verb] : kVerbs) {
-    if (known == name && (kind == "KV" || verb <= Verb::kDeleteCas || verb == Verb::kGet)) return verb;
+  for (const auto& [verb_name, verb] : kVerbs) {
+    if (verb_name == name && (kind == "KV" || verb <= Verb::kDeleteCas || verb == Verb::kGet)) return verb;
   }
   return Error("unknown " + kind + " verb " + Quote(name));
 }
 
 // What may not be got is left out of the results.
-bool MayDo(const Rights& rights, Verb verb, const std::string& key) {
-  if (verb == Verb::kDeleteTree) return rights.WritesTree(key);
-  if (verb == Verb::kCheckIndex || verb == Verb::kCheckSession) return rights.Reads(Resource::kKey, key);
-  return (Reads(verb) && verb != Verb::kCheckNotExists) || rights.Writes(Resource::kKey, key);
+bool IsKeyVerbAllowed(const Rights& rights, Verb verb, const std::string& key) {
+  if (verb == Verb::kDeleteTree) return rights.CanWriteTree(key);
+  if (verb == Verb::kCheckIndex || verb == Verb::kCheckSession) return rights.CanRead(Resource::kKey, key);
+  return (IsReadOnly(verb) && verb != Verb::kCheckNotExists) || rights.CanWrite(Resource::kKey, key);
 }
 
 Result<Operation> KeyOperation(const Call& call, Verb verb, Value json) {
   Entry entry = ParseEntry(json);
   entry.modify_index = json["Index"].Unsigned();
-  if (const std::uint64_t most = call.options().value_bytes_max; entry.value.size() > most) {
+  if (const std::uint64_t max_bytes = call.options().value_bytes_max; entry.value.size() > max_bytes) {
     return Status::OutOfRange("Value for key " + Quote(entry.key) + " is too large (" +
-                              std::to_string(entry.value.size()) + " > " + std::to_string(most) + " bytes)");
+                              std::to_string(entry.value.size()) + " > " + std::to_string(max_bytes) + " bytes)");
   }
   if (entry.key.empty() && verb != Verb::kDeleteTree) return Error("Must provide key");
-  if (!MayDo(call.rights(), verb, entry.key)) return Denied();
+  if (!IsKeyVerbAllowed(call.rights(), verb, entry.key)) return Denied();
   // A tree of which nothing may be shown is not read. The one result of the replacement is left out as well.
-  if (verb == Verb::kGetTree && !call.rights().ReadsAny(Resource::kKey, entry.key)) verb = Verb::kGetOrEmpty;
+  if (verb == Verb::kGetTree && !call.rights().CanReadAny(Resource::kKey, entry.key)) verb = Verb::kGetOrEmpty;
   return Op(verb, entry);
 }
 
 template <class Record>
-Result<Operation> CatalogOperation(const Call& call, Verb verb, const Record& record, const Status& complete) {
+Result<Operation> CatalogOperation(const Call& call, Verb verb, const Record& record, const Status& validation) {
   if (verb == Verb::kGet) return Op(verb, record);
-  RETURN_IF_ERROR(complete);
-  if (!call.rights().Changes(call.store(), record)) return Denied();
+  RETURN_IF_ERROR(validation);
+  if (!call.rights().CanChange(call.store(), record)) return Denied();
   return Op(verb, record);
 }
 
@@ -65,13 +65,13 @@ Result<Operation> OperationOf(const Call& call, std::string_view kind, Verb verb
   if (kind == "KV") return KeyOperation(call, verb, json);
   if (kind == "Node") {
     Node node = ParseNode(json["Node"]);
-    return CatalogOperation(call, verb, node, CompleteNode(call.options(), &node));
+    return CatalogOperation(call, verb, node, NormalizeNode(call.options(), &node));
   }
   if (kind == "Service") {
     Service service = ParseService(json["Service"]);
-    RefuseMesh(json["Service"]);
+    RejectMeshFields(json["Service"]);
     service.node = ParseName(json["Node"]);
-    return CatalogOperation(call, verb, service, CompleteService(&service));
+    return CatalogOperation(call, verb, service, NormalizeService(&service));
   }
   Check check = ParseCheck(json["Check"]);
   if (check.id.empty()) check.id = check.name;
@@ -83,7 +83,7 @@ using LinkedServices = std::map<std::string, Service>;
 
 LinkedServices LinkedServicesOf(const Store& store, const Outcome& outcome) {
   LinkedServices services;
-  for (const Packed& result : outcome.results) {
+  for (const PackedRecord& result : outcome.results) {
     const std::optional<Check> check = Unpack<Check>(result);
     if (const Service* service = check ? LinkedService(store, *check) : nullptr)
       services[KeyOf(*service)].tags = service->tags;
@@ -91,49 +91,49 @@ LinkedServices LinkedServicesOf(const Store& store, const Outcome& outcome) {
   return services;
 }
 
-void WriteResult(Output& out, const Rights& rights, const Packed& result, const LinkedServices& services) {
-  if (const auto entry = Unpack<Entry>(result); entry && rights.Reads(Resource::kKey, entry->key)) {
+void WriteResult(Output& out, const Rights& rights, const PackedRecord& result, const LinkedServices& services) {
+  if (const auto entry = Unpack<Entry>(result); entry && rights.CanRead(Resource::kKey, entry->key)) {
     WriteJson(out.Object().Key("KV"), *entry);
-  } else if (const auto node = Unpack<Node>(result); node && rights.Reads(Resource::kNode, node->name)) {
+  } else if (const auto node = Unpack<Node>(result); node && rights.CanRead(Resource::kNode, node->name)) {
     WriteJson(out.Object().Key("Node"), *node);
-  } else if (const auto service = Unpack<Service>(result); service && rights.Reads(Resource::kService, service->name)) {
-    WriteJson(out.Object().Key("Service"), *service, NoTags::kNull);
-  } else if (const auto check = Unpack<Check>(result); check && rights.SeesAlone(*check)) {
-    const auto linked = services.find(OnNode(check->node, check->service_id));
-    WriteJson(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, NoTags::kNull);
+  } else if (const auto service = Unpack<Service>(result); service && rights.CanRead(Resource::kService, service->name)) {
+    WriteJson(out.Object().Key("Service"), *service, EmptyTags::kNull);
+  } else if (const auto check = Unpack<Check>(result); check && rights.CanSeeIgnoringNode(*check)) {
+    const auto linked = services.find(NodeScopedKey(check->node, check->service_id));
+    WriteJson(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, EmptyTags::kNull);
   } else {
     return;
   }
   out.End();
 }
 
-Status RespondToTxn(Call& call, Outcome outcome, bool writes) {
+Status RespondToTxn(Call& call, Outcome outcome, bool has_writes) {
   const int status = outcome.failures.empty() ? 200 : 409;
-  if (!writes) call.LeaderHeaders();
+  if (!has_writes) call.AddLeaderHeaders();
   LinkedServices services = LinkedServicesOf(call.store(), outcome);
-  auto render = [outcome = std::move(outcome), services = std::move(services), rights = call.shared_rights(), writes,
+  auto render = [outcome = std::move(outcome), services = std::move(services), rights = call.shared_rights(), has_writes,
                  known_leader = call.api.leaderless_ns() == 0](Output& out) {
     if (outcome.failures.empty()) {
       out.Object().Array("Results");
-      for (const Packed& result : outcome.results) {
-        if (out.Spend(result.bytes.size())) WriteResult(out, *rights, result, services);
+      for (const PackedRecord& result : outcome.results) {
+        if (out.ChargeWork(result.bytes.size())) WriteResult(out, *rights, result, services);
       }
       out.End().Raw("Errors", "null");
     } else {
       out.Object().Raw("Results", "null").Array("Errors");
       for (const Failure& failure : outcome.failures)
-        out.Object().Number("OpIndex", failure.operation).Text("What", failure.text).End();
+        out.Object().Number("OpIndex", failure.operation).Text("What", failure.message).End();
       out.End();
     }
-    if (!writes) WriteQueryMeta(out, known_leader, "");
+    if (!has_writes) WriteQueryMeta(out, known_leader, "");
     return Status();
   };
   return call.RenderJson(std::move(render), RenderQueue::kPlain,
-                         [status](Call& same, Output& out) { return same.Send(status, kJsonType, out.Take()); });
+                         [status](Call& resumed, Output& out) { return resumed.Send(status, kJsonType, out.Take()); });
 }
 
 // Estimates how much the reads among `operations` return. A catalog record counts as the largest request.
-std::uint64_t BytesRead(const Store& store, const Operations& operations) {
+std::uint64_t EstimateBytesRead(const Store& store, const Operations& operations) {
   std::uint64_t bytes = 0;
   for (const auto& [verb, record] : operations) {
     if (verb != Verb::kGet && verb != Verb::kGetOrEmpty && verb != Verb::kGetTree) continue;
@@ -152,7 +152,7 @@ std::uint64_t BytesRead(const Store& store, const Operations& operations) {
 
 Status RunTxn(Call& call) {
   const Options& options = call.options();
-  RETURN_IF_ERROR(call.LimitBody(std::max(options.txn_bytes_max, options.value_bytes_max), "txn_max_req_len"));
+  RETURN_IF_ERROR(call.CheckBodySize(std::max(options.txn_bytes_max, options.value_bytes_max), "txn_max_req_len"));
   Input in(call.request.body);
   const std::vector<Value> items = in.root().Items();
   if (items.size() > options.txn_operations_max) {
@@ -161,32 +161,32 @@ Status RunTxn(Call& call) {
   }
   Operations operations;
   Outcome refused;
-  bool writes = false;
+  bool has_writes = false;
   for (const Value& item : items) {
     for (const char* kind : {"KV", "Node", "Service", "Check"}) {
       if (!item[kind]) continue;
       const Result<Verb> verb = VerbOf(kind, item[kind]["Verb"].Text());
-      writes = writes || (verb.ok() && !Reads(*verb));
-      Result<Operation> one = verb.ok() ? OperationOf(call, kind, *verb, item[kind]) : verb.status();
-      if (one.status().code() == StatusCode::kOutOfRange) return one.status();
-      if (!one.ok())
-        refused.failures.push_back({static_cast<std::uint32_t>(operations.size()), one.status().message()});
-      operations.push_back(one.ok() ? *std::move(one) : Operation());
+      has_writes = has_writes || (verb.ok() && !IsReadOnly(*verb));
+      Result<Operation> operation = verb.ok() ? OperationOf(call, kind, *verb, item[kind]) : verb.status();
+      if (operation.status().code() == StatusCode::kOutOfRange) return operation.status();
+      if (!operation.ok())
+        refused.failures.push_back({static_cast<std::uint32_t>(operations.size()), operation.status().message()});
+      operations.push_back(operation.ok() ? *std::move(operation) : Operation());
       break;
     }
   }
   RETURN_IF_ERROR(in.status("Failed to parse body: "));
-  if (!refused.failures.empty()) return RespondToTxn(call, refused, writes);
-  if (writes && !call.ReserveResponse(BytesRead(call.store(), operations))) return {};
-  if (writes)
-    return call.Propose(operations, [](Call& same, const Outcome& outcome) { return RespondToTxn(same, outcome, true); });
-  return !call.request.stale && call.Confirms() ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
+  if (!refused.failures.empty()) return RespondToTxn(call, refused, has_writes);
+  if (has_writes && !call.ReserveResponse(EstimateBytesRead(call.store(), operations))) return {};
+  if (has_writes)
+    return call.Propose(operations, [](Call& resumed, const Outcome& outcome) { return RespondToTxn(resumed, outcome, true); });
+  return !call.request.stale && call.WaitForBarrier() ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
 }
 
 }  // namespace
 
 Routes TxnRoutes() {
-  return {{"PUT", "/v1/txn", RunTxn, Route::kBlind | Route::kLarge}};
+  return {{"PUT", "/v1/txn", RunTxn, Route::kBlindWrite | Route::kLargeBody}};
 }
 
 }  // namespace quorate::frontend::consul

@@ -120,9 +120,9 @@ Rule RuleOf(std::string_view path) {
 namespace {
 
 // A stream's requests are judged one by one.
-coord::Right RightOf(Rule rule) {
-  if (rule == Rule::kAnyone || rule == Rule::kStream) return coord::Right::kNone;
-  return rule == Rule::kUser || rule == Rule::kKeys ? coord::Right::kUser : coord::Right::kAdmin;
+coord::Privilege RightOf(Rule rule) {
+  if (rule == Rule::kAnyone || rule == Rule::kStream) return coord::Privilege::kNone;
+  return rule == Rule::kUser || rule == Rule::kKeys ? coord::Privilege::kUser : coord::Privilege::kAdmin;
 }
 
 // A call until it is admitted: what the client says meanwhile is held back.

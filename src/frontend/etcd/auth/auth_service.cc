@@ -142,7 +142,7 @@ void AuthService::UserGet(std::string_view message, const Reply& reply) {
 void AuthService::UserList(std::string_view message, const Reply& reply) {
   etcdserverpb::AuthUserListRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
-  Read<etcdserverpb::AuthUserListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Of::kUsers}, reply,
+  Read<etcdserverpb::AuthUserListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Type::kUsers}, reply,
                                                          [](const coord::Names& names, auto* answer) {
                                                            for (const std::string& name : names)
                                                              answer->add_users(name);
@@ -186,7 +186,7 @@ void AuthService::RoleGet(std::string_view message, const Reply& reply) {
 void AuthService::RoleList(std::string_view message, const Reply& reply) {
   etcdserverpb::AuthRoleListRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
-  Read<etcdserverpb::AuthRoleListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Of::kRoles}, reply,
+  Read<etcdserverpb::AuthRoleListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Type::kRoles}, reply,
                                                          [](const coord::Names& names, auto* answer) {
                                                            for (const std::string& name : names)
                                                              answer->add_roles(name);

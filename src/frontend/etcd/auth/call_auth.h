@@ -23,16 +23,16 @@ inline std::string UserOfCertificate(const std::string& common_name, const std::
 class CallAuth {
  public:
   // `known`: a certificate's user, the server itself, or nobody.
-  explicit CallAuth(coord::Credential known = {}) : known_(std::move(known)) {}
+  explicit CallAuth(coord::Credential credential = {}) : credential_(std::move(credential)) {}
   CallAuth(TokenProvider& tokens, std::string token)
-      : known_(tokens.Show(token)),
-        tokens_(std::holds_alternative<coord::TokenCredential>(known_) ? nullptr : &tokens),
+      : credential_(tokens.Show(token)),
+        tokens_(std::holds_alternative<coord::TokenCredential>(credential_) ? nullptr : &tokens),
         token_(std::move(token)) {}
 
-  coord::Credential GetCredential() const { return tokens_ == nullptr ? known_ : tokens_->Show(token_); }
+  coord::Credential GetCredential() const { return tokens_ == nullptr ? credential_ : tokens_->Show(token_); }
 
  private:
-  const coord::Credential known_;
+  const coord::Credential credential_;
   TokenProvider* const tokens_ = nullptr;  // null: `known_` stays so
   const std::string token_;
 };

@@ -99,7 +99,7 @@ Status NoGood(const std::string& why) {
 
 // A public key may also come in its certificate, as in etcd.
 Result<JwtKeys::Key> ReadKey(const std::string& text, bool is_private) {
-  const Result<std::string> pem = env::TidyPem(text);
+  const Result<std::string> pem = env::NormalizePem(text);
   if (!pem.ok()) return pem.status();
   if (is_private) {
     Result<env::KeyPtr> key = env::ParseKey(*pem);
@@ -319,14 +319,14 @@ JwtTokens::JwtTokens(std::shared_ptr<const JwtKeys> keys, env::Executor& executo
 
 coord::Credential JwtTokens::Show(std::string_view token) {
   Shown shown = ShowAnywhere(token);
-  return shown.space == space_ ? std::move(shown.who) : coord::BadToken();
+  return shown.space == space_ ? std::move(shown.who) : coord::InvalidToken();
 }
 
 TokenProvider::Shown JwtTokens::ShowAnywhere(std::string_view token) {
   auto found = judged_.find(token);
   if (found == judged_.end()) {
     std::optional<Claims> claims = Judge(token);
-    if (!claims) return {coord::BadToken()};
+    if (!claims) return {coord::InvalidToken()};
     if (judged_.size() >= kJudgedMax) judged_.clear();
     found = judged_.emplace(token, *std::move(claims)).first;
   }
@@ -334,7 +334,7 @@ TokenProvider::Shown JwtTokens::ShowAnywhere(std::string_view token) {
     return {found->second.identity, found->second.space};
   }
   judged_.erase(found);
-  return {coord::BadToken()};
+  return {coord::InvalidToken()};
 }
 
 std::optional<JwtTokens::Claims> JwtTokens::Judge(std::string_view token) const {

@@ -14,35 +14,35 @@ namespace quorate::frontend::etcd {
 namespace {
 
 // Keeps other threads that bring something until the test lets them.
-class HoldingExecutor final : public env::Executor {
+class GatedExecutor final : public env::Executor {
  public:
   void Post(std::function<void()> task) override {
-    if (std::this_thread::get_id() != test_) open_.wait();
+    if (std::this_thread::get_id() != test_thread_) gate_.wait();
     queue_.Post(std::move(task));
   }
   env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
     return queue_.After(delay_ns, std::move(task));
   }
   void Cancel(env::TimerId timer) override { queue_.Cancel(timer); }
-  void Open() { open_.count_down(); }
+  void Open() { gate_.count_down(); }
   bool RunUntil(const std::function<bool()>& ready) { return queue_.RunUntil(ready); }
 
  private:
-  const std::thread::id test_ = std::this_thread::get_id();
-  std::latch open_{1};
+  const std::thread::id test_thread_ = std::this_thread::get_id();
+  std::latch gate_{1};
   env::QueueExecutor queue_;
 };
 
 TEST(PasswordsTest, WhoComesWhileTooManyWaitIsAnsweredToo) {
   constexpr std::size_t kRequests = Passwords::kWaitingMax + 2;  // one is being looked at
-  HoldingExecutor executor;
+  GatedExecutor executor;
   env::OsRandom random;
   Passwords passwords(executor, random, kBcryptCostMin, /*apart=*/true);
   std::size_t completed = 0, refused = 0;
   for (std::size_t i = 0; i < kRequests; ++i) {
-    passwords.Check("secret", "no hash", [&](const Result<bool>& good) {
+    passwords.Check("secret", "no hash", [&](const Result<bool>& matches) {
       ++completed;
-      refused += good.ok() ? 0 : 1;
+      refused += matches.ok() ? 0 : 1;
     });
   }
   executor.Open();

@@ -37,7 +37,7 @@ std::optional<Parts> Parse(std::string_view token) {
 
 coord::Credential SimpleTokens::Show(std::string_view token) {
   const std::optional<Parts> parts = Parse(token);
-  if (!parts) return coord::BadToken();
+  if (!parts) return coord::InvalidToken();
   return coord::TokenCredential{parts->index, Digest(parts->secret)};
 }
 

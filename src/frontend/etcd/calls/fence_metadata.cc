@@ -15,13 +15,13 @@ namespace {
 
 constexpr std::size_t kFencesMax = 128;
 
-std::string_view WithoutBlanks(std::string_view text) {
+std::string_view TrimBlanks(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   return text.substr(0, text.find_last_not_of(" \t") + 1);
 }
 
 // It is shown again in messages of protobuf, whose readers take UTF-8 only.
-std::string DecodedText(std::string_view encoded) {
+std::string DecodeToValidUtf8(std::string_view encoded) {
   std::string text;
   json::AppendValidUtf8(net::PercentDecode(encoded), &text);
   return text;
@@ -29,11 +29,11 @@ std::string DecodedText(std::string_view encoded) {
 
 Result<coord::Fence> ParseFence(std::string_view item) {
   coord::Fence fence;
-  std::string_view token = WithoutBlanks(item);
+  std::string_view token = TrimBlanks(item);
   if (const std::size_t equals = item.rfind('='); equals != std::string_view::npos) {
-    fence.lock = DecodedText(WithoutBlanks(item.substr(0, equals)));
+    fence.lock = DecodeToValidUtf8(TrimBlanks(item.substr(0, equals)));
     RETURN_IF_ERROR(coord::CheckLockName(fence.lock));
-    token = WithoutBlanks(item.substr(equals + 1));
+    token = TrimBlanks(item.substr(equals + 1));
   }
   const char* end = std::from_chars(token.data(), token.data() + token.size(), fence.granted).ptr;
   if (end == token.data() + token.size() && fence.granted > 0) return fence;
@@ -55,13 +55,13 @@ Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences) {
 }
 
 Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope) {
-  if (const std::optional<std::string> list = call.metadata(kFenceName))
+  if (const std::optional<std::string> list = call.metadata(kFenceHeader))
     RETURN_IF_ERROR(ParseFences(*list, &envelope->fences));
-  const std::optional<std::string> why = call.metadata(kForceName);
-  if (!why) return {};
-  envelope->force = {DecodedText(call.metadata(kForceByName).value_or("")), DecodedText(*why)};
-  RETURN_IF_ERROR(coord::CheckSize(kForceByName, envelope->force->who, 0, coord::kLockTextBytesMax));
-  return coord::CheckSize(kForceName, envelope->force->why, 1, coord::kLockTextBytesMax);
+  const std::optional<std::string> reason = call.metadata(kForceHeader);
+  if (!reason) return {};
+  envelope->force = {DecodeToValidUtf8(call.metadata(kForceByHeader).value_or("")), DecodeToValidUtf8(*reason)};
+  RETURN_IF_ERROR(coord::CheckSize(kForceByHeader, envelope->force->who, 0, coord::kLockTextBytesMax));
+  return coord::CheckSize(kForceHeader, envelope->force->why, 1, coord::kLockTextBytesMax);
 }
 
 }  // namespace quorate::frontend::etcd

@@ -13,10 +13,10 @@
 
 namespace quorate::frontend::etcd {
 
-inline constexpr std::string_view kFenceName = "quorate-fence";  // TOKEN or NAME=TOKEN, with commas between
-inline constexpr std::string_view kForceName = "quorate-force";
-inline constexpr std::string_view kForceByName = "quorate-force-by";
-inline constexpr std::array kFenceMetadata = {kFenceName, kForceName, kForceByName};
+inline constexpr std::string_view kFenceHeader = "quorate-fence";  // TOKEN or NAME=TOKEN, with commas between
+inline constexpr std::string_view kForceHeader = "quorate-force";
+inline constexpr std::string_view kForceByHeader = "quorate-force-by";
+inline constexpr std::array kFenceMetadata = {kFenceHeader, kForceHeader, kForceByHeader};
 
 // What cannot be read is refused: passed over, it would let a write through that was meant to be fenced.
 Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope);

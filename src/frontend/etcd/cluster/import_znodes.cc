@@ -36,7 +36,7 @@ void ImportZnodes(Services& services, std::string_view message, const Reply& rep
   v1::ImportZnodesRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   coord::ImportZnodes step;
-  step.begins = wire.begins();
+  step.is_first_step = wire.begins();
   step.erase.assign(wire.erase().begin(), wire.erase().end());
   for (const auto& node : wire.put()) {
     if (!v1::ImportZnodesRequest::Lifetime_IsValid(node.lifetime())) {
@@ -47,11 +47,11 @@ void ImportZnodes(Services& services, std::string_view message, const Reply& rep
   for (const auto& session : wire.sessions()) {
     step.sessions.push_back({SessionId(session.id()), session.timeout_ms(), session.password()});
   }
-  step.ends_at = wire.ends_at();
-  const bool digests = coord::IsDigestRequest(step);
-  ProposeThen(services.wiring.backend, std::move(step), reply, [reply, digests](const coord::CommandOutcome& outcome) {
+  step.final_zxid = wire.ends_at();
+  const bool wants_digest = coord::IsDigestRequest(step);
+  ProposeThen(services.wiring.backend, std::move(step), reply, [reply, wants_digest](const coord::CommandOutcome& outcome) {
     v1::ImportZnodesResponse response;
-    if (digests) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
+    if (wants_digest) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
     reply.Send(response);
   });
 }

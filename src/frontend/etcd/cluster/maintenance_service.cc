@@ -12,7 +12,7 @@ namespace quorate::frontend::etcd {
 namespace {
 
 // As Go's protobuf prints the message, the space at the end included.
-std::string AlarmText(const coord::Alarm& alarm) {
+std::string FormatAlarm(const coord::Alarm& alarm) {
   std::string text = "memberID:" + std::to_string(alarm.member.value) + " ";
   if (alarm.type != coord::AlarmType::kNone) text += "alarm:" + std::string(AlarmName(alarm.type)) + " ";
   return text;
@@ -42,7 +42,7 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 response.set_storageversion(wiring_.options.storage_version);
                                 response.mutable_downgradeinfo();
                                 if (!view.leader) response.add_errors(NoLeader().message());
-                                for (const coord::Alarm& alarm : status.alarms) response.add_errors(AlarmText(alarm));
+                                for (const coord::Alarm& alarm : status.alarms) response.add_errors(FormatAlarm(alarm));
                                 for (std::string& problem : status.problems) response.add_errors(std::move(problem));
                                 reply.Send(response);
                               });
@@ -62,22 +62,22 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
     }
     reply.Send(out);
   };
-  const bool lists = wire.action() == etcdserverpb::AlarmRequest::GET;
+  const bool is_get = wire.action() == etcdserverpb::AlarmRequest::GET;
   // The barrier is there because etcd's clients take this call as a sign that the cluster decides.
-  const auto list = [this, reply, respond, type, lists] {
+  const auto list = [this, reply, respond, type, is_get] {
     ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
-                                [respond, type, lists](coord::StatusInfo status, Revision revision) {
-                                  std::erase_if(status.alarms, [type, lists](const coord::Alarm& alarm) {
-                                    return !lists || (type != coord::AlarmType::kNone && alarm.type != type);
+                                [respond, type, is_get](coord::StatusInfo status, Revision revision) {
+                                  std::erase_if(status.alarms, [type, is_get](const coord::Alarm& alarm) {
+                                    return !is_get || (type != coord::AlarmType::kNone && alarm.type != type);
                                   });
                                   respond(revision, status.alarms);
                                 });
   };
-  if (lists) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);  // it is everybody's
+  if (is_get) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);  // it is everybody's
   const coord::AlarmRequest change{wire.action() == etcdserverpb::AlarmRequest::ACTIVATE,
                                    {ReplicaId(wire.memberid()), type}};
-  wiring_.backend.Admit(reply.context(), coord::Right::kAdmin, [=, this](const quorate::Status& may) {
-    if (!may.ok()) return reply.Fail(may);
+  wiring_.backend.Admit(reply.context(), coord::Privilege::kAdmin, [=, this](const quorate::Status& authorized) {
+    if (!authorized.ok()) return reply.Fail(authorized);
     if (!reply.live()) return;
     if (type == coord::AlarmType::kNone) {
       return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);

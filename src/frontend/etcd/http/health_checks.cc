@@ -27,8 +27,8 @@ std::vector<std::string_view> ChecksAt(std::string_view path) {
   const std::size_t slash = path.find('/', 1);
   std::vector<std::string_view> checks = ChecksOf(path.substr(0, slash));
   if (slash == std::string_view::npos) return checks;
-  const std::string_view only = path.substr(slash + 1);
-  std::erase_if(checks, [only](std::string_view check) { return check != only; });
+  const std::string_view check_name = path.substr(slash + 1);
+  std::erase_if(checks, [check_name](std::string_view check) { return check != check_name; });
   return checks;
 }
 
@@ -48,8 +48,8 @@ bool HealthChecks::Handle(std::string_view path, std::string_view query,
   const bool verbose = QueryNames(query, "verbose");
   const auto report = [this, checks, verbose, done](const Status& barrier) {
     wiring_.backend.Read({}, coord::StatusQuery(), [=, this](const Result<coord::Answer>& status) {
-      const auto* known = status.ok() ? &std::get<coord::StatusInfo>(status->body).alarms : nullptr;
-      done(Report(checks, barrier, known == nullptr ? std::vector<coord::Alarm>() : *known, verbose));
+      const auto* alarms = status.ok() ? &std::get<coord::StatusInfo>(status->body).alarms : nullptr;
+      done(Report(checks, barrier, alarms == nullptr ? std::vector<coord::Alarm>() : *alarms, verbose));
     });
   };
   if (std::find(checks.begin(), checks.end(), kLinearizableRead) == checks.end()) {

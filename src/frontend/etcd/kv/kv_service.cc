@@ -27,10 +27,10 @@ void SendTxn(const coord::Backend& backend, const coord::TxnResponse& response, 
   reply.Send(*wire);
 }
 
-coord::SizeQuery SizeOf(coord::RangeQuery&& query) {
+coord::SizeQuery ToSizeQuery(coord::RangeQuery&& query) {
   return {std::move(query)};
 }
-coord::SizeQuery SizeOf(coord::TxnQuery&& query) {
+coord::SizeQuery ToSizeQuery(coord::TxnQuery&& query) {
   return {std::make_shared<coord::CommandBody>(std::move(query.txn))};
 }
 
@@ -75,7 +75,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
     if (!reply.ShowFences(&command.envelope)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
       if (!reply.live()) return;
-      if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&result)) {
+      if (auto* large = std::get_if<edge::TooLarge<coord::CommandBody>>(&result)) {
         return ProposeWithCapacity(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
       }
       const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
@@ -94,9 +94,9 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
 template <class Query, class Answer>
 void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize size, const Reply& reply, Answer answer) {
   // Callbacks carry a pointer to it: moving a request from one into the next costs more than reading a key.
-  struct Reading {
-    Reading(Query&& read_query, Reply to, Answer&& then)
-        : query(std::move(read_query)), reply(std::move(to)), answer(std::move(then)) {}
+  struct PendingRead {
+    PendingRead(Query&& read_query, Reply client_reply, Answer&& then)
+        : query(std::move(read_query)), reply(std::move(client_reply)), answer(std::move(then)) {}
     void Done(const Result<coord::Answer>& read) const {
       if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
     }
@@ -104,24 +104,24 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     const Reply reply;
     const Answer answer;
   };
-  auto reading = std::make_shared<Reading>(std::move(query), reply, std::move(answer));
+  auto pending = std::make_shared<PendingRead>(std::move(query), reply, std::move(answer));
   if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
     return shortcuts->ReadIfSmall(
-        reply.context(), serializable, std::move(reading->query), [this, reading](auto&& result) {
-          auto* large = std::get_if<edge::NotSmall<coord::Query>>(&result);
-          if (large == nullptr) return reading->Done(std::get<Result<coord::Answer>>(result));
-          WithCapacityFor(large->bytes, reading->reply, [this, reading, again = std::move(large->request)] {
-            wiring_.backend.Read(reading->reply.context(), again, [reading](const auto& read) { reading->Done(read); });
+        reply.context(), serializable, std::move(pending->query), [this, pending](auto&& result) {
+          auto* large = std::get_if<edge::TooLarge<coord::Query>>(&result);
+          if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(result));
+          WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
+            wiring_.backend.Read(pending->reply.context(), retry_query, [pending](const auto& read) { pending->Done(read); });
           });
         });
   }
-  WhenReadable(wiring_.backend, serializable, size, reply, [this, reading = std::move(reading)] {
-    const Reply& to = reading->reply;
-    wiring_.backend.Read(to.context(), reading->query, [reading](const auto& read) { reading->Done(read); });
-    if (!to.live()) return;
+  WhenReadable(wiring_.backend, serializable, size, reply, [this, pending = std::move(pending)] {
+    const Reply& client_reply = pending->reply;
+    wiring_.backend.Read(client_reply.context(), pending->query, [pending](const auto& read) { pending->Done(read); });
+    if (!client_reply.live()) return;
     // What is being read from the disk is counted for the client before it is there.
-    ReadThen<std::uint64_t>(wiring_.backend, SizeOf(std::move(reading->query)), to,
-                            [to](std::uint64_t bytes, Revision) { to.Reserve(bytes); });
+    ReadThen<std::uint64_t>(wiring_.backend, ToSizeQuery(std::move(pending->query)), client_reply,
+                            [client_reply](std::uint64_t bytes, Revision) { client_reply.Reserve(bytes); });
   });
 }
 
@@ -131,7 +131,7 @@ void KvService::Range(std::string_view message, const Reply& reply) {
   const bool serializable = wire.serializable();
   if (!serializable && wiring_.backend.cluster().self_is_learner) return reply.Fail(NotSupportedForLearner());
   coord::RangeRequest request = FromWire(&wire);
-  if (const Status checked = coord::CheckRange(request); !checked.ok()) return reply.Fail(checked);
+  if (const Status status = coord::CheckRange(request); !status.ok()) return reply.Fail(status);
   ReadRange(std::move(request), serializable, reply);
 }
 
@@ -140,19 +140,19 @@ void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, cons
   coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
   std::shared_ptr<const coord::RangeRequest> saved_request;  // in case it is a long one
   if (!query.range.end.empty()) {
-    query.part = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
+    query.page = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
     saved_request = std::make_shared<const coord::RangeRequest>(query.range);
   }
-  auto send = [this, saved_request, size, serializable](const Reply& to, const coord::Answer& read) {
+  auto send = [this, saved_request, size, serializable](const Reply& client_reply, const coord::Answer& read) {
     const auto& answer = std::get<coord::RangeAnswer>(read.body);
-    if (!answer.rest.empty()) {
-      return to.WhenRoom(size, [this, to, saved_request, serializable] {
-        RangeReader::Takes(*saved_request) ? long_ranges_.Answer(to, *saved_request) : long_ranges_.AnswerWhole(to, *saved_request, serializable);
+    if (!answer.next_key.empty()) {
+      return client_reply.WhenRoom(size, [this, client_reply, saved_request, serializable] {
+        RangeReader::Takes(*saved_request) ? long_ranges_.Answer(client_reply, *saved_request) : long_ranges_.AnswerWhole(client_reply, *saved_request, serializable);
       });
     }
     etcdserverpb::ResponseHeader header;
     FillHeader(wiring_.backend, read.revision, &header);
-    to.SendEncoded(EncodeRangeResponse(header, answer.range));
+    client_reply.SendEncoded(EncodeRangeResponse(header, answer.range));
   };
   ReadWhenAnswerFits(std::move(query), serializable, size, reply, std::move(send));
 }
@@ -161,7 +161,7 @@ void KvService::Put(std::string_view message, const Reply& reply) {
   etcdserverpb::PutRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   coord::PutRequest request = FromWire(&wire);
-  if (const Status checked = coord::CheckPut(request); !checked.ok()) return reply.Fail(checked);
+  if (const Status status = coord::CheckPut(request); !status.ok()) return reply.Fail(status);
   ProposeAndAnswer<etcdserverpb::PutResponse, coord::PutResponse>(message.size(), std::move(request), reply);
 }
 
@@ -169,7 +169,7 @@ void KvService::DeleteRange(std::string_view message, const Reply& reply) {
   etcdserverpb::DeleteRangeRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   coord::DeleteRangeRequest request = FromWire(&wire);
-  if (const Status checked = coord::CheckDeleteRange(request); !checked.ok()) return reply.Fail(checked);
+  if (const Status status = coord::CheckDeleteRange(request); !status.ok()) return reply.Fail(status);
   ProposeAndAnswer<etcdserverpb::DeleteRangeResponse, coord::DeleteRangeResponse>(message.size(), std::move(request),
                                                                                   reply);
 }
@@ -180,8 +180,8 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
   if (!ParseRequest(message, wire, reply)) return;
   const bool serializable = IsSerializable(*wire);
   coord::TxnRequest request = FromWire(wire);
-  const Status checked = coord::CheckTxn(request, wiring_.options.max_txn_operations);
-  if (!checked.ok()) return reply.Fail(checked);
+  const Status status = coord::CheckTxn(request, wiring_.options.max_txn_operations);
+  if (!status.ok()) return reply.Fail(status);
   if (coord::IsReadOnly(request)) return ReadTxn(std::move(request), serializable, reply);
   if (message.size() > wiring_.options.max_request_bytes) return reply.Fail(RequestTooLarge());
   ProposeWhenAnswerFits(std::move(request), reply, [this, reply](const coord::CommandOutcome& outcome) {
@@ -191,8 +191,8 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
 
 void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply) {
   ReadWhenAnswerFits(coord::TxnQuery{std::move(request), serializable}, serializable, AnswerSize::kLarge, reply,
-                     [this](const Reply& to, const coord::Answer& read) {
-                       SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, to);
+                     [this](const Reply& client_reply, const coord::Answer& read) {
+                       SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, client_reply);
                      });
 }
 

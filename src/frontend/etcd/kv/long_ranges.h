@@ -22,7 +22,7 @@ class LongRanges {
  public:
   static constexpr std::size_t kAtOnce = 4;  // more than one, since one may have to wait for the disk
   // A range that cannot be split is long if it exceeds this.
-  static constexpr coord::PartLimits kShortWhole = {.keys = 4'000, .bytes = UINT64_MAX};
+  static constexpr coord::PageLimits kShortWhole = {.keys = 4'000, .bytes = UINT64_MAX};
 
   LongRanges(const Wiring& wiring, StepQueue& steps) : wiring_(wiring), steps_(steps) {}
 

@@ -24,13 +24,13 @@ bool RangeReader::Takes(const RangeRequest& request) {
 RangeReader::RangeReader(coord::Backend& backend, RangeRequest request)
     : backend_(backend), rest_(std::move(request)), limit_(std::max<std::int64_t>(0, rest_.limit)) {}
 
-void RangeReader::Next(const coord::RequestContext& context, const coord::PartLimits& limits,
+void RangeReader::Next(const coord::RequestContext& context, const coord::PageLimits& limits,
                        std::function<void(Result<Part>)> done) {
   coord::RangeQuery query{rest_, limits, false, passes_held_keys_};
   query.range.count_only = rest_.count_only || (limit_ > 0 && taken_ == limit_);
   if (limit_ > 0) query.range.limit = limit_ - taken_;
   if (query.range.count_only) {
-    query.part = {limits.keys * kCountedKeysFactor, std::numeric_limits<std::uint64_t>::max()};
+    query.page = {limits.keys * kCountedKeysFactor, std::numeric_limits<std::uint64_t>::max()};
   }
   backend_.Read(context, std::move(query), [this, done = std::move(done)](Result<coord::Answer> read) {
     if (!read.ok()) return done(read.status());
@@ -41,8 +41,8 @@ void RangeReader::Next(const coord::RequestContext& context, const coord::PartLi
     auto& part = std::get<coord::RangeAnswer>(read->body);
     taken_ += static_cast<std::int64_t>(part.range.kvs.size());
     count_ += part.range.count;
-    rest_.key = part.rest;
-    done(Part{std::move(part.range.kvs), part.rest.empty()});
+    rest_.key = part.next_key;
+    done(Part{std::move(part.range.kvs), part.next_key.empty()});
   });
 }
 

@@ -18,7 +18,7 @@ namespace quorate::frontend::etcd {
 
 class RangeReader {
  public:
-  static constexpr coord::PartLimits kPart = {.keys = 250, .bytes = 64 << 10};  // a tenth of a millisecond's work
+  static constexpr coord::PageLimits kPart = {.keys = 250, .bytes = 64 << 10};  // a tenth of a millisecond's work
   struct Part {
     std::vector<store::KeyValue> kvs;
     bool last = false;
@@ -33,7 +33,7 @@ class RangeReader {
   void WaitForHeldKeys() { passes_held_keys_ = false; }
 
   // `done` may be called from inside, and must keep this alive. One part at a time, none after the last.
-  void Next(const coord::RequestContext& context, const coord::PartLimits& limits,
+  void Next(const coord::RequestContext& context, const coord::PageLimits& limits,
             std::function<void(Result<Part>)> done);
 
   Revision header_revision() const { return header_revision_; }  // the newest at the first part

@@ -38,7 +38,7 @@ class RangeStreamCall final : public net::CallHandler {
   net::ServerCall& call_;                // while reply_ is live
   const Reply reply_;                    // what ends the call, and whether something has
   std::shared_ptr<RangeReader> reader_;  // outlives a chunk that is being read
-  coord::PartLimits limits_ = RangeReader::kPart;
+  coord::PageLimits limits_ = RangeReader::kPart;
   bool asked_ = false;
   bool waiting_ = false;  // for the client to take something
 };

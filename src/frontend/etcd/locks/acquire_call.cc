@@ -9,24 +9,24 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr std::uint64_t kBeatsPerTtl = 4;
-constexpr std::uint64_t kBeatsUntilDoubt = 2;
-constexpr std::uint64_t kBeatsUntilLost = 3;
-constexpr int kWithdrawalsMax = 100;
-constexpr std::uint64_t kWithdrawAgainNs = 500'000'000;
+constexpr std::uint64_t kTicksPerTtl = 4;
+constexpr std::uint64_t kTicksUntilDoubt = 2;
+constexpr std::uint64_t kTicksUntilLost = 3;
+constexpr int kWithdrawAttemptsMax = 100;
+constexpr std::uint64_t kWithdrawRetryNs = 500'000'000;
 
 // The client was judged when it took the ticket, and its token may end while it waits.
-coord::RequestContext OwnContext() {
+coord::RequestContext ServerContext() {
   return {.who = coord::ServerIdentity()};
 }
 
-coord::TicketName NameOfTicket(const coord::Ticket& ticket) {
+coord::TicketRef NameOfTicket(const coord::Ticket& ticket) {
   return {ticket.lock, ticket.session, ticket.id};
 }
 
 }  // namespace
 
-void AcquireCall::Begin(std::string_view message) {
+void AcquireCall::OnRequest(std::string_view message) {
   v1::AcquireRequest wire;
   if (!Parse(message, &wire)) return;
   coord::AcquireLock request = FromWire(wire);
@@ -34,37 +34,37 @@ void AcquireCall::Begin(std::string_view message) {
     return Finish(
         Status::InvalidArgument("quorate: a lock needs either a session (a lease's id) or a TTL of 100 ms to one day"));
   }
-  if (const Status form = coord::CheckForm(request); !form.ok()) return Finish(form);
+  if (const Status validation = coord::ValidateCommand(request); !validation.ok()) return Finish(validation);
   while (request.session == 0) request.session = static_cast<std::int64_t>(wiring().random.Next() >> 1);
-  beat_ns_ = request.ttl_ms * 1'000'000 / kBeatsPerTtl;
-  if (beat_ns_ != 0) ArmBeat();
+  tick_ns_ = request.ttl_ms * 1'000'000 / kTicksPerTtl;
+  if (tick_ns_ != 0) ScheduleTick();
   wiring().backend.Propose(ClientContext(), {{}, std::move(request)},
                            Bind([this](const Result<coord::CommandOutcome>& outcome) { OnAcquired(outcome); }));
 }
 
 void AcquireCall::OnAcquired(const Result<coord::CommandOutcome>& outcome) {
-  if (const Status failed = outcome.ok() ? outcome->status : outcome.status(); !failed.ok()) {
-    if (open()) Finish(failed);
+  if (const Status status = outcome.ok() ? outcome->status : outcome.status(); !status.ok()) {
+    if (open()) Finish(status);
     return;
   }
   const auto& state = std::get<coord::TicketState>(outcome->body);
-  if (open()) return OnNews(state, outcome->revision);
-  if (state.ended.ok()) ticket_ = state.ticket;
-  OnOver();
+  if (open()) return OnTicketUpdate(state, outcome->revision);
+  if (state.end_status.ok()) ticket_ = state.ticket;
+  OnClosed();
 }
 
-void AcquireCall::OnNews(const coord::TicketState& state, Revision revision) {
-  if (!state.ended.ok()) {
+void AcquireCall::OnTicketUpdate(const coord::TicketState& state, Revision revision) {
+  if (!state.end_status.ok()) {
     ticket_.reset();
-    return Finish(state.ended);
+    return Finish(state.end_status);
   }
   ticket_ = state.ticket;
   const bool granted = ticket_->token != 0;
   // News that was long on its way may be of a grant whose TTL is nearly over: the next renewal tells.
-  if (!granted || beats_ < renewed_at_beat_ + kBeatsUntilDoubt) SendState(revision);
+  if (!granted || ticks_ < renewed_at_tick_ + kTicksUntilDoubt) SendState(revision);
   if (!open()) return;
-  EndWithoutLeader(!grant_sent_ || beat_ns_ == 0);
-  Await(OwnContext(), NameOfTicket(state.ticket), /*or_grant=*/!granted);
+  SetRequireLeader(!grant_sent_ || tick_ns_ == 0);
+  AwaitUpdate(ServerContext(), NameOfTicket(state.ticket), /*or_grant=*/!granted);
 }
 
 void AcquireCall::SendState(Revision revision, bool in_doubt) {
@@ -80,48 +80,48 @@ void AcquireCall::SendState(Revision revision, bool in_doubt) {
   Finish({});
 }
 
-void AcquireCall::ArmBeat() {
-  timer_ = wiring().executor.After(beat_ns_, Bind([this] { Beat(); }));
+void AcquireCall::ScheduleTick() {
+  timer_ = wiring().executor.After(tick_ns_, Bind([this] { OnTick(); }));
 }
 
-void AcquireCall::Beat() {
-  ArmBeat();
-  const std::uint64_t silent = ++beats_ - renewed_at_beat_;
+void AcquireCall::OnTick() {
+  ScheduleTick();
+  const std::uint64_t ticks_since_renewal = ++ticks_ - renewed_at_tick_;
   if (!ticket_) return;
-  const coord::TicketName name = NameOfTicket(*ticket_);
-  const bool unread = call().queued_bytes() > net::kCallQueueCapBytes;
-  if (grant_sent_ && (silent >= kBeatsUntilLost || unread)) {
+  const coord::TicketRef name = NameOfTicket(*ticket_);
+  const bool stream_full = call().queued_bytes() > net::kCallQueueCapBytes;
+  if (grant_sent_ && (ticks_since_renewal >= kTicksUntilLost || stream_full)) {
     ticket_.reset();  // not released: a client that does not hear this counts on the whole TTL
     return Finish(
-        coord::errors::TicketEnded(name.lock, unread ? "its stream is not read" : "it could not be renewed in time"));
+        coord::errors::TicketEnded(name.lock, stream_full ? "its stream is not read" : "it could not be renewed in time"));
   }
-  if (grant_sent_ && silent == kBeatsUntilDoubt) SendState(wiring().backend.cluster().revision, /*in_doubt=*/true);
+  if (grant_sent_ && ticks_since_renewal == kTicksUntilDoubt) SendState(wiring().backend.cluster().revision, /*in_doubt=*/true);
   wiring().backend.Propose(
-      OwnContext(), {{}, coord::RenewLock{name}},
-      Bind([this, beat = beats_](const Result<coord::CommandOutcome>& outcome) { OnRenewed(beat, outcome); }));
+      ServerContext(), {{}, coord::RenewLock{name}},
+      Bind([this, tick = ticks_](const Result<coord::CommandOutcome>& outcome) { OnRenewed(tick, outcome); }));
 }
 
-void AcquireCall::OnRenewed(std::uint64_t beat, const Result<coord::CommandOutcome>& outcome) {
+void AcquireCall::OnRenewed(std::uint64_t tick, const Result<coord::CommandOutcome>& outcome) {
   if (!open() || !outcome.ok() || !outcome->status.ok()) return;  // an end comes as news, with its reason
-  renewed_at_beat_ = std::max(renewed_at_beat_, beat);
+  renewed_at_tick_ = std::max(renewed_at_tick_, tick);
   const coord::TicketInfo& renewed = std::get<coord::TicketState>(outcome->body).ticket;
-  if (ticket_->token == 0 || renewed.token == 0 || beats_ >= beat + kBeatsUntilDoubt) return;
+  if (ticket_->token == 0 || renewed.token == 0 || ticks_ >= tick + kTicksUntilDoubt) return;
   ticket_ = renewed;
-  EndWithoutLeader(false);
+  SetRequireLeader(false);
   SendState(outcome->revision);
 }
 
-void AcquireCall::OnOver() {
+void AcquireCall::OnClosed() {
   if (timer_ != 0) wiring().executor.Cancel(std::exchange(timer_, 0));
   if (!ticket_ || (!streams_while_held_ && ticket_->call != 0)) return;  // a numbered one keeps its place for who asks again
-  wiring().executor.Post(Bind([this] { Withdraw(NameOfTicket(*ticket_), kWithdrawalsMax); }));
+  wiring().executor.Post(Bind([this] { Withdraw(NameOfTicket(*ticket_), kWithdrawAttemptsMax); }));
 }
 
-void AcquireCall::Withdraw(const coord::TicketName& name, int attempts) {
-  wiring().backend.Propose(OwnContext(), {{}, coord::ReleaseLock{name}},
+void AcquireCall::Withdraw(const coord::TicketRef& name, int attempts) {
+  wiring().backend.Propose(ServerContext(), {{}, coord::ReleaseLock{name}},
                            Bind([this, name, attempts](const Result<coord::CommandOutcome>& outcome) {
                              if (outcome.ok() || attempts == 1) return;
-                             wiring().executor.After(kWithdrawAgainNs,
+                             wiring().executor.After(kWithdrawRetryNs,
                                                      Bind([this, name, attempts] { Withdraw(name, attempts - 1); }));
                            }));
 }

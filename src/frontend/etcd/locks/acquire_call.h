@@ -20,29 +20,29 @@ namespace quorate::frontend::etcd {
 
 class AcquireCall final : public TicketCall {
  public:
-  enum class Lasts : std::uint8_t { kUntilGranted, kWhileHeld };
-  AcquireCall(std::weak_ptr<const LocksService::Parts> parts, net::ServerCall& call, std::shared_ptr<CallAuth> who,
-              Lasts lasts)
-      : TicketCall(std::move(parts), call, std::move(who)), streams_while_held_(lasts == Lasts::kWhileHeld) {}
+  enum class Lifetime : std::uint8_t { kUntilGranted, kWhileHeld };
+  AcquireCall(std::weak_ptr<const LocksService::Context> parts, net::ServerCall& call, std::shared_ptr<CallAuth> auth,
+              Lifetime lifetime)
+      : TicketCall(std::move(parts), call, std::move(auth)), streams_while_held_(lifetime == Lifetime::kWhileHeld) {}
 
  private:
-  void Begin(std::string_view message) override;
+  void OnRequest(std::string_view message) override;
   void OnAcquired(const Result<coord::CommandOutcome>& outcome);
-  void OnNews(const coord::TicketState& state, Revision revision) override;
-  void OnOver() override;
+  void OnTicketUpdate(const coord::TicketState& state, Revision revision) override;
+  void OnClosed() override;
   void SendState(Revision revision, bool in_doubt = false);
-  void ArmBeat();
-  void Beat();
-  void OnRenewed(std::uint64_t beat, const Result<coord::CommandOutcome>& outcome);
-  void Withdraw(const coord::TicketName& name, int attempts);
+  void ScheduleTick();
+  void OnTick();
+  void OnRenewed(std::uint64_t tick, const Result<coord::CommandOutcome>& outcome);
+  void Withdraw(const coord::TicketRef& name, int attempts);
 
   const bool streams_while_held_;
   std::optional<coord::TicketInfo> ticket_;  // while it is this call's to look after
   bool grant_sent_ = false;
-  std::uint64_t beat_ns_ = 0;  // 0: the client keeps its session alive
+  std::uint64_t tick_ns_ = 0;  // 0: the client keeps its session alive
   env::TimerId timer_ = 0;
-  std::uint64_t beats_ = 0;
-  std::uint64_t renewed_at_beat_ = 0;
+  std::uint64_t ticks_ = 0;
+  std::uint64_t renewed_at_tick_ = 0;
 };
 
 }  // namespace quorate::frontend::etcd

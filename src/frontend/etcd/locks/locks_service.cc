@@ -19,7 +19,7 @@ void SendAs(coord::Backend& backend, const Body& body, Revision revision, const 
 
 template <class Wire, class Response = coord::LocksChanged, class Body>
 void ChangeLocks(coord::Backend& backend, Body body, const Reply& reply) {
-  if (const Status form = coord::CheckForm(body); !form.ok()) return reply.Fail(form);
+  if (const Status validation = coord::ValidateCommand(body); !validation.ok()) return reply.Fail(validation);
   ProposeThen(backend, std::move(body), reply, [&backend, reply](const coord::CommandOutcome& outcome) {
     SendAs<Wire>(backend, std::get<Response>(outcome.body), outcome.revision, reply);
   });
@@ -40,19 +40,19 @@ class AwaitEndCall final : public TicketCall {
 
  private:
   // Behind a barrier: to a member that is behind, a new ticket looks like one that has ended.
-  void Begin(std::string_view message) override {
+  void OnRequest(std::string_view message) override {
     v1::TicketRequest wire;
     if (!Parse(message, &wire)) return;
-    wiring().backend.ReadBarrier(ClientContext(), Bind([this, name = FromWire(wire)](const Status& passed) {
+    wiring().backend.ReadBarrier(ClientContext(), Bind([this, name = FromWire(wire)](const Status& status) {
                                    if (!open()) return;
-                                   if (!passed.ok()) return Finish(passed);
-                                   EndWithoutLeader(true);
-                                   Await(ClientContext(), name, /*or_grant=*/false);
+                                   if (!status.ok()) return Finish(status);
+                                   SetRequireLeader(true);
+                                   AwaitUpdate(ClientContext(), name, /*or_grant=*/false);
                                  }));
   }
-  void OnNews(const coord::TicketState& state, Revision revision) override {
+  void OnTicketUpdate(const coord::TicketState& state, Revision revision) override {
     v1::AwaitEndResponse wire;
-    wire.set_why(state.ended.message());
+    wire.set_why(state.end_status.message());
     FillHeader(wiring().backend, revision, wire.mutable_header());
     call().Send(wire.SerializeAsString());
     Finish({});
@@ -62,15 +62,15 @@ class AwaitEndCall final : public TicketCall {
 }  // namespace
 
 std::unique_ptr<net::CallHandler> LocksService::OpenAcquire(net::ServerCall& call,
-                                                            const std::shared_ptr<CallAuth>& who) {
-  return TicketCall::HandlerOf(std::make_shared<AcquireCall>(parts_, call, who, AcquireCall::Lasts::kUntilGranted));
+                                                            const std::shared_ptr<CallAuth>& auth) {
+  return TicketCall::MakeHandler(std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kUntilGranted));
 }
-std::unique_ptr<net::CallHandler> LocksService::OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& who) {
-  return TicketCall::HandlerOf(std::make_shared<AcquireCall>(parts_, call, who, AcquireCall::Lasts::kWhileHeld));
+std::unique_ptr<net::CallHandler> LocksService::OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth) {
+  return TicketCall::MakeHandler(std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kWhileHeld));
 }
 std::unique_ptr<net::CallHandler> LocksService::OpenAwaitEnd(net::ServerCall& call,
-                                                             const std::shared_ptr<CallAuth>& who) {
-  return TicketCall::HandlerOf(std::make_shared<AwaitEndCall>(parts_, call, who));
+                                                             const std::shared_ptr<CallAuth>& auth) {
+  return TicketCall::MakeHandler(std::make_shared<AwaitEndCall>(context_, call, auth));
 }
 
 void LocksService::Renew(std::string_view message, const Reply& reply) {

@@ -14,17 +14,17 @@ namespace quorate::frontend::etcd {
 class LocksService {
  public:
   // What calls use that may outlive their clients; it is gone with the service.
-  struct Parts {
+  struct Context {
     const Wiring& wiring;
     LeaderMonitor& leader_monitor;
   };
 
   LocksService(const Wiring& wiring, LeaderMonitor& leader_monitor)
-      : parts_(std::make_shared<Parts>(Parts{wiring, leader_monitor})) {}
+      : context_(std::make_shared<Context>(Context{wiring, leader_monitor})) {}
 
-  std::unique_ptr<net::CallHandler> OpenAcquire(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
-  std::unique_ptr<net::CallHandler> OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
-  std::unique_ptr<net::CallHandler> OpenAwaitEnd(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
+  std::unique_ptr<net::CallHandler> OpenAcquire(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
+  std::unique_ptr<net::CallHandler> OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
+  std::unique_ptr<net::CallHandler> OpenAwaitEnd(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
   void Renew(std::string_view message, const Reply& reply);
   void Release(std::string_view message, const Reply& reply);
   void Check(std::string_view message, const Reply& reply);
@@ -34,9 +34,9 @@ class LocksService {
   void List(std::string_view message, const Reply& reply);
 
  private:
-  coord::Backend& backend() const { return parts_->wiring.backend; }
+  coord::Backend& backend() const { return context_->wiring.backend; }
 
-  const std::shared_ptr<const Parts> parts_;
+  const std::shared_ptr<const Context> context_;
 };
 
 }  // namespace quorate::frontend::etcd

@@ -12,7 +12,7 @@ class LocksServiceTest : public FrontendTest {
  protected:
   // Its client leaves when it is destroyed.
   struct ClientCall {
-    v1::Ticket last() const {
+    v1::Ticket last_ticket() const {
       v1::TicketResponse response;
       EXPECT_TRUE(!call.sent.empty() && response.ParseFromString(call.sent.back()));
       return response.ticket();
@@ -49,14 +49,14 @@ class LocksServiceTest : public FrontendTest {
     request.set_call(call);
     return request;
   }
-  void Pass(int seconds) {
+  void AdvanceSeconds(int seconds) {
     for (; seconds > 0; --seconds) {
       executor_.Advance(1'000'000'000);
       backend_.Tick();
       executor_.RunReady();
     }
   }
-  std::size_t Tickets() {
+  std::size_t TicketCount() {
     executor_.RunReady();
     return backend_.machine().locks().holders() + backend_.machine().locks().waiters();
   }
@@ -65,35 +65,35 @@ class LocksServiceTest : public FrontendTest {
 TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
   auto holder = StartCall("Hold", WithTtl());
   const auto plain = StartCall("Acquire", WithTtl()), stream = StartCall("Hold", WithTtl());
-  Pass(20);
+  AdvanceSeconds(20);
   EXPECT_TRUE(plain->call.sent.empty());
-  EXPECT_EQ(stream->last().state(), v1::Ticket::WAITING);
-  const std::int64_t first = holder->last().token();
+  EXPECT_EQ(stream->last_ticket().state(), v1::Ticket::WAITING);
+  const std::int64_t first = holder->last_ticket().token();
   holder.reset();
-  EXPECT_EQ(Tickets(), 2u);
-  EXPECT_GT(plain->last().token(), first);
+  EXPECT_EQ(TicketCount(), 2u);
+  EXPECT_GT(plain->last_ticket().token(), first);
   EXPECT_EQ(plain->call.finished, Status::Ok());
-  Pass(4);  // nobody renews what a plain call has got
-  EXPECT_EQ(stream->last().state(), v1::Ticket::HELD);
+  AdvanceSeconds(4);  // nobody renews what a plain call has got
+  EXPECT_EQ(stream->last_ticket().state(), v1::Ticket::HELD);
 }
 
 TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
   const auto holder = StartCall("Hold", WithTtl());
   backend_.HoldAnswers();
-  Pass(2);
-  EXPECT_EQ(holder->last().state(), v1::Ticket::IN_DOUBT);
+  AdvanceSeconds(2);
+  EXPECT_EQ(holder->last_ticket().state(), v1::Ticket::IN_DOUBT);
   backend_.ReleaseAnswers();
-  EXPECT_EQ(Tickets(), 1u);
-  EXPECT_EQ(holder->last().state(), v1::Ticket::HELD);
+  EXPECT_EQ(TicketCount(), 1u);
+  EXPECT_EQ(holder->last_ticket().state(), v1::Ticket::HELD);
   backend_.refuse_with = Status::Unavailable("cut off");
-  Pass(3);
+  AdvanceSeconds(3);
   ASSERT_TRUE(holder->call.finished.has_value());
   EXPECT_EQ(holder->call.finished->code(), StatusCode::kNotFound);
   backend_.refuse_with = {};
   backend_.Tick();
-  EXPECT_EQ(Tickets(), 1u);
-  Pass(1);
-  EXPECT_EQ(Tickets(), 0u);
+  EXPECT_EQ(TicketCount(), 1u);
+  AdvanceSeconds(1);
+  EXPECT_EQ(TicketCount(), 0u);
 }
 
 TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
@@ -101,14 +101,14 @@ TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
   StartCall("Acquire", WithTtl());
   StartCall("Acquire", WithLease(0));
   StartCall("Hold", WithLease(2));
-  EXPECT_EQ(Tickets(), 1u);
+  EXPECT_EQ(TicketCount(), 1u);
   backend_.HoldAnswers();
   StartCall("Acquire", WithLease(0));  // before it has heard of its ticket
   backend_.ReleaseAnswers();
-  EXPECT_EQ(Tickets(), 1u);
+  EXPECT_EQ(TicketCount(), 1u);
   StartCall("Acquire", WithLease(3));
   StartCall("Acquire", WithLease(3));
-  EXPECT_EQ(Tickets(), 2u);
+  EXPECT_EQ(TicketCount(), 2u);
 }
 
 TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
@@ -116,18 +116,18 @@ TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
   const auto waiter = StartCall("Acquire", WithLease(0));
   backend_.view()->leader = {};
   backend_.refuse_with = Status::Unavailable("cut off");
-  Pass(5);
+  AdvanceSeconds(5);
   EXPECT_EQ(waiter->call.finished, NoLeader());
   backend_.refuse_with = {};
-  Pass(1);
-  EXPECT_EQ(Tickets(), 1u);
+  AdvanceSeconds(1);
+  EXPECT_EQ(TicketCount(), 1u);
 }
 
 TEST_F(LocksServiceTest, ABreakIsToldToTheHolderAndToWhoAwaitsItsEnd) {
   const auto holder = StartCall("Hold", WithTtl());
   v1::TicketRequest ticket;
   ticket.set_name(WithTtl().name());
-  ticket.set_ticket(holder->last().ticket());
+  ticket.set_ticket(holder->last_ticket().ticket());
   const auto observer = StartCall("AwaitEnd", ticket);
   StartCall("AwaitEnd", ticket);
   EXPECT_FALSE(observer->call.finished.has_value());
@@ -159,7 +159,7 @@ TEST_F(LocksServiceTest, WhatIsNoRequestDoesNotReachTheLog) {
 }
 
 TEST_F(LocksServiceTest, AFenceIsReadOrRefused) {
-  const std::string token = std::to_string(StartCall("Acquire", WithTtl())->last().token());
+  const std::string token = std::to_string(StartCall("Acquire", WithTtl())->last_ticket().token());
   const auto put = [this](const std::string& fence) {
     etcdserverpb::PutRequest request;
     request.set_key("k");

@@ -24,7 +24,7 @@ coord::AcquireLock FromWire(const v1::AcquireRequest& wire) {
           .wait_ms = wire.wait_ms()};
 }
 
-coord::TicketName FromWire(const v1::TicketRequest& wire) {
+coord::TicketRef FromWire(const v1::TicketRequest& wire) {
   return {wire.name(), wire.session(), wire.ticket(), wire.call()};
 }
 
@@ -69,7 +69,7 @@ void ToWire(const coord::LocksChanged& changed, v1::BreakResponse* wire) {
 void ToWire(const coord::TokenInfo& token, v1::CheckResponse* wire) {
   wire->set_holds(token.holds);
   wire->set_may_write(token.may_write);
-  wire->set_newest_token(token.newest);
+  wire->set_newest_token(token.newest_token);
 }
 
 void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
@@ -77,7 +77,7 @@ void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
   for (const coord::LockInfo& lock : list.locks) {
     v1::Lock* out = wire->add_locks();
     out->set_name(lock.name);
-    out->set_newest_token(lock.newest);
+    out->set_newest_token(lock.newest_token);
     out->set_holder_count(lock.holder_count);
     out->set_waiter_count(lock.waiter_count);
     for (const coord::TicketInfo& holder : lock.holders) ToWire(holder, out->add_holders());
@@ -90,9 +90,9 @@ void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
     out->set_name(incident.lock);
     out->set_time_ms(incident.wall_time_ns / 1'000'000);
     out->set_user(incident.user);
-    out->set_who(incident.who);
-    out->set_why(incident.why);
-    out->set_what(incident.what);
+    out->set_who(incident.actor);
+    out->set_why(incident.reason);
+    out->set_what(incident.description);
   }
 }
 

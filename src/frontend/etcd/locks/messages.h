@@ -7,7 +7,7 @@
 namespace quorate::frontend::etcd {
 
 coord::AcquireLock FromWire(const v1::AcquireRequest& wire);
-coord::TicketName FromWire(const v1::TicketRequest& wire);
+coord::TicketRef FromWire(const v1::TicketRequest& wire);
 coord::LocksQuery FromWire(const v1::ListLocksRequest& wire);
 
 void ToWire(const coord::TicketInfo& ticket, v1::Ticket* wire);

@@ -10,26 +10,26 @@ class TicketCall::Handler final : public net::CallHandler {
   ~Handler() override { call_->Close(); }
 
   void OnMessage(std::string_view message) override {
-    if (!std::exchange(begun_, true)) call_->Begin(message);
+    if (!std::exchange(request_received_, true)) call_->OnRequest(message);
   }
   void OnHalfClose() override {
-    if (!std::exchange(begun_, true)) call_->Finish(MissingRequest());
+    if (!std::exchange(request_received_, true)) call_->Finish(MissingRequest());
   }
   void OnDone() override { call_->Close(); }
 
  private:
   const std::shared_ptr<TicketCall> call_;
-  bool begun_ = false;
+  bool request_received_ = false;
 };
 
-std::unique_ptr<net::CallHandler> TicketCall::HandlerOf(std::shared_ptr<TicketCall> call) {
+std::unique_ptr<net::CallHandler> TicketCall::MakeHandler(std::shared_ptr<TicketCall> call) {
   return std::make_unique<Handler>(std::move(call));
 }
 
 coord::RequestContext TicketCall::ClientContext() const {
   // Without the call's deadline, which is for the wait: whether the command was executed is wanted sooner, and later.
   coord::RequestContext context;
-  if (who_ != nullptr) context.who = who_->GetCredential();
+  if (auth_ != nullptr) context.who = auth_->GetCredential();
   return context;
 }
 
@@ -39,20 +39,20 @@ bool TicketCall::Parse(std::string_view message, google::protobuf::MessageLite* 
   return false;
 }
 
-void TicketCall::Await(const coord::RequestContext& context, const coord::TicketName& name, bool or_grant) {
+void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant) {
   awaiting_ = {name.ticket, wiring().random.Next()};
   wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, awaiting_->listener},
-                        Bind([this](const Result<coord::Answer>& news) {
+                        Bind([this](const Result<coord::Answer>& update) {
                           awaiting_.reset();
                           if (!open()) return;
-                          if (!news.ok()) return Finish(news.status());
-                          OnNews(std::get<coord::TicketState>(news->body), news->revision);
+                          if (!update.ok()) return Finish(update.status());
+                          OnTicketUpdate(std::get<coord::TicketState>(update->body), update->revision);
                         }));
 }
 
-void TicketCall::EndWithoutLeader(bool end) {
-  LeaderMonitor& monitor = parts_.lock()->leader_monitor;
-  end ? monitor.Add(this) : monitor.Remove(this);
+void TicketCall::SetRequireLeader(bool required) {
+  LeaderMonitor& monitor = service_context_.lock()->leader_monitor;
+  required ? monitor.Add(this) : monitor.Remove(this);
 }
 
 void TicketCall::OnNoLeader() {
@@ -65,12 +65,12 @@ void TicketCall::Finish(const Status& status) {
 }
 
 void TicketCall::Close() {
-  if (std::exchange(call_, nullptr) == nullptr || parts_.expired()) return;
-  EndWithoutLeader(false);
+  if (std::exchange(call_, nullptr) == nullptr || service_context_.expired()) return;
+  SetRequireLeader(false);
   // Not from here: calls also end because the member is being taken apart.
   if (awaiting_)
     wiring().executor.Post(Bind([this, stop = *awaiting_] { wiring().backend.Read({}, stop, [](const auto&) {}); }));
-  OnOver();
+  OnClosed();
 }
 
 }  // namespace quorate::frontend::etcd

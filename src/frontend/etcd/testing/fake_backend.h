@@ -174,7 +174,7 @@ class FakeBackend final : public coord::MachineBackend {
       machine_->locks().Pump();
     });
   }
-  void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.Note(token, ttl_ms); }
+  void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.RecordUse(token, ttl_ms); }
 
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override {
     last_context = context;

@@ -20,35 +20,35 @@ namespace quorate::frontend::etcd {
 class TestMainThread final : private ManualExecutor::Companion {
  public:
   // `there` is the group's executor, `here` the frontend's.
-  TestMainThread(edge::MainThreadHub& hub, ManualExecutor& there, ManualExecutor& here)
-      : hub_(hub), there_(there), here_(here), thread_([this] { Run(); }) {
-    here_.JoinWith(this);
+  TestMainThread(edge::MainThreadHub& hub, ManualExecutor& main_executor, ManualExecutor& worker_executor)
+      : hub_(hub), main_executor_(main_executor), worker_executor_(worker_executor), thread_([this] { Run(); }) {
+    worker_executor_.JoinWith(this);
   }
   ~TestMainThread() override {
-    here_.JoinWith(nullptr);
-    Set(State::kEnds);
+    worker_executor_.JoinWith(nullptr);
+    SetState(State::kStopping);
     thread_.join();
   }
 
  private:
-  enum class State { kRests, kWorks, kEnds };
+  enum class State { kIdle, kRunning, kStopping };
 
   bool RunBeside(std::uint64_t advance_ns, const std::function<void()>& task) override {
-    const bool works = advance_ns > 0 || !there_.idle();
+    const bool has_work = advance_ns > 0 || !main_executor_.idle();
     advance_ns_ = advance_ns;
-    if (works) Set(State::kWorks);
+    if (has_work) SetState(State::kRunning);
     if (task) task();
-    WaitWhile(State::kWorks);
-    return works;
+    WaitWhile(State::kRunning);
+    return has_work;
   }
   void Run() {
-    while (WaitWhile(State::kRests) != State::kEnds) {
-      advance_ns_ > 0 ? there_.Advance(advance_ns_) : static_cast<void>(there_.RunReady());
+    while (WaitWhile(State::kIdle) != State::kStopping) {
+      advance_ns_ > 0 ? main_executor_.Advance(advance_ns_) : static_cast<void>(main_executor_.RunReady());
       hub_.Publish();
-      Set(State::kRests);
+      SetState(State::kIdle);
     }
   }
-  void Set(State state) {
+  void SetState(State state) {
     const std::lock_guard lock(mutex_);
     state_ = state;
     changed_.notify_all();
@@ -60,12 +60,12 @@ class TestMainThread final : private ManualExecutor::Companion {
   }
 
   edge::MainThreadHub& hub_;
-  ManualExecutor& there_;
-  ManualExecutor& here_;
+  ManualExecutor& main_executor_;
+  ManualExecutor& worker_executor_;
   std::uint64_t advance_ns_ = 0;
   std::mutex mutex_;
   std::condition_variable changed_;
-  State state_ = State::kRests;
+  State state_ = State::kIdle;
   std::thread thread_;
 };
 

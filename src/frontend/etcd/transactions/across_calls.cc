@@ -15,13 +15,13 @@ namespace {
 constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
 
 // `asked` lacks its last field.
-void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved, const Reply& reply) {
-  const auto size = reserved > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
-  reply.WhenRoom(size, [&node, method, request = std::move(request), reserved, reply]() mutable {
-    reply.Reserve(reserved);
-    Writer out(request.size() + sizeof reserved);
+void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes, const Reply& reply) {
+  const auto size = reserved_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
+  reply.WhenRoom(size, [&node, method, request = std::move(request), reserved_bytes, reply]() mutable {
+    reply.Reserve(reserved_bytes);
+    Writer out(request.size() + sizeof reserved_bytes);
     out.PutRaw(request);
-    out.Put64(reserved);
+    out.Put64(reserved_bytes);
     ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
                           [&node, method, request = std::move(request), reply](std::string response, Revision) {
                             if (!response.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(response));
@@ -73,14 +73,14 @@ std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& c
 // Apply does not repeat this check, so it follows a read barrier.
 void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
   const std::string ledger(txn::kLedgerPrefix);
-  coord::TxnRequest may_decide;
-  may_decide.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
+  coord::TxnRequest permission_probe;
+  permission_probe.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
   auto prepare = [&services, request = std::string(message), reply](const coord::PartReply&, Revision) {
     ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, request, reply);
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
-               [&backend, query = coord::across::PrecheckOf(may_decide, {}), reply, prepare = std::move(prepare)] {
+               [&backend, query = coord::across::MakePrecheckQuery(permission_probe, {}), reply, prepare = std::move(prepare)] {
                  ReadThen<coord::PartReply>(backend, query, reply, prepare);
                });
 }

@@ -14,11 +14,11 @@
 namespace quorate::frontend::etcd {
 
 struct CrossSpaceCall {
-  GroupId own;                   // the space in which it was made, and for which its token holds
-  bool bound = false;            // it may reach no other
+  GroupId origin_space;                   // the space in which it was made, and for which its token holds
+  bool confined = false;            // it may reach no other
   std::string_view certificate;  // its common name, where that names users
   std::string_view message;
-  std::uint64_t reserved = 0;  // of its connection, for the answer
+  std::uint64_t reserved_bytes = 0;  // of its connection, for the answer
 };
 CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call);
 // In the place of an answer that would be large. It is asked again when its client has taken enough of former ones.

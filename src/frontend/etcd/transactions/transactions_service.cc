@@ -16,10 +16,10 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr int kStaleMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
+constexpr int kStaleRetriesMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
 constexpr std::int64_t kLimitMaxMs = 3'600'000;
 constexpr std::size_t kDatabasesMax = 32;
-constexpr std::int64_t kPage = 1'000;
+constexpr std::int64_t kPageSize = 1'000;
 
 // One request, transactions of the store one after the other, one answer.
 template <class Request>
@@ -30,45 +30,45 @@ class LedgerRequest : public net::CallHandler {
 
   void OnMessage(std::string_view message) final {
     if (std::exchange(received_, true) || !ParseRequest(message, &request_, reply_)) return;
-    if (const Status good = Check(); !good.ok()) return reply_.Fail(good);
-    Identify();
+    if (const Status status = Validate(); !status.ok()) return reply_.Fail(status);
+    LoadIdentity();
   }
   void OnHalfClose() final {
     if (!received_) reply_.Fail(MissingRequest());
   }
   void OnDone() final {
     reply_.Abandon();
-    step_.reset();
+    kv_call_.reset();
   }
 
  protected:
-  virtual Status Check() = 0;
+  virtual Status Validate() = 0;
   virtual void Run() = 0;  // the identity is known
 
   // The call's own copy: another may make the service forget it meanwhile.
   const txn::LedgerIdentity& identity() const { return identity_; }
-  virtual bool ShowsIdentity() const { return false; }  // then it is read anew: another reactor may have changed it
+  virtual bool NeedsFreshIdentity() const { return false; }  // then it is read anew: another reactor may have changed it
 
   // Asks the store, as long as `call` has something to ask.
   void RunLedgerCall(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
            const quorate::v1::DecideRequest* program = nullptr) {
-    const txn::StoreTransaction store_txn = call->next();
+    const txn::StoreTransaction store_txn = call->next_request();
     Txn(dtx::ToTxn(store_txn, program),
         [this, store_txn, call, then = std::move(then), program](const etcdserverpb::TxnResponse& response) {
           header_ = response.header();
           last_txn_response_ = response;
-          if (call->On(dtx::FromTxn(store_txn, response))) return RunLedgerCall(call, then, program);
+          if (call->OnResponse(dtx::FromTxn(store_txn, response))) return RunLedgerCall(call, then, program);
           then();
         });
   }
   void Txn(const etcdserverpb::TxnRequest& request, std::function<void(const etcdserverpb::TxnResponse&)> then) {
-    Step<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", request, std::move(then));
+    CallKv<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", request, std::move(then));
   }
   template <class Response>
-  void Step(std::string_view path, const google::protobuf::MessageLite& request,
+  void CallKv(std::string_view path, const google::protobuf::MessageLite& request,
             std::function<void(const Response&)> then) {
     auto response = std::make_shared<Response>();
-    step_ = std::make_unique<LocalCall>(
+    kv_call_ = std::make_unique<LocalCall>(
         service_.executor(), service_.open(), caller_, path,
         LocalCall::Events{.on_message = [response](const std::string& message) { response->ParseFromString(message); },
                           .on_end =
@@ -76,14 +76,14 @@ class LedgerRequest : public net::CallHandler {
                                 if (!status.ok()) return reply_.Fail(status);
                                 then(*response);
                               }});
-    step_->Ask(request);
+    kv_call_->Ask(request);
   }
   // The ledger is another than was believed: who it is, and then all of it again.
-  void Again() {
+  void RetryWithFreshIdentity() {
     service_.identity().reset();
-    if (++stale_ > kStaleMax)
+    if (++stale_retries_ > kStaleRetriesMax)
       return reply_.Fail(Status::Unavailable("the ledger of transactions changes all the time"));
-    Identify();
+    LoadIdentity();
   }
 
   TransactionsService& service_;
@@ -94,12 +94,12 @@ class LedgerRequest : public net::CallHandler {
   etcdserverpb::TxnResponse last_txn_response_;
 
  private:
-  void Identify() {
-    if (service_.identity() && !ShowsIdentity()) {
+  void LoadIdentity() {
+    if (service_.identity() && !NeedsFreshIdentity()) {
       identity_ = *service_.identity();
       return Run();
     }
-    auto identify = std::make_shared<txn::Identify>(service_.random().Next());
+    auto identify = std::make_shared<txn::IdentifyCall>(service_.random().Next());
     RunLedgerCall(identify, [this, identify] {
       identity_ = identify->identity();
       service_.identity() = identity_;
@@ -108,19 +108,19 @@ class LedgerRequest : public net::CallHandler {
   }
 
   txn::LedgerIdentity identity_;
-  std::unique_ptr<LocalCall> step_;
+  std::unique_ptr<LocalCall> kv_call_;
   bool received_ = false;
-  int stale_ = 0;
+  int stale_retries_ = 0;
 };
 
-Status CheckId(const std::string& id) {
-  if (txn::MadeAtMs(id)) return Status::Ok();
+Status ValidateId(const std::string& id) {
+  if (txn::IdTimeMs(id)) return Status::Ok();
   return Status::InvalidArgument(
       "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: "
       "1766327211123-4f2a9c");
 }
-std::uint32_t AttemptOf(std::uint32_t given) {
-  return std::max(given, 1u);
+std::uint32_t AttemptOf(std::uint32_t attempt) {
+  return std::max(attempt, 1u);
 }
 
 class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
@@ -128,11 +128,11 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
   using LedgerRequest::LedgerRequest;
 
  private:
-  Status Check() override {
+  Status Validate() override {
     const std::uint64_t now = service_.now_ms();
     if (request_.id().empty()) request_.set_id(txn::MakeTransactionId(now, service_.random().Next()));
-    if (Status good = CheckId(request_.id()); !good.ok()) return good;
-    RETURN_IF_ERROR(txn::MayBegin(request_.id(), now));
+    if (Status status = ValidateId(request_.id()); !status.ok()) return status;
+    RETURN_IF_ERROR(txn::CheckIdAge(request_.id(), now));
     if (request_.limit_ms() < 0 || request_.limit_ms() > kLimitMaxMs)
       return Status::InvalidArgument("limit_ms must be between 0 and " + std::to_string(kLimitMaxMs));
     databases_.assign(request_.databases().begin(), request_.databases().end());
@@ -149,10 +149,10 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
   void Run() override {
     const std::uint64_t now = service_.now_ms();
     const std::uint64_t limit = request_.limit_ms() == 0 ? kTransactionLimitMs : std::uint64_t(request_.limit_ms());
-    auto begin = std::make_shared<txn::Begin>(
+    auto begin = std::make_shared<txn::BeginCall>(
         identity(), txn::BeginArguments{request_.id(), databases_, now, now + limit, request_.retry()});
     RunLedgerCall(begin, [this, begin] {
-      if (begin->stale()) return Again();
+      if (begin->stale()) return RetryWithFreshIdentity();
       if (!begin->result().ok()) return reply_.Fail(begin->result().status());
       quorate::v1::Transaction response = dtx::ToTransaction(*begin->result(), identity().service);
       *response.mutable_header() = header_;
@@ -171,11 +171,11 @@ class DecidingCall : public LedgerRequest<Request> {
  protected:
   void RunDecision(txn::DecideArguments arguments, const quorate::v1::DecideRequest* program) {
     arguments.now_ms = this->service_.now_ms();
-    auto decide = std::make_shared<txn::Decide>(this->identity(), std::move(arguments));
+    auto decide = std::make_shared<txn::DecideCall>(this->identity(), std::move(arguments));
     this->RunLedgerCall(
         decide,
         [this, decide, program] {
-          if (decide->stale()) return this->Again();
+          if (decide->stale()) return this->RetryWithFreshIdentity();
           if (!decide->result().ok()) return this->reply_.Fail(decide->result().status());
           quorate::v1::DecideResponse response;
           *response.mutable_header() = this->header_;
@@ -191,8 +191,8 @@ class DecidingCall : public LedgerRequest<Request> {
  private:
   // The program's operations come last.
   void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* response) {
-    const auto& all = this->last_txn_response_.responses();
-    for (int i = all.size() - program.success_size(); i < all.size(); ++i) *response->add_responses() = all[i];
+    const auto& responses = this->last_txn_response_.responses();
+    for (int i = responses.size() - program.success_size(); i < responses.size(); ++i) *response->add_responses() = responses[i];
   }
 };
 
@@ -201,15 +201,15 @@ class DecideCall final : public DecidingCall<quorate::v1::DecideRequest> {
   using DecidingCall::DecidingCall;
 
  private:
-  Status Check() override {
-    const Status good = CheckId(request_.id());
-    return good.ok() ? dtx::CheckProgram(request_) : good;
+  Status Validate() override {
+    const Status status = ValidateId(request_.id());
+    return status.ok() ? dtx::ValidateUserRequest(request_) : status;
   }
   void Run() override {
     RunDecision({.id = request_.id(),
             .attempt = AttemptOf(request_.attempt()),
-            .wanted = txn::Outcome::kCommit,
-            .with_program = true,
+            .requested = txn::Outcome::kCommit,
+            .with_client_txn = true,
             .digest = dtx::Digest(request_)},
            &request_);
   }
@@ -220,12 +220,12 @@ class AbortCall final : public DecidingCall<quorate::v1::AbortRequest> {
   using DecidingCall::DecidingCall;
 
  private:
-  Status Check() override { return CheckId(request_.id()); }
+  Status Validate() override { return ValidateId(request_.id()); }
   void Run() override {
     RunDecision({.id = request_.id(),
             .attempt = AttemptOf(request_.attempt()),
-            .wanted = txn::Outcome::kAbort,
-            .why = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
+            .requested = txn::Outcome::kAbort,
+            .reason = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
            nullptr);
   }
 };
@@ -235,29 +235,29 @@ class ResolveCall final : public DecidingCall<quorate::v1::ResolveRequest> {
   using DecidingCall::DecidingCall;
 
  private:
-  Status Check() override {
+  Status Validate() override {
     if (request_.accept_restored()) return Status::Ok();
     if (request_.outcome() != quorate::v1::COMMIT && request_.outcome() != quorate::v1::ABORT)
       return Status::InvalidArgument("outcome is COMMIT or ABORT");
     if (request_.who().empty() || request_.why().empty())
       return Status::InvalidArgument("who decides, and why, is recorded: both are wanted");
-    return CheckId(request_.id());
+    return ValidateId(request_.id());
   }
   void Run() override {
     if (!request_.accept_restored()) {
       return RunDecision({.id = request_.id(),
                      .attempt = AttemptOf(request_.attempt()),
-                     .wanted = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
-                     .why = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
-                     .by_person = true},
+                     .requested = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+                     .reason = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
+                     .by_operator = true},
                     nullptr);
     }
     Txn(dtx::ToTxn(txn::AcceptRestored(identity()), nullptr), [this](const etcdserverpb::TxnResponse& response) {
-      if (!response.succeeded()) return Again();
+      if (!response.succeeded()) return RetryWithFreshIdentity();
       service_.identity().reset();
-      quorate::v1::DecideResponse done;
-      *done.mutable_header() = response.header();
-      reply_.Send(done);
+      quorate::v1::DecideResponse decide_response;
+      *decide_response.mutable_header() = response.header();
+      reply_.Send(decide_response);
     });
   }
 };
@@ -275,7 +275,7 @@ class ReadingCall : public LedgerRequest<Request> {
     request.set_key(range.first);
     request.set_range_end(range.end);
     request.set_limit(limit);
-    this->template Step<etcdserverpb::RangeResponse>(
+    this->template CallKv<etcdserverpb::RangeResponse>(
         "/etcdserverpb.KV/Range", request, [this, then = std::move(then)](const etcdserverpb::RangeResponse& response) {
           this->header_ = response.header();
           txn::StoreResponse found;
@@ -290,10 +290,10 @@ class GetCall final : public ReadingCall<quorate::v1::GetRequest> {
   using ReadingCall::ReadingCall;
 
  private:
-  Status Check() override { return CheckId(request_.id()); }
+  Status Validate() override { return ValidateId(request_.id()); }
   void Run() override {
-    Read(txn::EntriesOf(request_.id()), 0, [this](const txn::StoreResponse& found, bool) {
-      const std::vector<txn::Entry> attempts = txn::ParseEntries(found.found);
+    Read(txn::EntryRangeOf(request_.id()), 0, [this](const txn::StoreResponse& found, bool) {
+      const std::vector<txn::Entry> attempts = txn::ParseEntries(found.values);
       quorate::v1::Transaction response;
       if (attempts.empty()) {
         response.set_id(request_.id());
@@ -312,32 +312,32 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
   using ReadingCall::ReadingCall;
 
  private:
-  bool ShowsIdentity() const override { return true; }
-  Status Check() override { return request_.after().empty() ? Status::Ok() : CheckId(request_.after()); }
+  bool NeedsFreshIdentity() const override { return true; }
+  Status Validate() override { return request_.after().empty() ? Status::Ok() : ValidateId(request_.after()); }
   void Run() override {
-    limit_ = request_.limit() <= 0 ? kPage : std::min(request_.limit(), kPage);
-    response_.set_restored(identity().restored != 0);
+    limit_ = request_.limit() <= 0 ? kPageSize : std::min(request_.limit(), kPageSize);
+    response_.set_restored(identity().restore_revision != 0);
     if (request_.all()) {
       // Each has up to three keys; a page ends with a whole one.
-      return Read(txn::AllEntries(request_.after()), 3 * limit_ + 3,
-                  [this](const txn::StoreResponse& found, bool more) { Send(txn::ParseEntries(found.found), more); });
+      return Read(txn::AllEntriesRange(request_.after()), 3 * limit_ + 3,
+                  [this](const txn::StoreResponse& found, bool more) { Send(txn::ParseEntries(found.values), more); });
     }
-    Read(txn::OpenEntries(request_.after()), limit_, [this](const txn::StoreResponse& found, bool more) {
-      const auto open = txn::ParseOpen(found.found);
+    Read(txn::OpenEntriesRange(request_.after()), limit_, [this](const txn::StoreResponse& found, bool more) {
+      const auto open = txn::ParseOpenKeys(found.values);
       if (open.empty()) return Send({}, false);
       txn::StoreTransaction read;
-      for (const auto& [id, attempt] : open) read.reads.push_back(txn::EntriesOf(id));
+      for (const auto& [id, attempt] : open) read.reads.push_back(txn::EntryRangeOf(id));
       ReadEach(read.reads, 0, more);
     });
   }
-  void ReadEach(std::vector<txn::KeyRange> ranges, std::size_t at, bool more) {
-    if (at == ranges.size()) return Send(std::move(entries_), more);
-    const txn::KeyRange range = ranges[at];
-    Read(range, 0, [this, ranges = std::move(ranges), at, more](const txn::StoreResponse& found, bool) mutable {
-      for (txn::Entry& entry : txn::ParseEntries(found.found)) {
+  void ReadEach(std::vector<txn::KeyRange> ranges, std::size_t index, bool more) {
+    if (index == ranges.size()) return Send(std::move(entries_), more);
+    const txn::KeyRange range = ranges[index];
+    Read(range, 0, [this, ranges = std::move(ranges), index, more](const txn::StoreResponse& found, bool) mutable {
+      for (txn::Entry& entry : txn::ParseEntries(found.values)) {
         if (entry.outcome == txn::Outcome::kOpen) entries_.push_back(std::move(entry));
       }
-      ReadEach(std::move(ranges), at + 1, more);
+      ReadEach(std::move(ranges), index + 1, more);
     });
   }
   void Send(std::vector<txn::Entry> entries, bool more) {
@@ -352,7 +352,7 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
     *response_.mutable_header() = header_;
     reply_.Send(response_);
   }
-  std::int64_t limit_ = kPage;
+  std::int64_t limit_ = kPageSize;
   std::vector<txn::Entry> entries_;
   quorate::v1::ListResponse response_;
 };

@@ -43,16 +43,16 @@ class Transactions : public Fixture {
     return this->template CallMethod<Transaction>("Begin", request, token);
   }
   // Takes 1 of what `key` must have as its value.
-  static quorate::v1::DecideRequest Program(const std::string& id, const std::string& key, const std::string& is,
-                                            const std::string& becomes) {
+  static quorate::v1::DecideRequest Program(const std::string& id, const std::string& key, const std::string& expected,
+                                            const std::string& new_value) {
     quorate::v1::DecideRequest request;
     request.set_id(id);
     etcdserverpb::Compare& compare = *request.add_compare();
     compare.set_key(key);
     compare.set_target(etcdserverpb::Compare::VALUE);
-    compare.set_value(is);
+    compare.set_value(expected);
     request.add_success()->mutable_request_put()->set_key(key);
-    request.mutable_success(0)->mutable_request_put()->set_value(becomes);
+    request.mutable_success(0)->mutable_request_put()->set_value(new_value);
     request.add_success()->mutable_request_range()->set_key(key);
     return request;
   }
@@ -64,13 +64,13 @@ using TransactionsAuthTest = Transactions<AuthFixture>;
 
 TEST_F(TransactionsTest, CommitsKeysWithTheOutcomeOnce) {
   Put("balance", "10");
-  const Result<Transaction> begun = Begin();
-  ASSERT_TRUE(begun.ok()) << begun.status().message();
-  EXPECT_EQ(begun->branches(0).database(), "orders");
-  EXPECT_EQ(txn::ParsePostgresName(begun->branches(0).postgresql_name())->transaction, begun->id());
-  EXPECT_EQ(begun->outcome(), quorate::v1::OPEN);
+  const Result<Transaction> started = Begin();
+  ASSERT_TRUE(started.ok()) << started.status().message();
+  EXPECT_EQ(started->branches(0).database(), "orders");
+  EXPECT_EQ(txn::ParsePostgresName(started->branches(0).postgresql_name())->transaction, started->id());
+  EXPECT_EQ(started->outcome(), quorate::v1::OPEN);
 
-  const auto program = Program(begun->id(), "balance", "10", "9");
+  const auto program = Program(started->id(), "balance", "10", "9");
   const Result<DecideResponse> first = CallMethod<DecideResponse>("Decide", program);
   ASSERT_TRUE(first.ok()) << first.status().message();
   EXPECT_EQ(first->outcome(), quorate::v1::COMMIT);
@@ -78,15 +78,15 @@ TEST_F(TransactionsTest, CommitsKeysWithTheOutcomeOnce) {
   EXPECT_EQ(first->responses(1).response_range().kvs(0).value(), "9");
 
   const Revision revision = backend_.machine().revision();
-  const Result<DecideResponse> again = CallMethod<DecideResponse>("Decide", program);
-  EXPECT_EQ(again->outcome(), quorate::v1::COMMIT);
-  EXPECT_TRUE(again->repeated());
+  const Result<DecideResponse> repeated = CallMethod<DecideResponse>("Decide", program);
+  EXPECT_EQ(repeated->outcome(), quorate::v1::COMMIT);
+  EXPECT_TRUE(repeated->repeated());
   EXPECT_EQ(backend_.machine().revision(), revision);
 
   quorate::v1::GetRequest get;
-  get.set_id(begun->id());
+  get.set_id(started->id());
   EXPECT_EQ(CallMethod<Transaction>("Get", get)->outcome(), quorate::v1::COMMIT);
-  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(begun->id(), "balance", "9", "8")).status().code(),
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(started->id(), "balance", "9", "8")).status().code(),
             StatusCode::kAlreadyExists);
 }
 

@@ -6,8 +6,8 @@
 
 namespace quorate::frontend::etcd {
 
-std::unique_ptr<net::CallHandler> WatchService::Open(net::ServerCall& call, std::shared_ptr<CallAuth> who) {
-  return std::make_unique<WatchStream>(wiring_, leader_monitor_, call, std::move(who));
+std::unique_ptr<net::CallHandler> WatchService::Open(net::ServerCall& call, std::shared_ptr<CallAuth> auth) {
+  return std::make_unique<WatchStream>(wiring_, leader_monitor_, call, std::move(auth));
 }
 
 }  // namespace quorate::frontend::etcd

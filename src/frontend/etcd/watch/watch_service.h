@@ -16,7 +16,7 @@ class WatchService {
  public:
   WatchService(const Wiring& wiring, LeaderMonitor& leader_monitor)
       : wiring_(wiring), leader_monitor_(leader_monitor) {}
-  std::unique_ptr<net::CallHandler> Open(net::ServerCall& call, std::shared_ptr<CallAuth> who);
+  std::unique_ptr<net::CallHandler> Open(net::ServerCall& call, std::shared_ptr<CallAuth> auth);
 
  private:
   const Wiring& wiring_;

@@ -16,32 +16,32 @@
 
 namespace quorate::server::zookeeper {
 
-struct Access {
+struct AuthSettings {
   SaslMechanism sasl;                          // may be empty
   std::optional<env::HostPort> listen_secure;  //
   bool port_unification = false;               // the addresses in the clear take TLS too
   std::shared_ptr<env::TlsContext> tls;        // for both; else null
   std::optional<env::TlsOptions> quorum_tls;   // sslQuorum
-  bool check_members = false;                  // their certificates, against the member list
+  bool verify_member_hosts = false;                  // their certificates, against the member list
 };
 
 // Also sets the schemes and super users of `options`.
-Access ReadAccess(Properties& given, frontend::zookeeper::Options* options);
+AuthSettings ReadAuthSettings(Properties& properties, frontend::zookeeper::Options* options);
 
 // Lays sslQuorum over what the --peer-* flags have said.
-Status SetQuorumTls(const Access& access, env::TlsOptions* peers);
+Status SetQuorumTls(const AuthSettings& auth, env::TlsOptions* peers);
 
 // Whether its value must be kept out of everything that is printed.
 bool IsSecretKey(std::string_view key);
 // The value of --zookeeper, to be printed.
-std::string WithoutSecrets(std::string_view list);
+std::string RedactSecrets(std::string_view list);
 
 // Parts of ReadAccess.
-SaslMechanism ReadSasl(Properties& given, bool required);
-void ReadTls(Properties& given, Access* access);
+SaslMechanism ReadSasl(Properties& properties, bool required);
+void ReadTls(Properties& properties, AuthSettings* auth);
 // Takes a switch that is off by default.
-bool IsSwitchedOn(Properties& given, std::string_view key);
+bool TakeEnabled(Properties& properties, std::string_view key);
 // What people have written there.
-Result<std::string> ReadWrittenFile(const std::string& path);
+Result<std::string> ReadPlainTextFile(const std::string& path);
 
 }  // namespace quorate::server::zookeeper

@@ -11,7 +11,7 @@
 
 namespace quorate::server::zookeeper {
 
-inline constexpr char kTypedOrigin[] = "--zookeeper";
+inline constexpr char kCommandLineOrigin[] = "--zookeeper";
 
 struct EnsembleSettings {
   std::optional<ServerId> myid;
@@ -19,14 +19,14 @@ struct EnsembleSettings {
   std::uint64_t peer_port_offset = 0;
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
-  std::string passed_over;  // keys, for the log
+  std::string ignored_keys;  // keys, for the log
 
   // Where that server meets the other members. Port 0: there is none so high.
-  env::HostPort PeerOf(const ServerLine& line) const;
+  env::HostPort PeerAddress(const ServerLine& line) const;
 };
 
-EnsembleSettings ReadEnsemble(Properties& given);
+EnsembleSettings ReadEnsemble(Properties& properties);
 // Last: takes what is left of the files, and refuses a protection that would silently be missing.
-void PassOverTheRest(Properties& given, EnsembleSettings* settings);
+void IgnoreUnusedKeys(Properties& properties, EnsembleSettings* settings);
 
 }  // namespace quorate::server::zookeeper

@@ -21,84 +21,84 @@ class JaasParser {
  public:
   JaasParser(std::string_view text, const std::string& file) : text_(text), rest_(text), file_(file) {}
 
-  Result<std::vector<LoginModule>> Find(std::string_view section) {
+  Result<std::vector<LoginModule>> ParseSection(std::string_view section) {
     std::vector<LoginModule> found;
     while (HasMore()) {
-      const bool wanted = Word("the name of a section") == section;
+      const bool wanted = ParseWord("the name of a section") == section;
       if (wanted && !found.empty()) Fail("this section is there twice");
       Expect("{");
-      while (HasMore() && !Sees("}")) {
-        LoginModule module = Module(wanted);
+      while (HasMore() && !NextIs("}")) {
+        LoginModule module = ParseModule(wanted);
         if (wanted) found.push_back(std::move(module));
       }
       Expect("}");
-      if (Sees(";")) Expect(";");
+      if (NextIs(";")) Expect(";");
     }
     RETURN_IF_ERROR(status_);
     return found;
   }
 
  private:
-  LoginModule Module(bool wanted) {
-    LoginModule module{Word("the class of a login module"), {}};
-    if (Sees("=")) Fail("an option without a login module: a semicolon belongs only behind the last option");
-    const std::string flag = net::LowerCase(Word("\"required\""));
+  LoginModule ParseModule(bool wanted) {
+    LoginModule module{ParseWord("the class of a login module"), {}};
+    if (NextIs("=")) Fail("an option without a login module: a semicolon belongs only behind the last option");
+    const std::string flag = net::LowerCase(ParseWord("\"required\""));
     if (flag != "required" && flag != "requisite" && flag != "sufficient" && flag != "optional") {
       Fail("expected required, requisite, sufficient or optional behind the class of a login module");
     }
-    while (HasMore() && !Sees(";") && !Sees("}")) {
-      std::string& value = module.options[Word("NAME=\"VALUE\" or a semicolon")];
+    while (HasMore() && !NextIs(";") && !NextIs("}")) {
+      std::string& value = module.options[ParseWord("NAME=\"VALUE\" or a semicolon")];
       Expect("=");
-      const bool quoted = SeesQuote();
-      value = Word("a value in double quotes");
+      const bool quoted = NextIsQuote();
+      value = ParseWord("a value in double quotes");
       if (!quoted && !std::ranges::all_of(value, IsAscii)) Fail("expected a value in straight double quotes");
       if (wanted && value.find('}', value.find("${")) != std::string::npos) {
         Fail("Java's properties, ${...}, are not filled in: write the value out");
       }
     }
-    if (!Sees("}")) Expect(";");
+    if (!NextIs("}")) Expect(";");
     return module;
   }
 
-  std::string Word(const std::string& what) {
-    if (SeesQuote()) return Quoted();
+  std::string ParseWord(const std::string& expected) {
+    if (NextIsQuote()) return ParseQuoted();
     std::string word;
     while (!rest_.empty() && !rest_.starts_with(kNoBreakSpace)) {
       const auto c = static_cast<unsigned char>(rest_[0]);
       if (IsAscii(c) && std::isalnum(c) == 0 && rest_.substr(0, 1).find_first_of("._-$*") != 0) break;
       word += Pop();
     }
-    if (word.empty()) Fail("expected " + what);
+    if (word.empty()) Fail("expected " + expected);
     return word;
   }
 
-  std::string Quoted() {
+  std::string ParseQuoted() {
     const char quote = Pop();
     std::string text;
     while (!rest_.empty() && rest_[0] != '\n') {
       const char c = Pop();
       if (c == quote) return text;
-      text += c == '\\' && !rest_.empty() ? Escaped() : c;
+      text += c == '\\' && !rest_.empty() ? ParseEscape() : c;
     }
     Fail("a quote is not closed");
     return {};
   }
 
-  char Escaped() {
+  char ParseEscape() {
     const std::string_view digits = rest_.substr(0, rest_[0] <= '3' ? 3 : 2);
     unsigned octal = 0;
-    const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), octal, 8);
-    rest_.remove_prefix(static_cast<std::size_t>(read.ptr - digits.data()));
-    if (read.ec == std::errc()) return static_cast<char>(octal);
+    const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), octal, 8);
+    rest_.remove_prefix(static_cast<std::size_t>(parsed.ptr - digits.data()));
+    if (parsed.ec == std::errc()) return static_cast<char>(octal);
     const char c = Pop();
-    const std::size_t known = std::string_view("abfnrtv").find(c);
-    return known == std::string_view::npos ? c : "\a\b\f\n\r\t\v"[known];
+    const std::size_t index = std::string_view("abfnrtv").find(c);
+    return index == std::string_view::npos ? c : "\a\b\f\n\r\t\v"[index];
   }
 
   // Passes over blanks and comments. A '#' that touches a word may be meant as a part of it.
   bool HasMore() {
-    for (bool apart = rest_.size() == text_.size(); !rest_.empty(); apart = true) {
-      if (rest_.starts_with("//") || (apart && rest_[0] == '#')) {
+    for (bool separated = rest_.size() == text_.size(); !rest_.empty(); separated = true) {
+      if (rest_.starts_with("//") || (separated && rest_[0] == '#')) {
         rest_.remove_prefix(std::min(rest_.find_first_of("\r\n"), rest_.size()));
       } else if (rest_.starts_with("/*")) {
         const std::size_t end = rest_.find("*/", 2);
@@ -114,14 +114,14 @@ class JaasParser {
     return false;
   }
 
-  bool Sees(std::string_view sign) { return HasMore() && rest_.starts_with(sign); }
-  bool SeesQuote() { return Sees("\"") || Sees("'"); }
-  void Expect(const std::string& sign) { Sees(sign) ? rest_.remove_prefix(1) : Fail("expected \"" + sign + "\""); }
+  bool NextIs(std::string_view token) { return HasMore() && rest_.starts_with(token); }
+  bool NextIsQuote() { return NextIs("\"") || NextIs("'"); }
+  void Expect(const std::string& token) { NextIs(token) ? rest_.remove_prefix(1) : Fail("expected \"" + token + "\""); }
   char Pop() { return std::exchange(rest_, rest_.substr(1))[0]; }
 
-  void Fail(const std::string& why) {
+  void Fail(const std::string& reason) {
     const auto line = 1 + std::ranges::count(text_.substr(0, text_.size() - rest_.size()), '\n');
-    if (status_.ok()) status_ = Status::InvalidArgument(file_ + ":" + std::to_string(line) + ": " + why);
+    if (status_.ok()) status_ = Status::InvalidArgument(file_ + ":" + std::to_string(line) + ": " + reason);
     rest_ = {};
   }
 
@@ -134,7 +134,7 @@ class JaasParser {
 }  // namespace
 
 Result<std::vector<LoginModule>> ParseJaas(std::string_view text, const std::string& file, std::string_view section) {
-  return JaasParser(text, file).Find(section);
+  return JaasParser(text, file).ParseSection(section);
 }
 
 }  // namespace quorate::server::zookeeper

@@ -21,7 +21,7 @@ std::string_view TakeLine(std::string_view* text) {
   return line;
 }
 
-bool GoesOn(std::string_view line) {
+bool HasContinuation(std::string_view line) {
   return (line.size() - (line.find_last_not_of('\\') + 1)) % 2 == 1;
 }
 
@@ -34,7 +34,7 @@ void AppendUtf8(unsigned code, std::string* out) {
 
 // What stands behind a backslash. REQUIRES something.
 void TakeEscape(std::string_view* text, std::string* out) {
-  constexpr std::string_view kLetters = "tnrf", kMeant = "\t\n\r\f";
+  constexpr std::string_view kLetters = "tnrf", kEscapedChars = "\t\n\r\f";
   constexpr std::size_t kDigits = 4;
   const char letter = text->front();
   text->remove_prefix(1);
@@ -44,13 +44,13 @@ void TakeEscape(std::string_view* text, std::string* out) {
     text->remove_prefix(kDigits);
     return AppendUtf8(code, out);
   }
-  const std::size_t known = kLetters.find(letter);
-  out->push_back(known == std::string_view::npos ? letter : kMeant[known]);
+  const std::size_t index = kLetters.find(letter);
+  out->push_back(index == std::string_view::npos ? letter : kEscapedChars[index]);
 }
 
-std::string TakeUntil(std::string_view ends, std::string_view* text) {
+std::string TakeUntil(std::string_view delimiters, std::string_view* text) {
   std::string out;
-  while (!text->empty() && ends.find(text->front()) == std::string_view::npos) {
+  while (!text->empty() && delimiters.find(text->front()) == std::string_view::npos) {
     const char next = text->front();
     text->remove_prefix(1);
     next == '\\' && !text->empty() ? TakeEscape(text, &out) : out.push_back(next);
@@ -60,18 +60,18 @@ std::string TakeUntil(std::string_view ends, std::string_view* text) {
 
 }  // namespace
 
-void ParseJavaProperties(std::string_view text, const std::string& name, Properties* into) {
-  for (std::size_t number = 1; !text.empty(); ++number) {
+void ParseJavaProperties(std::string_view text, const std::string& name, Properties* properties) {
+  for (std::size_t line_number = 1; !text.empty(); ++line_number) {
     std::string_view line = TakeLine(&text);
     if (line.empty() || line.starts_with('#') || line.starts_with('!')) continue;
-    const std::string origin = name + ":" + std::to_string(number);
-    std::string whole;
-    for (; GoesOn(line); ++number, line = TakeLine(&text)) whole += line.substr(0, line.size() - 1);
-    std::string_view rest = whole.append(line);
+    const std::string origin = name + ":" + std::to_string(line_number);
+    std::string logical_line;
+    for (; HasContinuation(line); ++line_number, line = TakeLine(&text)) logical_line += line.substr(0, line.size() - 1);
+    std::string_view rest = logical_line.append(line);
     const std::string key = TakeUntil("=: \t\f", &rest);
     SkipBlanks(&rest);
     if (rest.starts_with('=') || rest.starts_with(':')) rest.remove_prefix(1);
-    into->Set(Trim(key), TakeUntil("", &rest), origin);
+    properties->Set(Trim(key), TakeUntil("", &rest), origin);
   }
 }
 

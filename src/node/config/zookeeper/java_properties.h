@@ -11,6 +11,6 @@
 namespace quorate::server::zookeeper {
 
 // Each value's origin is "NAME:LINE".
-void ParseJavaProperties(std::string_view text, const std::string& name, Properties* into);
+void ParseJavaProperties(std::string_view text, const std::string& name, Properties* properties);
 
 }  // namespace quorate::server::zookeeper

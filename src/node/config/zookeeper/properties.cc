@@ -42,29 +42,29 @@ std::optional<std::string> Properties::Take(std::string_view key) {
   return found->second.text;
 }
 
-void Properties::TakeNumber(std::string_view key, std::uint64_t least, std::uint64_t most, std::uint64_t* value) {
+void Properties::TakeNumber(std::string_view key, std::uint64_t min, std::uint64_t max, std::uint64_t* value) {
   const std::optional<std::string> text = Take(key);
   if (!text || *text == "-1") return;  // ZooKeeper's word for its default
   const bool hexadecimal = text->starts_with("0x");
   const char* const end = text->data() + text->size();
-  const auto read = std::from_chars(text->data() + (hexadecimal ? 2 : 0), end, *value, hexadecimal ? 16 : 10);
-  if (read.ec == std::errc() && read.ptr == end && *value >= least && *value <= most) return;
-  Refuse(key, "\"" + *text + "\" is no number from " + std::to_string(least) + " to " + std::to_string(most));
+  const auto parsed = std::from_chars(text->data() + (hexadecimal ? 2 : 0), end, *value, hexadecimal ? 16 : 10);
+  if (parsed.ec == std::errc() && parsed.ptr == end && *value >= min && *value <= max) return;
+  Refuse(key, "\"" + *text + "\" is no number from " + std::to_string(min) + " to " + std::to_string(max));
 }
 
 void Properties::TakeBool(std::string_view key, bool* value) {
   const std::optional<std::string> text = Take(key);
   if (!text) return;
-  const Result<bool> on = *text == "yes" || *text == "no" ? *text == "yes" : ParseSwitch(*text);
-  if (!on.ok()) return Refuse(key, on.status().message());
-  *value = *on;
+  const Result<bool> enabled = *text == "yes" || *text == "no" ? *text == "yes" : ParseBoolValue(*text);
+  if (!enabled.ok()) return Refuse(key, enabled.status().message());
+  *value = *enabled;
 }
 
-void Properties::Refuse(std::string_view key, const std::string& why) {
+void Properties::Refuse(std::string_view key, const std::string& reason) {
   if (!status_.ok()) return;
   const auto found = values_.find(key);
   status_ = Status::InvalidArgument((found == values_.end() ? "" : found->second.origin + ": ") + std::string(key) +
-                                    ": " + why);
+                                    ": " + reason);
 }
 
 }  // namespace quorate::server::zookeeper

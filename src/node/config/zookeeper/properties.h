@@ -31,9 +31,9 @@ class Properties {
 
   std::optional<std::string> Take(std::string_view key);
   // Both leave `value` alone if the key is not there.
-  void TakeNumber(std::string_view key, std::uint64_t least, std::uint64_t most, std::uint64_t* value);
+  void TakeNumber(std::string_view key, std::uint64_t min, std::uint64_t max, std::uint64_t* value);
   void TakeBool(std::string_view key, bool* value);
-  void Refuse(std::string_view key, const std::string& why);
+  void Refuse(std::string_view key, const std::string& reason);
 
   const ByKey& all() const { return values_; }
   const Status& status() const { return status_; }

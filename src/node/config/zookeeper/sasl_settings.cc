@@ -17,9 +17,9 @@ struct SaslSettings {
 };
 
 // Who fails goes on as nobody.
-class ForgivingExchange final : public SaslExchange {
+class LenientExchange final : public SaslExchange {
  public:
-  explicit ForgivingExchange(std::unique_ptr<SaslExchange> strict) : strict_(std::move(strict)) {}
+  explicit LenientExchange(std::unique_ptr<SaslExchange> strict) : strict_(std::move(strict)) {}
   Result<Step> ProcessToken(std::string_view token) override {
     Result<Step> step = strict_->ProcessToken(token);
     return step.ok() ? *std::move(step) : Step();
@@ -30,7 +30,7 @@ class ForgivingExchange final : public SaslExchange {
 };
 
 // Java takes a URL too, and a second '=' for "this file alone".
-std::string JaasPathOf(std::string_view text) {
+std::string ParseJaasPath(std::string_view text) {
   for (const std::string_view prefix : {"=", "file://", "file:"}) {
     if (text.starts_with(prefix)) text.remove_prefix(prefix.size());
   }
@@ -38,64 +38,64 @@ std::string JaasPathOf(std::string_view text) {
 }
 
 // As in ZooKeeper there is one mechanism, and users count under any class: people write Kafka's there.
-Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool wanted) {
-  const Result<std::string> text = ReadWrittenFile(settings.file);
+Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
+  const Result<std::string> text = ReadPlainTextFile(settings.file);
   if (!text.ok()) return text.status();
   Result<std::vector<LoginModule>> modules = ParseJaas(*text, settings.file, settings.section);
   if (!modules.ok()) return modules.status();
-  const auto lacks = [&](const std::string& what) {
+  const auto missing_error = [&](const std::string& what) {
     return Status::InvalidArgument(settings.file + " has no " + what);
   };
-  if (modules->empty() && !wanted) {  // as ZooKeeper: one file is given to all programs of a machine
-    LogWarn(lacks("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
+  if (modules->empty() && !required) {  // as ZooKeeper: one file is given to all programs of a machine
+    LogWarn(missing_error("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
     return SaslMechanism();
   }
-  if (modules->empty()) return lacks("section " + settings.section + " (sasl.serverconfig) with a login module");
+  if (modules->empty()) return missing_error("section " + settings.section + " (sasl.serverconfig) with a login module");
   PasswordsByUser passwords;
   for (LoginModule& module : *modules) {
     if (module.name.ends_with(".Krb5LoginModule")) {
       KerberosOptions& kerberos = settings.kerberos;
-      kerberos.keytab = JaasPathOf(module.options["keyTab"]);
+      kerberos.keytab = ParseJaasPath(module.options["keyTab"]);
       kerberos.principal = module.options["principal"];
-      if (kerberos.keytab.empty() || kerberos.principal.empty()) return lacks("keyTab or no principal for Kerberos");
-      return Kerberos(kerberos);
+      if (kerberos.keytab.empty() || kerberos.principal.empty()) return missing_error("keyTab or no principal for Kerberos");
+      return MakeKerberosMechanism(kerberos);
     }
     for (const auto& [name, value] : module.options) {
       if (name.starts_with(kUserPrefix)) passwords[name.substr(kUserPrefix.size())] = value;
     }
   }
-  if (passwords.empty()) return lacks("user_NAME=\"PASSWORD\" in section " + settings.section);
+  if (passwords.empty()) return missing_error("user_NAME=\"PASSWORD\" in section " + settings.section);
   if (settings.super_password && passwords.contains("super")) passwords["super"] = *settings.super_password;
-  return DigestMd5(std::move(passwords));
+  return MakeDigestMd5Mechanism(std::move(passwords));
 }
 
 }  // namespace
 
-SaslMechanism ReadSasl(Properties& given, bool required) {
+SaslMechanism ReadSasl(Properties& properties, bool required) {
   SaslSettings settings;
-  settings.file = JaasPathOf(given.Take(kJaasKey).value_or(""));
-  settings.section = given.Take("sasl.serverconfig").value_or("Server");
-  settings.super_password = given.Take("SASLAuthenticationProvider.superPassword");
-  settings.kerberos.configuration = given.Take("java.security.krb5.conf").value_or("");
-  settings.kerberos.remove_host = IsSwitchedOn(given, "kerberos.removeHostFromPrincipal");
-  settings.kerberos.remove_realm = IsSwitchedOn(given, "kerberos.removeRealmFromPrincipal");
-  const bool forgiving = IsSwitchedOn(given, "allowSaslFailedClients") && !required;
-  given.Take("jaasLoginRenew");  // the server holds no ticket
-  if (given.Take("security.auth_to_local").value_or("DEFAULT") != "DEFAULT") {
-    given.Refuse("security.auth_to_local", "only the rule DEFAULT is served: name whole principals in ACLs");
+  settings.file = ParseJaasPath(properties.Take(kJaasKey).value_or(""));
+  settings.section = properties.Take("sasl.serverconfig").value_or("Server");
+  settings.super_password = properties.Take("SASLAuthenticationProvider.superPassword");
+  settings.kerberos.config_file = properties.Take("java.security.krb5.conf").value_or("");
+  settings.kerberos.remove_host = TakeEnabled(properties, "kerberos.removeHostFromPrincipal");
+  settings.kerberos.remove_realm = TakeEnabled(properties, "kerberos.removeRealmFromPrincipal");
+  const bool lenient = TakeEnabled(properties, "allowSaslFailedClients") && !required;
+  properties.Take("jaasLoginRenew");  // the server holds no ticket
+  if (properties.Take("security.auth_to_local").value_or("DEFAULT") != "DEFAULT") {
+    properties.Refuse("security.auth_to_local", "only the rule DEFAULT is served: name whole principals in ACLs");
   }
   if (settings.file.empty()) {
-    if (required) given.Refuse(kJaasKey, "SASL is required of clients, so name the JAAS file");
+    if (required) properties.Refuse(kJaasKey, "SASL is required of clients, so name the JAAS file");
     return {};
   }
   const Result<SaslMechanism> mechanism =
-      OpenMechanism(std::move(settings), required || given.Take("sasl.serverconfig"));
+      OpenMechanism(std::move(settings), required || properties.Take("sasl.serverconfig"));
   if (!mechanism.ok()) {
-    given.Refuse(kJaasKey, mechanism.status().message());
+    properties.Refuse(kJaasKey, mechanism.status().message());
     return {};
   }
-  if (!forgiving || !*mechanism) return *mechanism;
-  return [strict = *mechanism] { return std::make_unique<ForgivingExchange>(strict()); };
+  if (!lenient || !*mechanism) return *mechanism;
+  return [strict = *mechanism] { return std::make_unique<LenientExchange>(strict()); };
 }
 
 }  // namespace quorate::server::zookeeper

@@ -14,7 +14,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::size_t kServersMax = 255;
-constexpr std::size_t kWeighedMax = 13;  // every subset of them is tried
+constexpr std::size_t kWeightedVotersMax = 13;  // every subset of them is tried
 
 // Not inside the brackets of an IPv6 address.
 std::vector<std::string_view> SplitAt(char separator, std::string_view text) {
@@ -29,12 +29,12 @@ std::vector<std::string_view> SplitAt(char separator, std::string_view text) {
 
 // Hosts are written into lists and lines again, so they may have nothing that separates there.
 bool ReadAddress(std::string_view host, std::string_view port, env::HostPort* address) {
-  const auto plain = [](unsigned char c) {
+  const auto is_host_char = [](unsigned char c) {
     return std::isalnum(c) != 0 || std::string_view(".-_:%[]").find(static_cast<char>(c)) != std::string_view::npos;
   };
   const Result<env::HostPort> parsed = env::ParseHostPort(std::string(host).append(":").append(port));
   if (parsed.ok()) *address = *parsed;
-  return parsed.ok() && std::all_of(host.begin(), host.end(), plain);
+  return parsed.ok() && std::all_of(host.begin(), host.end(), is_host_char);
 }
 
 // Of several addresses, "A|B", the first counts.
@@ -58,24 +58,24 @@ std::optional<ServerLine> ParseLine(std::string_view text) {
   }
   if (halves.size() == 1 || halves[1].empty()) return line;
   const std::vector<std::string_view> client = SplitAt(':', halves[1]);
-  const bool read = ReadAddress(client.size() == 1 ? kAnyHost : client[0], client.back(), &line.client);
-  return read && client.size() <= 2 ? std::optional(line) : std::nullopt;
+  const bool valid = ReadAddress(client.size() == 1 ? kAnyHost : client[0], client.back(), &line.client);
+  return valid && client.size() <= 2 ? std::optional(line) : std::nullopt;
 }
 
-struct Numbered {
+struct NumberedProperty {
   std::string key;
   ServerId number = 0;
   std::string text;
 };
 
-std::vector<Numbered> TakeNumbered(Properties& given, std::string_view prefix) {
-  std::vector<Numbered> found;
-  for (const auto& [key, value] : given.all()) {
+std::vector<NumberedProperty> TakeNumbered(Properties& properties, std::string_view prefix) {
+  std::vector<NumberedProperty> found;
+  for (const auto& [key, value] : properties.all()) {
     if (!key.starts_with(prefix)) continue;
-    given.Take(key);
+    properties.Take(key);
     const std::optional<ServerId> number = ParseServerId(key.substr(prefix.size()));
     if (!number || found.size() == kServersMax) {
-      given.Refuse(key, number ? "there are too many" : "a number belongs behind the dot");
+      properties.Refuse(key, number ? "there are too many" : "a number belongs behind the dot");
       break;
     }
     found.push_back({key, *number, value.text});
@@ -83,67 +83,67 @@ std::vector<Numbered> TakeNumbered(Properties& given, std::string_view prefix) {
   return found;
 }
 
-struct Weighed {
+struct WeightedVoter {
   ServerId group = 0;
   std::int64_t weight = 0;
 };
 
 // ZooKeeper's quorum is more than half of the weight in more than half of the groups.
-bool AmountsToMajority(const std::vector<Weighed>& voters) {
-  if (voters.size() > kWeighedMax) return false;
+bool IsMajorityQuorum(const std::vector<WeightedVoter>& voters) {
+  if (voters.size() > kWeightedVotersMax) return false;
   for (unsigned subset = 0; subset < 1U << voters.size(); ++subset) {
-    std::map<ServerId, std::int64_t> lead;
+    std::map<ServerId, std::int64_t> margin;
     for (std::size_t i = 0; i < voters.size(); ++i) {
-      lead[voters[i].group] += (subset >> i & 1) != 0 ? voters[i].weight : -voters[i].weight;
+      margin[voters[i].group] += (subset >> i & 1) != 0 ? voters[i].weight : -voters[i].weight;
     }
-    const auto won = std::count_if(lead.begin(), lead.end(), [](const auto& group) { return group.second > 0; });
-    if ((won > std::ssize(lead) / 2) != (std::popcount(subset) > std::ssize(voters) / 2)) return false;
+    const auto groups_won = std::count_if(margin.begin(), margin.end(), [](const auto& group) { return group.second > 0; });
+    if ((groups_won > std::ssize(margin) / 2) != (std::popcount(subset) > std::ssize(voters) / 2)) return false;
   }
   return true;
 }
 
-void Weigh(Properties& given, ServerLines* lines) {
-  const std::vector<Numbered> groups = TakeNumbered(given, "group."), weights = TakeNumbered(given, "weight.");
+void ApplyWeights(Properties& properties, ServerLines* lines) {
+  const std::vector<NumberedProperty> groups = TakeNumbered(properties, "group."), weights = TakeNumbered(properties, "weight.");
   if (groups.empty() && weights.empty()) return;
   std::map<ServerId, ServerId> group_of;
-  for (const Numbered& group : groups) {
+  for (const NumberedProperty& group : groups) {
     for (const std::string_view part : SplitAt(':', group.text)) {
       const std::optional<ServerId> id = ParseServerId(part);
       if (id && group_of.emplace(*id, group.number).second) continue;
-      return given.Refuse(group.key, "write numbers of servers, as in 1:2:3, each in one group");
+      return properties.Refuse(group.key, "write numbers of servers, as in 1:2:3, each in one group");
     }
   }
-  std::vector<Weighed> voters;
-  std::string blamed = groups.empty() ? weights.front().key : groups.front().key;
+  std::vector<WeightedVoter> voters;
+  std::string error_key = groups.empty() ? weights.front().key : groups.front().key;
   for (auto& [id, line] : *lines) {
     const std::string key = "weight." + std::to_string(id);
     std::uint64_t weight = 1;
-    given.TakeNumber(key, 0, INT32_MAX, &weight);
-    if (!given.status().ok()) return;
+    properties.TakeNumber(key, 0, INT32_MAX, &weight);
+    if (!properties.status().ok()) return;
     line.observer = line.observer || weight == 0;
     if (line.observer) continue;
-    if (!groups.empty() && !group_of.contains(id)) given.Refuse("server." + std::to_string(id), "it is in no group");
-    if (weight > 1 && groups.size() <= 1) blamed = key;
+    if (!groups.empty() && !group_of.contains(id)) properties.Refuse("server." + std::to_string(id), "it is in no group");
+    if (weight > 1 && groups.size() <= 1) error_key = key;
     voters.push_back({group_of[id], static_cast<std::int64_t>(weight)});
   }
-  if (AmountsToMajority(voters)) return;
-  given.Refuse(blamed,
+  if (IsMajorityQuorum(voters)) return;
+  properties.Refuse(error_key,
                "these groups and weights do not amount to a majority of the voters, which is the only quorum here; "
                "remove them to have that");
 }
 
 }  // namespace
 
-ServerLines TakeServerLines(Properties& given) {
+ServerLines TakeServerLines(Properties& properties) {
   ServerLines lines;
-  for (const Numbered& server : TakeNumbered(given, "server.")) {
+  for (const NumberedProperty& server : TakeNumbered(properties, "server.")) {
     if (const std::optional<ServerLine> line = ParseLine(server.text)) {
       lines[server.number] = *line;
     } else {
-      given.Refuse(server.key, "\"" + server.text + "\" is not HOST:PORT:PORT[:observer][;[HOST:]PORT]");
+      properties.Refuse(server.key, "\"" + server.text + "\" is not HOST:PORT:PORT[:observer][;[HOST:]PORT]");
     }
   }
-  Weigh(given, &lines);
+  ApplyWeights(properties, &lines);
   return lines;
 }
 

@@ -30,7 +30,7 @@ struct ServerLine {
 using ServerLines = std::map<ServerId, ServerLine>;
 
 // Takes server.N, group.N and weight.N. Weight 0 makes an observer; a quorum that is no plain majority is refused.
-ServerLines TakeServerLines(Properties& given);
+ServerLines TakeServerLines(Properties& properties);
 std::string FormatServerLines(const ServerLines& lines);
 std::size_t CountVoters(const ServerLines& lines);
 

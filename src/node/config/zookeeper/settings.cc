@@ -13,36 +13,36 @@ constexpr std::uint64_t kJavaIntMax = std::numeric_limits<std::int32_t>::max();
 constexpr std::uint64_t kFrameBytesMin = 64;
 constexpr std::uint64_t kFrameBytesMax = 16 << 20;
 
-void ReadTimes(Properties& given, Settings* settings) {
-  given.TakeNumber("tickTime", 1, kJavaIntMax, &settings->tick_ms);
-  given.TakeNumber("znode.container.checkIntervalMs", 1, kJavaIntMax, &settings->reap_every_ms);
-  std::uint64_t least = 2 * settings->tick_ms;
-  std::uint64_t most = 20 * settings->tick_ms;
-  given.TakeNumber("minSessionTimeout", 0, kJavaIntMax, &least);
-  given.TakeNumber("maxSessionTimeout", 0, kJavaIntMax, &most);
-  if (least > most) given.Refuse("minSessionTimeout", "it is above maxSessionTimeout, " + std::to_string(most));
-  settings->service.session_timeout_min_ms = std::clamp(least, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
-  settings->service.session_timeout_max_ms = std::clamp(most, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
+void ReadTimeouts(Properties& properties, Settings* settings) {
+  properties.TakeNumber("tickTime", 1, kJavaIntMax, &settings->tick_ms);
+  properties.TakeNumber("znode.container.checkIntervalMs", 1, kJavaIntMax, &settings->reap_interval_ms);
+  std::uint64_t min_timeout_ms = 2 * settings->tick_ms;
+  std::uint64_t max_timeout_ms = 20 * settings->tick_ms;
+  properties.TakeNumber("minSessionTimeout", 0, kJavaIntMax, &min_timeout_ms);
+  properties.TakeNumber("maxSessionTimeout", 0, kJavaIntMax, &max_timeout_ms);
+  if (min_timeout_ms > max_timeout_ms) properties.Refuse("minSessionTimeout", "it is above maxSessionTimeout, " + std::to_string(max_timeout_ms));
+  settings->service.session_timeout_min_ms = std::clamp(min_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
+  settings->service.session_timeout_max_ms = std::clamp(max_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
 }
 
-void ReadLimits(Properties& given, frontend::zookeeper::Options* options) {
+void ReadLimits(Properties& properties, frontend::zookeeper::Options* options) {
   // People raise it far, for long lists of children. Answers are not bound by it here.
-  given.TakeNumber("jute.maxbuffer", kFrameBytesMin, kJavaIntMax, &options->request_bytes_max);
+  properties.TakeNumber("jute.maxbuffer", kFrameBytesMin, kJavaIntMax, &options->request_bytes_max);
   options->request_bytes_max = std::min(options->request_bytes_max, kFrameBytesMax);
-  given.TakeNumber("maxCnxns", 0, kJavaIntMax, &options->connections_max);
-  given.TakeNumber("maxClientCnxns", 0, kJavaIntMax, &options->connections_per_address_max);
-  given.TakeNumber("maxSessions", 0, kJavaIntMax, &options->sessions_max);
-  given.TakeNumber("maxSessionsPerAddress", 0, kJavaIntMax, &options->sessions_per_address_max);
-  given.TakeNumber("maxWatches", 0, kJavaIntMax, &options->watches_max);
+  properties.TakeNumber("maxCnxns", 0, kJavaIntMax, &options->connections_max);
+  properties.TakeNumber("maxClientCnxns", 0, kJavaIntMax, &options->connections_per_address_max);
+  properties.TakeNumber("maxSessions", 0, kJavaIntMax, &options->sessions_max);
+  properties.TakeNumber("maxSessionsPerAddress", 0, kJavaIntMax, &options->sessions_per_address_max);
+  properties.TakeNumber("maxWatches", 0, kJavaIntMax, &options->watches_max);
 }
 
-void ReadFeatures(Properties& given, frontend::zookeeper::Options* options) {
-  given.TakeBool("readonlymode.enabled", &options->read_only_mode);
-  given.TakeBool("extendedTypesEnabled", &options->ttl_nodes);
-  given.TakeBool("enforceQuota", &options->enforce_quotas);
-  given.TakeBool("clickhouseOperations", &options->clickhouse_operations);
-  given.TakeBool("skipACL", &options->skip_acls);
-  if (const auto super = given.Take("DigestAuthenticationProvider.superDigest")) {
+void ReadFeatures(Properties& properties, frontend::zookeeper::Options* options) {
+  properties.TakeBool("readonlymode.enabled", &options->read_only_mode);
+  properties.TakeBool("extendedTypesEnabled", &options->ttl_nodes);
+  properties.TakeBool("enforceQuota", &options->enforce_quotas);
+  properties.TakeBool("clickhouseOperations", &options->clickhouse_operations);
+  properties.TakeBool("skipACL", &options->skip_acls);
+  if (const auto super = properties.Take("DigestAuthenticationProvider.superDigest")) {
     options->super_users.push_back({"digest", *super});
   }
 }
@@ -53,13 +53,13 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   Settings settings;
   settings.listen = std::move(listen);
   properties.TakeBool("awaitImport", &settings.await_import);
-  ReadTimes(properties, &settings);
-  settings.words = ReadWords(properties, settings.listen);
+  ReadTimeouts(properties, &settings);
+  settings.admin = ReadAdminSettings(properties, settings.listen);
   settings.ensemble = ReadEnsemble(properties);
   ReadLimits(properties, &settings.service);
   ReadFeatures(properties, &settings.service);
-  settings.access = ReadAccess(properties, &settings.service);
-  PassOverTheRest(properties, &settings.ensemble);
+  settings.auth = ReadAuthSettings(properties, &settings.service);
+  IgnoreUnusedKeys(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
     if (!value.consumed) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
   }

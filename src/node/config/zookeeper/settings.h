@@ -20,13 +20,13 @@ struct Settings {
   bool await_import = false;          // opening.h
 
   frontend::zookeeper::Options service;
-  Access access;
+  AuthSettings auth;
 
   std::uint64_t tick_ms = 2'000;
 
-  std::uint64_t reap_every_ms = 60'000;
+  std::uint64_t reap_interval_ms = 60'000;
 
-  WordsSettings words;
+  AdminSettings admin;
   EnsembleSettings ensemble;
 };
 

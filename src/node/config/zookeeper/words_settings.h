@@ -13,19 +13,19 @@
 
 namespace quorate::server::zookeeper {
 
-struct WordsSettings {
+struct AdminSettings {
   struct HttpAddress {
-    env::HostPort at;    // port 0: closed
-    bool named = false;  // else it is the default, which another member on this machine may have
+    env::HostPort endpoint;    // port 0: closed
+    bool port_is_explicit = false;  // else it is the default, which another member on this machine may have
   };
 
   std::set<std::string, std::less<>> whitelist{"srvr"};  // "*" is all
-  HttpAddress admin, metrics;
+  HttpAddress admin_server, metrics;
   std::string command_url;
   std::string secure_port, init_limit, sync_limit;  // as they were given, for `conf` to repeat
 };
 
 // `listen`: of the client port.
-WordsSettings ReadWords(Properties& given, const std::vector<env::HostPort>& listen);
+AdminSettings ReadAdminSettings(Properties& properties, const std::vector<env::HostPort>& listen);
 
 }  // namespace quorate::server::zookeeper

@@ -10,48 +10,48 @@ namespace quorate::server::consul {
 // returns two of each, in their order, because one of them may be the alias itself.
 const coord::consul::Checks& AliasEvaluator::DecisiveChecks(const std::string& owner, bool without_aliases) {
   namespace state = coord::consul;
-  const auto [known, is_new] = decisive_.try_emplace({owner, without_aliases});
-  state::Checks& decisive = known->second;
+  const auto [cached, is_new] = decisive_cache_.try_emplace({owner, without_aliases});
+  state::Checks& decisive = cached->second;
   if (!is_new) return decisive;
-  int criticals = 0, warnings = 0, others = 0;
-  for (const state::Check& check : store_.Linked<state::Check>(state::By::kInstance, owner)) {
+  int criticals = 0, warnings = 0, passing = 0;
+  for (const state::Check& check : store_.Lookup<state::Check>(state::By::kInstance, owner)) {
     if (without_aliases && IsAlias(check.definition)) continue;
     if (check.status == state::kWarning) {
       if (++warnings > 2) decisive.erase(std::ranges::find(decisive, state::kWarning, &state::Check::status));
       decisive.push_back(&check);
-    } else if (++(check.status == state::kCritical ? criticals : others) <= 2) {
+    } else if (++(check.status == state::kCritical ? criticals : passing) <= 2) {
       decisive.push_back(&check);
     }
   }
   return decisive;
 }
 
-Verdict AliasEvaluator::Evaluate(const coord::consul::Check& alias) {
+CheckResult AliasEvaluator::Evaluate(const coord::consul::Check& alias) {
   namespace state = coord::consul;
   constexpr std::size_t kQuotedOutputBytesMax = 8 << 10;  // Each alias stores its own copy.
-  const state::Definition& definition = alias.definition;
-  const state::Service followed{definition.alias_node.empty() ? alias.node : definition.alias_node,
+  const state::CheckDefinition& definition = alias.definition;
+  const state::Service target{definition.alias_node.empty() ? alias.node : definition.alias_node,
                                 definition.alias_service};
-  if (store_.Find<state::Node>(state::Lower(followed.node)) == nullptr) {
-    return {state::kCritical, "Node " + followed.node + " could not be found"};
+  if (store_.Find<state::Node>(state::Lower(target.node)) == nullptr) {
+    return {state::kCritical, "Node " + target.node + " could not be found"};
   }
-  if (!followed.id.empty() && store_.Find<state::Service>(KeyOf(followed)) == nullptr) {
-    return {state::kCritical, "Service " + followed.id + " could not be found on node " + followed.node};
+  if (!target.id.empty() && store_.Find<state::Service>(KeyOf(target)) == nullptr) {
+    return {state::kCritical, "Service " + target.id + " could not be found on node " + target.node};
   }
   // The aliases of one node begin critical, and would keep each other so.
-  const bool own_node = state::Lower(followed.node) == state::Lower(alias.node);
-  state::Checks checks = DecisiveChecks(state::OnNode(followed.node, ""), own_node);
-  if (!followed.id.empty()) {
-    const state::Checks& of_service = DecisiveChecks(KeyOf(followed), false);
-    checks.insert(checks.end(), of_service.begin(), of_service.end());
+  const bool same_node = state::Lower(target.node) == state::Lower(alias.node);
+  state::Checks checks = DecisiveChecks(state::NodeScopedKey(target.node, ""), same_node);
+  if (!target.id.empty()) {
+    const state::Checks& service_checks = DecisiveChecks(KeyOf(target), false);
+    checks.insert(checks.end(), service_checks.begin(), service_checks.end());
   }
-  Verdict verdict{state::kPassing, "No checks found."};
+  CheckResult verdict{state::kPassing, "No checks found."};
   for (const state::Check* check : checks) {
     if (check == &alias) continue;
     if (check->status == state::kCritical || check->status == state::kWarning) {
       verdict = {check->status,
-                 discreet_ ? "Aliased check failing" : "Aliased check " + state::Quote(check->name) + " failing"};
-      if (!discreet_ && !IsAlias(check->definition))  // in a ring of aliases it would grow for ever
+                 redact_output_ ? "Aliased check failing" : "Aliased check " + state::Quote(check->name) + " failing"};
+      if (!redact_output_ && !IsAlias(check->definition))  // in a ring of aliases it would grow for ever
         verdict.output += ": " + check->output.substr(0, kQuotedOutputBytesMax);
     }
     if (verdict.status == state::kCritical) break;

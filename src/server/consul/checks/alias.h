@@ -10,7 +10,7 @@
 
 namespace quorate::server::consul {
 
-inline bool IsAlias(const coord::consul::Definition& definition) {
+inline bool IsAlias(const coord::consul::CheckDefinition& definition) {
   return !definition.alias_node.empty() || !definition.alias_service.empty();
 }
 
@@ -19,15 +19,15 @@ inline bool IsAlias(const coord::consul::Definition& definition) {
 class AliasEvaluator {
  public:
   // `discreet`: who reads the alias may have no right to the words of what it follows.
-  AliasEvaluator(const coord::consul::Store& store, bool discreet) : store_(store), discreet_(discreet) {}
-  Verdict Evaluate(const coord::consul::Check& alias);
+  AliasEvaluator(const coord::consul::Store& store, bool redact_output) : store_(store), redact_output_(redact_output) {}
+  CheckResult Evaluate(const coord::consul::Check& alias);
 
  private:
   const coord::consul::Checks& DecisiveChecks(const std::string& owner, bool without_aliases);
 
   const coord::consul::Store& store_;
-  const bool discreet_;
-  std::map<std::pair<std::string, bool>, coord::consul::Checks> decisive_;
+  const bool redact_output_;
+  std::map<std::pair<std::string, bool>, coord::consul::Checks> decisive_cache_;
 };
 
 }  // namespace quorate::server::consul

@@ -14,35 +14,35 @@ constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = 3'600'000'000
 
 }  // namespace
 
-GrpcHealth::GrpcHealth(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done)
+GrpcHealthCheck::GrpcHealthCheck(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done)
     : done_(std::move(done)),
-      later_(executor),
-      channel_(reactor, kHealthChannel, [this](net::ChannelState state, const Status& why) { OnState(state, why); }) {
+      done_timer_(executor),
+      channel_(reactor, kHealthChannel, [this](net::ChannelState state, const Status& reason) { OnState(state, reason); }) {
   Writer request;
   request.Put8(kServiceField);
   request.PutBytes(service);
   request_ = std::move(request).Take();
 }
 
-void GrpcHealth::Start(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls) {
-  channel_.Connect(where.host, where.port, std::move(tls));
+void GrpcHealthCheck::Start(const env::HostPort& address, std::shared_ptr<env::TlsContext> tls) {
+  channel_.Connect(address.host, address.port, std::move(tls));
 }
 
-void GrpcHealth::OnState(net::ChannelState state, const Status& why) {
+void GrpcHealthCheck::OnState(net::ChannelState state, const Status& reason) {
   if (state == net::ChannelState::kReady) channel_.Unary("/grpc.health.v1.Health/Check", request_, this, 0);
-  if (state == net::ChannelState::kClosed) End(Status::FailedPrecondition(why.message()));
+  if (state == net::ChannelState::kClosed) Finish(Status::FailedPrecondition(reason.message()));
 }
 
-void GrpcHealth::OnMessage(std::string_view message) {
-  End(message.starts_with(kStatusIsServing) ? Status::Ok() : Status::Unavailable("it is not SERVING"));
+void GrpcHealthCheck::OnMessage(std::string_view message) {
+  Finish(message.starts_with(kStatusIsServing) ? Status::Ok() : Status::Unavailable("it is not SERVING"));
 }
 
-void GrpcHealth::OnDone(const net::CallEnd& end) {
-  End(Status::Unavailable("code " + std::to_string(static_cast<int>(end.status.code())) + ": " + end.status.message()));
+void GrpcHealthCheck::OnDone(const net::CallEnd& end) {
+  Finish(Status::Unavailable("code " + std::to_string(static_cast<int>(end.status.code())) + ": " + end.status.message()));
 }
 
-void GrpcHealth::End(const Status& status) {
-  if (done_) later_.Set(0, [done = std::exchange(done_, nullptr), status] { done(status); });
+void GrpcHealthCheck::Finish(const Status& status) {
+  if (done_) done_timer_.Set(0, [done = std::exchange(done_, nullptr), status] { done(status); });
 }
 
 }  // namespace quorate::server::consul

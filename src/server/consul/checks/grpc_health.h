@@ -15,23 +15,23 @@
 
 namespace quorate::server::consul {
 
-class GrpcHealth final : private net::ClientCallHandler {
+class GrpcHealthCheck final : private net::ClientCallHandler {
  public:
   // Ok: it serves. FAILED_PRECONDITION: there was no connection.
   using Done = std::function<void(const Status&)>;
 
-  GrpcHealth(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done);
-  void Start(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls);
+  GrpcHealthCheck(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done);
+  void Start(const env::HostPort& address, std::shared_ptr<env::TlsContext> tls);
 
  private:
-  void OnState(net::ChannelState state, const Status& why);
+  void OnState(net::ChannelState state, const Status& reason);
   void OnMessage(std::string_view message) override;
   void OnDone(const net::CallEnd& end) override;
-  void End(const Status& status);
+  void Finish(const Status& status);
 
   std::string request_;
   Done done_;               // empty once it is known what to tell
-  env::ScopedTimer later_;  // a channel is not destroyed from its handlers
+  env::ScopedTimer done_timer_;  // a channel is not destroyed from its handlers
   net::GrpcChannel channel_;
 };
 

@@ -26,9 +26,9 @@ constexpr std::int64_t kProbeOutputBytes = 4096;
 constexpr int kTooManyRequests = 429;
 
 // An address is dialled; the certificate must be that of the name.
-class TlsOfName final : public env::TlsContext {
+class ServerNameTlsContext final : public env::TlsContext {
  public:
-  TlsOfName(std::shared_ptr<env::TlsContext> context, std::string name)
+  ServerNameTlsContext(std::shared_ptr<env::TlsContext> context, std::string name)
       : context_(std::move(context)), name_(std::move(name)) {}
   const env::TlsOptions& options() const override { return context_->options(); }
   std::unique_ptr<env::TlsSession> Accept(env::TlsWire& wire) override { return context_->Accept(wire); }
@@ -41,130 +41,130 @@ class TlsOfName final : public env::TlsContext {
   const std::string name_;
 };
 
-const char* HealthOfHttp(int status) {
+const char* HealthFromHttpStatus(int status) {
   if (status == kTooManyRequests) return coord::consul::kWarning;
   return status / 100 == 2 ? kPassing : kCritical;
 }
 
 }  // namespace
 
-class Prober::Run final : public Probe {
+class Prober::ProbeImpl final : public Probe {
  public:
-  Run(Prober& prober, const coord::consul::Definition& definition, Done done)
+  ProbeImpl(Prober& prober, const coord::consul::CheckDefinition& definition, Done done)
       : prober_(prober), done_(std::move(done)), timer_(prober.executor_) {
     const Status prepared = Prepare(definition);
     if (!prepared.ok()) {
-      timer_.Set(0, [this, prepared] { End(kCritical, prepared.message()); });
+      timer_.Set(0, [this, prepared] { Finish(kCritical, prepared.message()); });
       return;
     }
-    AwaitDeadline();
-    resolving_ = prober.resolver_.Resolve(target_.where.host, [this](const auto& found) { OnResolved(found); });
+    ArmDeadline();
+    resolve_handle_ = prober.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
   }
-  ~Run() override {
+  ~ProbeImpl() override {
     if (dial_ != nullptr) dial_->Cancel();
   }
 
  private:
-  Status Prepare(const coord::consul::Definition& definition) {
+  Status Prepare(const coord::consul::CheckDefinition& definition) {
     if (definition.output_max > 0) body_bytes_ = std::min(definition.output_max, kProbeOutputBytes);
     deadline_ns_ = net::Reactor::NowNs() +
                    (definition.timeout_ns == 0 ? kProbeTimeoutNs : std::min(definition.timeout_ns, kProbeTimeoutNsMax));
-    Result<Target> target = TargetOf(definition);
+    Result<ProbeTarget> target = ParseTarget(definition);
     RETURN_IF_ERROR(target.status());
     target_ = *std::move(target);
     if (!target_.tls) return Status::Ok();
-    const auto tls = prober_.Tls(definition.tls_skip_verify, target_.protocol == Target::Protocol::kGrpc);
+    const auto tls = prober_.GetTlsContext(definition.tls_skip_verify, target_.protocol == ProbeTarget::Protocol::kGrpc);
     const std::string name = frontend::consul::ServerNameOf(definition);
-    if (tls.ok()) tls_ = std::make_shared<TlsOfName>(*tls, name.empty() ? target_.where.host : name);
+    if (tls.ok()) tls_ = std::make_shared<ServerNameTlsContext>(*tls, name.empty() ? target_.endpoint.host : name);
     return tls.status();
   }
 
-  std::uint64_t left_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
-  void AwaitDeadline() {
-    timer_.Set(left_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
+  std::uint64_t remaining_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
+  void ArmDeadline() {
+    timer_.Set(remaining_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
   }
 
-  void OnResolved(const Result<Resolver::Addresses>& found) {
-    Status refusal = found.status();
-    for (const net::IpAddress& address : found.ok() ? *found : Resolver::Addresses()) {
-      refusal = MayCall(prober_.networks_, address);
+  void OnResolved(const Result<Resolver::Addresses>& resolved) {
+    Status refusal = resolved.status();
+    for (const net::IpAddress& address : resolved.ok() ? *resolved : Resolver::Addresses()) {
+      refusal = CheckAddressAllowed(prober_.allowed_networks_, address);
       if (refusal.ok()) addresses_.push_back(address);
     }
-    CallNext(refusal.message());
+    TryNextAddress(refusal.message());
   }
 
-  void CallNext(const std::string& last_failure) {
-    if (next_ == addresses_.size()) return FinishWithTitle(kCritical, last_failure);
-    const std::uint64_t connect_ns = left_ns() / (addresses_.size() - next_);
-    const env::HostPort where{addresses_[next_++].ToString(), target_.where.port};
+  void TryNextAddress(const std::string& last_failure) {
+    if (next_address_ == addresses_.size()) return FinishWithTitle(kCritical, last_failure);
+    const std::uint64_t connect_ns = remaining_ns() / (addresses_.size() - next_address_);
+    const env::HostPort endpoint{addresses_[next_address_++].ToString(), target_.endpoint.port};
     switch (target_.protocol) {
-      case Target::Protocol::kTcp:
-        return CallTcp(where, connect_ns);
-      case Target::Protocol::kHttp:
-        return CallHttp(where, connect_ns);
-      case Target::Protocol::kGrpc:
-        return CallGrpc(where);
+      case ProbeTarget::Protocol::kTcp:
+        return ProbeTcp(endpoint, connect_ns);
+      case ProbeTarget::Protocol::kHttp:
+        return ProbeHttp(endpoint, connect_ns);
+      case ProbeTarget::Protocol::kGrpc:
+        return ProbeGrpc(endpoint);
     }
   }
 
-  void CallTcp(const env::HostPort& where, std::uint64_t connect_ns) {
+  void ProbeTcp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
     dial_ =
-        env::TcpDial::Start(prober_.reactor_.context(), prober_.executor_, where, connect_ns,
+        env::TcpDial::Start(prober_.reactor_.context(), prober_.executor_, endpoint, connect_ns,
                             [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
-                              outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : CallNext(error);
+                              outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : TryNextAddress(error);
                             });
   }
 
-  void CallHttp(const env::HostPort& where, std::uint64_t connect_ns) {
+  void ProbeHttp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
     timer_.Cancel();  // the call keeps the time, and then still tells the status of a body that never ends
-    net::HttpClient client(prober_.reactor_, prober_.executor_, where, tls_);
+    net::HttpClient client(prober_.reactor_, prober_.executor_, endpoint, tls_);
     http_ =
-        client.Send(target_.request, {left_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
-          if (!reply.ok()) return Fail(reply.status());
-          FinishWithTitle(HealthOfHttp(reply->status), reply->status_text + " Output: " + reply->body);
+        client.Send(target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
+          if (!reply.ok()) return OnError(reply.status());
+          FinishWithTitle(HealthFromHttpStatus(reply->status), reply->status_text + " Output: " + reply->body);
         });
   }
 
-  void CallGrpc(const env::HostPort& where) {
+  void ProbeGrpc(const env::HostPort& endpoint) {
     grpc_.emplace(prober_.reactor_, prober_.executor_, target_.grpc_service,
-                  [this](const Status& status) { status.ok() ? FinishWithTitle(kPassing, "success") : Fail(status); });
-    grpc_->Start(where, tls_);
+                  [this](const Status& status) { status.ok() ? FinishWithTitle(kPassing, "success") : OnError(status); });
+    grpc_->Start(endpoint, tls_);
   }
 
-  void Fail(const Status& why) {
-    why.code() == StatusCode::kFailedPrecondition ? CallNext(why.message()) : FinishWithTitle(kCritical, why.message());
+  void OnError(const Status& error) {
+    error.code() == StatusCode::kFailedPrecondition ? TryNextAddress(error.message()) : FinishWithTitle(kCritical, error.message());
   }
-  void FinishWithTitle(const char* status, const std::string& words) { End(status, target_.title + ": " + words); }
-  void End(const char* status, std::string_view output) {
-    Verdict verdict{status, ""};
-    frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &verdict.output);
-    if (const Done done = std::exchange(done_, nullptr)) done(std::move(verdict));
+  void FinishWithTitle(const char* status, const std::string& message) { Finish(status, target_.title + ": " + message); }
+  void Finish(const char* status, std::string_view output) {
+    CheckResult result{status, ""};
+    frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &result.output);
+    if (const Done done = std::exchange(done_, nullptr)) done(std::move(result));
   }
 
   Prober& prober_;
   Done done_;
-  Target target_;
+  ProbeTarget target_;
   std::shared_ptr<env::TlsContext> tls_;
   std::size_t body_bytes_ = kProbeOutputBytes;
   std::uint64_t deadline_ns_ = 0;
   Resolver::Addresses addresses_;  // that may be called
-  std::size_t next_ = 0;
+  std::size_t next_address_ = 0;
   // What it waits for.
   env::ScopedTimer timer_;
-  std::shared_ptr<Resolver::Done> resolving_;
+  std::shared_ptr<Resolver::Done> resolve_handle_;
   std::shared_ptr<env::TcpDial> dial_;
   std::unique_ptr<net::HttpClient::Call> http_;
-  std::optional<GrpcHealth> grpc_;
+  std::optional<GrpcHealthCheck> grpc_;
 };
 
-Prober::Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks)
-    : reactor_(reactor), executor_(executor), networks_(std::move(networks)), resolver_(executor) {}
+Prober::Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> allowed_networks)
+    : reactor_(reactor), executor_(executor), allowed_networks_(std::move(allowed_networks)), resolver_(executor) {}
 
-std::unique_ptr<Prober::Probe> Prober::Start(const coord::consul::Definition& definition, Done done) {
-  return std::make_unique<Run>(*this, definition, std::move(done));
+std::unique_ptr<Prober::Probe> Prober::Start(const coord::consul::CheckDefinition& definition, Done done) {
+  return std::make_unique<ProbeImpl>(*this, definition, std::move(done));
 }
 
-Result<std::shared_ptr<env::TlsContext>> Prober::Tls(bool skip_verify, bool http2) {
+Result<std::shared_ptr<env::TlsContext>> Prober::GetTlsContext(bool skip_verify, bool http2) {
   std::shared_ptr<env::TlsContext>& context = tls_[skip_verify][http2];
   if (context != nullptr) return context;
   env::TlsOptions options;

@@ -18,31 +18,31 @@
 
 namespace quorate::server::consul {
 
-struct Verdict {
+struct CheckResult {
   std::string status, output;
-  friend bool operator==(const Verdict&, const Verdict&) = default;
+  friend bool operator==(const CheckResult&, const CheckResult&) = default;
 };
 
 class Prober {
  public:
-  using Done = std::function<void(Verdict)>;
+  using Done = std::function<void(CheckResult)>;
   class Probe {
    public:
     virtual ~Probe() = default;
   };
 
-  Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks);
+  Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> allowed_networks);
 
   // REQUIRES HasTarget (target.h).
-  [[nodiscard]] std::unique_ptr<Probe> Start(const coord::consul::Definition& definition, Done done);
+  [[nodiscard]] std::unique_ptr<Probe> Start(const coord::consul::CheckDefinition& definition, Done done);
 
  private:
-  class Run;
-  Result<std::shared_ptr<env::TlsContext>> Tls(bool skip_verify, bool http2);
+  class ProbeImpl;
+  Result<std::shared_ptr<env::TlsContext>> GetTlsContext(bool skip_verify, bool http2);
 
   net::Reactor& reactor_;
   env::Executor& executor_;
-  const std::vector<net::IpNetwork> networks_;
+  const std::vector<net::IpNetwork> allowed_networks_;
   Resolver resolver_;
   std::shared_ptr<env::TlsContext> tls_[2][2];  // by the arguments of Tls: reading the system's CAs is dear
 };

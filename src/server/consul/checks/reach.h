@@ -11,8 +11,8 @@
 namespace quorate::server::consul {
 
 // The host itself and its link, where clouds hand out credentials, count only by a network that lies within them.
-Status MayCall(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address);
+Status CheckAddressAllowed(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address);
 
-bool MeansThisHost(const std::string& host);  // "localhost", or an address of loopback
+bool IsLoopbackHost(const std::string& host);  // "localhost", or an address of loopback
 
 }  // namespace quorate::server::consul

@@ -10,10 +10,10 @@
 
 namespace quorate::server::consul {
 
-struct Resolver::Shared {
+struct Resolver::SharedState {
   static constexpr int kThreadsMax = 16;
 
-  struct Question {
+  struct Request {
     std::string host;
     std::weak_ptr<Done> done;
   };
@@ -25,22 +25,22 @@ struct Resolver::Shared {
       return Status::NotFound(std::string("the name does not resolve: ") + ::gai_strerror(error));
     }
     Addresses addresses;
-    for (const addrinfo* at = found; at != nullptr; at = at->ai_next)
-      addresses.push_back(net::IpAddress::OfSocket(*at->ai_addr));
+    for (const addrinfo* info = found; info != nullptr; info = info->ai_next)
+      addresses.push_back(net::IpAddress::FromSockaddr(*info->ai_addr));
     ::freeaddrinfo(found);
     return addresses;
   }
 
-  void Work() {
+  void RunLoop() {
     std::unique_lock lock(mutex);
-    while (!questions.empty()) {
-      const Question question = std::move(questions.front());
-      questions.pop_front();
-      if (question.done.expired()) continue;
+    while (!requests.empty()) {
+      const Request request = std::move(requests.front());
+      requests.pop_front();
+      if (request.done.expired()) continue;
       lock.unlock();
-      const Result<Addresses> addresses = ResolveBlocking(question.host);
+      const Result<Addresses> addresses = ResolveBlocking(request.host);
       lock.lock();
-      PostResult(question.done, addresses);
+      PostResult(request.done, addresses);
     }
     --threads;
   }
@@ -54,11 +54,11 @@ struct Resolver::Shared {
 
   std::mutex mutex;                   // of the rest
   env::Executor* executor = nullptr;  // null: the resolver is gone
-  std::deque<Question> questions;
+  std::deque<Request> requests;
   int threads = 0;
 };
 
-Resolver::Resolver(env::Executor& executor) : shared_(std::make_shared<Shared>()) {
+Resolver::Resolver(env::Executor& executor) : shared_(std::make_shared<SharedState>()) {
   shared_->executor = &executor;
 }
 
@@ -75,11 +75,11 @@ std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done 
     return callback;
   }
   try {
-    if (shared_->threads < Shared::kThreadsMax) {
-      std::thread(&Shared::Work, shared_).detach();
+    if (shared_->threads < SharedState::kThreadsMax) {
+      std::thread(&SharedState::RunLoop, shared_).detach();
       ++shared_->threads;
     }
-    shared_->questions.push_back({host, callback});
+    shared_->requests.push_back({host, callback});
   } catch (const std::system_error& error) {
     shared_->PostResult(callback, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
   }

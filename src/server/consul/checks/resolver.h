@@ -29,8 +29,8 @@ class Resolver {
   [[nodiscard]] std::shared_ptr<Done> Resolve(const std::string& host, Done done);
 
  private:
-  struct Shared;
-  std::shared_ptr<Shared> shared_;
+  struct SharedState;
+  std::shared_ptr<SharedState> shared_;
 };
 
 }  // namespace quorate::server::consul

@@ -10,58 +10,58 @@
 namespace quorate::server::consul {
 namespace {
 
-constexpr std::uint64_t kUnsetIntervalNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kDefaultIntervalNs = 10 * kNsPerSecond;
 constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kNsPerSecond;
 constexpr std::uint64_t kOutputRefreshNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
 
 }  // namespace
 
-struct Schedule::Entry : std::enable_shared_from_this<Entry> {
-  Entry(std::string its_key, const coord::consul::Check& check, env::Executor& executor)
-      : key(std::move(its_key)), definition(check.definition), created(check.create_index), timer(executor) {
+struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
+  Entry(std::string check_key, const coord::consul::Check& check, env::Executor& executor)
+      : key(std::move(check_key)), definition(check.definition), create_index(check.create_index), timer(executor) {
     if (!check.output.empty()) return;  // taken over. The very first probe of a check counts at once
-    successes = definition.success_before;
-    failures = definition.failures_before;
+    successes = definition.successes_before_passing;
+    failures = definition.failures_before_critical;
   }
 
-  bool Is(const coord::consul::Check& check) const {
-    return check.create_index == created && check.definition == definition;
+  bool Matches(const coord::consul::Check& check) const {
+    return check.create_index == create_index && check.definition == definition;
   }
   std::uint64_t interval_ns() const {
-    return definition.interval_ns == 0 ? kUnsetIntervalNs
+    return definition.interval_ns == 0 ? kDefaultIntervalNs
                                        : std::clamp(definition.interval_ns, kNsPerSecond, kIntervalNsMax);
   }
   // Whether there are enough of them in a row.
-  bool Count(bool failed) {
+  bool CountTowardsThreshold(bool failed) {
     (failed ? successes : failures) = 0;
-    std::int64_t& in_a_row = failed ? failures : successes;
-    const std::int64_t needed = failed ? definition.failures_before : definition.success_before;
-    return in_a_row >= needed || ++in_a_row == needed;
+    std::int64_t& consecutive = failed ? failures : successes;
+    const std::int64_t threshold = failed ? definition.failures_before_critical : definition.successes_before_passing;
+    return consecutive >= threshold || ++consecutive == threshold;
   }
 
   const std::string key;
-  const coord::consul::Definition definition;
-  const coord::consul::Index created;
+  const coord::consul::CheckDefinition definition;
+  const coord::consul::Index create_index;
   env::ScopedTimer timer;
   std::unique_ptr<Prober::Probe> probe;
   std::int64_t successes = 0, failures = 0;
-  Verdict reported;
+  CheckResult reported;
   std::uint64_t reported_at_ns = 0;
 };
 
-Schedule::Schedule(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
+ProbeScheduler::ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
                    std::size_t probes_max, ResultCallback on_result)
     : executor_(executor), prober_(reactor, executor, std::move(networks)), on_result_(std::move(on_result)), free_slots_(probes_max) {}
 
-Schedule::~Schedule() = default;
+ProbeScheduler::~ProbeScheduler() = default;
 
-void Schedule::Run(const Checks& checks) {
+void ProbeScheduler::SetChecks(const Checks& checks) {
   std::erase_if(entries_, [&](const auto& entry) {
     const auto wanted = checks.find(entry.first);
-    const bool goes = wanted == checks.end() || !entry.second->Is(*wanted->second);
-    if (goes && entry.second->probe != nullptr) ++free_slots_;
-    return goes;
+    const bool stale = wanted == checks.end() || !entry.second->Matches(*wanted->second);
+    if (stale && entry.second->probe != nullptr) ++free_slots_;
+    return stale;
   });
   // One that is new is probed at once, a dead member's thousands over their intervals.
   const std::uint64_t spread_ns = (checks.size() - entries_.size()) * kSpreadPerCheckNs;
@@ -69,43 +69,43 @@ void Schedule::Run(const Checks& checks) {
     std::shared_ptr<Entry>& entry = entries_[key];
     if (entry != nullptr) continue;
     entry = std::make_shared<Entry>(key, *check, executor_);
-    Await(*entry, Scatter(key) % std::min(spread_ns, entry->interval_ns()));
+    ScheduleProbe(*entry, StableHash(key) % std::min(spread_ns, entry->interval_ns()));
   }
-  StartDue();
+  StartDueProbes();
 }
 
-const Verdict* Schedule::VerdictOf(const std::string& key) const {
+const CheckResult* ProbeScheduler::LastResult(const std::string& key) const {
   const auto found = entries_.find(key);
   return found == entries_.end() || found->second->reported.status.empty() ? nullptr : &found->second->reported;
 }
 
-void Schedule::Await(Entry& entry, std::uint64_t delay_ns) {
+void ProbeScheduler::ScheduleProbe(Entry& entry, std::uint64_t delay_ns) {
   entry.timer.Set(delay_ns, [this, &entry] {
     due_.push_back(entry.weak_from_this());
-    StartDue();
+    StartDueProbes();
   });
 }
 
-void Schedule::StartDue() {
+void ProbeScheduler::StartDueProbes() {
   for (; free_slots_ > 0 && !due_.empty(); due_.pop_front()) {
     Entry* const entry = due_.front().lock().get();
     if (entry == nullptr) continue;
     --free_slots_;
     entry->probe =
-        prober_.Start(entry->definition, [this, entry](Verdict verdict) { OnProbed(*entry, std::move(verdict)); });
+        prober_.Start(entry->definition, [this, entry](CheckResult result) { OnProbeDone(*entry, std::move(result)); });
   }
 }
 
-void Schedule::OnProbed(Entry& entry, Verdict verdict) {
+void ProbeScheduler::OnProbeDone(Entry& entry, CheckResult result) {
   entry.probe = nullptr;
   ++free_slots_;
-  ++probes_;
-  Await(entry, entry.interval_ns());
-  StartDue();
-  if (!entry.Count(verdict.status == coord::consul::kCritical)) return;
+  ++probes_completed_;
+  ScheduleProbe(entry, entry.interval_ns());
+  StartDueProbes();
+  if (!entry.CountTowardsThreshold(result.status == coord::consul::kCritical)) return;
   const std::uint64_t now_ns = net::Reactor::NowNs();
-  if (verdict.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
-    entry.reported = std::move(verdict);
+  if (result.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
+    entry.reported = std::move(result);
     entry.reported_at_ns = now_ns;
   }
   on_result_(entry.key);

@@ -20,33 +20,33 @@
 
 namespace quorate::server::consul {
 
-class Schedule {
+class ProbeScheduler {
  public:
   using Checks = std::map<std::string, const coord::consul::Check*>;  // by any key; each HasTarget
   // There is a verdict: after every probe that is over its threshold. It does not call Run.
   using ResultCallback = std::function<void(const std::string& key)>;
 
-  Schedule(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, std::size_t probes_max,
+  ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, std::size_t probes_max,
            ResultCallback on_result);
-  ~Schedule();
+  ~ProbeScheduler();
 
   // These and no others. One that is defined and was created as before goes on undisturbed.
-  void Run(const Checks& checks);
-  const Verdict* VerdictOf(const std::string& key) const;  // the last that was told; null: none
+  void SetChecks(const Checks& checks);
+  const CheckResult* LastResult(const std::string& key) const;  // the last that was told; null: none
   std::size_t size() const { return entries_.size(); }
-  std::uint64_t probes() const { return probes_; }  // that have ended
+  std::uint64_t probes_completed() const { return probes_completed_; }  // that have ended
 
  private:
   struct Entry;
-  void Await(Entry& entry, std::uint64_t delay_ns);
-  void StartDue();
-  void OnProbed(Entry& entry, Verdict verdict);
+  void ScheduleProbe(Entry& entry, std::uint64_t delay_ns);
+  void StartDueProbes();
+  void OnProbeDone(Entry& entry, CheckResult result);
 
   env::Executor& executor_;
   Prober prober_;
   const ResultCallback on_result_;
   std::size_t free_slots_;  // for more probes
-  std::uint64_t probes_ = 0;
+  std::uint64_t probes_completed_ = 0;
   std::map<std::string, std::shared_ptr<Entry>> entries_;
   std::deque<std::weak_ptr<Entry>> due_;
 };

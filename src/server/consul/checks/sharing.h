@@ -17,27 +17,27 @@
 
 namespace quorate::server::consul {
 
-class Sharing {
+class CheckAssigner {
  public:
-  static constexpr std::size_t kBeatsMissed = 4;
-  enum class Duty {
+  static constexpr std::size_t kMissedHeartbeatsMax = 4;
+  enum class Assignment {
     kNone,
     kRun,
-    kMourn,  // it calls the loopback of a member that is not listed: nobody can run it
+    kMarkCritical,  // it calls the loopback of a member that is not listed: nobody can run it
   };
 
-  explicit Sharing(std::string_view own_node) : self_(coord::consul::Lower(own_node)) {}
+  explicit CheckAssigner(std::string_view own_node) : self_(coord::consul::Lower(own_node)) {}
 
   bool Refresh(const coord::consul::Store& store);  // whether duties may have changed
-  coord::consul::Operations Beat(const coord::consul::Store& store) const;
-  Duty DutyOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
+  coord::consul::Operations MakeHeartbeat(const coord::consul::Store& store) const;
+  Assignment AssignmentOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
 
  private:
-  bool settled() const { return beats_.size() == kBeatsMissed; }  // all who live have had time to say so
+  bool warmed_up() const { return heartbeat_indexes_.size() == kMissedHeartbeatsMax; }  // all who live have had time to say so
 
   const std::string self_;
-  coord::consul::Texts members_;            // their nodes' keys, sorted
-  std::deque<coord::consul::Index> beats_;  // its last own
+  coord::consul::Strings members_;            // their nodes' keys, sorted
+  std::deque<coord::consul::Index> heartbeat_indexes_;  // its last own
 };
 
 }  // namespace quorate::server::consul

@@ -11,10 +11,10 @@
 namespace quorate::server::consul {
 namespace {
 
-Result<Target> TargetAt(const std::string& address, Target target) {
-  Result<env::HostPort> where = env::ParseHostPort(address.starts_with(':') ? "localhost" + address : address);
-  if (!where.ok()) return Status::InvalidArgument(target.title + ": " + where.status().message());
-  target.where = *std::move(where);
+Result<ProbeTarget> WithEndpoint(const std::string& address, ProbeTarget target) {
+  Result<env::HostPort> endpoint = env::ParseHostPort(address.starts_with(':') ? "localhost" + address : address);
+  if (!endpoint.ok()) return Status::InvalidArgument(target.title + ": " + endpoint.status().message());
+  target.endpoint = *std::move(endpoint);
   return target;
 }
 
@@ -26,7 +26,7 @@ std::string PathAndQuery(std::string_view rest) {
   return path;
 }
 
-Result<Target> HttpTarget(const coord::consul::Definition& definition) {
+Result<ProbeTarget> ParseHttpTarget(const coord::consul::CheckDefinition& definition) {
   const std::string& url = definition.http;
   const bool tls = net::LowerCase(url).starts_with("https://");
   const std::string scheme = tls ? "https://" : "http://";
@@ -37,34 +37,34 @@ Result<Target> HttpTarget(const coord::consul::Definition& definition) {
   net::HttpRequest request{definition.method.empty() ? "GET" : definition.method, PathAndQuery(rest), definition.body};
   for (const auto& [name, value] : frontend::consul::HeaderOf(definition))
     request.headers.emplace_back(net::LowerCase(name), value);
-  const auto unless_given = [&request](const char* name, const std::string& value) {
+  const auto set_default_header = [&request](const char* name, const std::string& value) {
     if (net::FindHeader(request.headers, name) == nullptr) request.headers.emplace_back(name, value);
   };
   if (const std::size_t at = host.rfind('@'); at != std::string::npos) {
     std::string credential = "Basic ";
     AppendBase64(net::PercentDecode(host.substr(0, at)) + (host.find(':') < at ? "" : ":"), &credential);
-    unless_given("authorization", credential);
+    set_default_header("authorization", credential);
     host.erase(0, at + 1);
   }
-  unless_given("host", host);
-  unless_given("user-agent", "Consul Health Check");  // by which services leave it out of their logs
-  unless_given("accept", "text/plain, text/*, */*");
-  unless_given("connection", "close");
+  set_default_header("host", host);
+  set_default_header("user-agent", "Consul Health Check");  // by which services leave it out of their logs
+  set_default_header("accept", "text/plain, text/*, */*");
+  set_default_header("connection", "close");
 
   const std::string title = "HTTP " + request.method + " " + scheme + host + rest;
   if (host.ends_with(']') || host.find(':') == std::string::npos) host += tls ? ":443" : ":80";
-  return TargetAt(host,
-                  {.protocol = Target::Protocol::kHttp, .title = title, .tls = tls, .request = std::move(request)});
+  return WithEndpoint(host,
+                  {.protocol = ProbeTarget::Protocol::kHttp, .title = title, .tls = tls, .request = std::move(request)});
 }
 
 }  // namespace
 
-Result<Target> TargetOf(const coord::consul::Definition& definition) {
-  if (!definition.http.empty()) return HttpTarget(definition);
-  if (!definition.tcp.empty()) return TargetAt(definition.tcp, {.title = "TCP connect " + definition.tcp});
+Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition) {
+  if (!definition.http.empty()) return ParseHttpTarget(definition);
+  if (!definition.tcp.empty()) return WithEndpoint(definition.tcp, {.title = "TCP connect " + definition.tcp});
   const std::size_t slash = definition.grpc.find('/');
-  return TargetAt(definition.grpc.substr(0, slash),
-                  {.protocol = Target::Protocol::kGrpc,
+  return WithEndpoint(definition.grpc.substr(0, slash),
+                  {.protocol = ProbeTarget::Protocol::kGrpc,
                    .title = "gRPC check " + definition.grpc,
                    .tls = definition.grpc_tls,
                    .grpc_service = slash == std::string::npos ? "" : definition.grpc.substr(slash + 1)});

@@ -10,20 +10,20 @@
 
 namespace quorate::server::consul {
 
-struct Target {
+struct ProbeTarget {
   enum class Protocol { kTcp, kHttp, kGrpc };
   Protocol protocol = Protocol::kTcp;
   std::string title;  // that its output begins with; never a password
-  env::HostPort where = {};
+  env::HostPort endpoint = {};
   bool tls = false;
   net::HttpRequest request = {};
   std::string grpc_service = {};
 };
 
-inline bool HasTarget(const coord::consul::Definition& definition) {
+inline bool HasTarget(const coord::consul::CheckDefinition& definition) {
   return !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
 }
 // REQUIRES HasTarget.
-Result<Target> TargetOf(const coord::consul::Definition& definition);
+Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition);
 
 }  // namespace quorate::server::consul

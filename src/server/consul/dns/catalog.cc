@@ -12,14 +12,14 @@ namespace {
 namespace dns = frontend::dns;
 using frontend::consul::Resource;
 
-coord::consul::CheckMatcher HavingStatus(const char* status) {
+coord::consul::CheckMatcher StatusMatcher(const char* status) {
   return coord::consul::CheckMatcher([status](const coord::consul::Check* check) { return check->status == status; });
 }
 
 // The address of a node is copied for each of its instances. If it is this long, it is no name or address either way.
 constexpr std::size_t kHostAddressBytesMax = 512;
 
-dns::Host ForDns(const coord::consul::Node& node, bool with_meta = true) {
+dns::Host ToDns(const coord::consul::Node& node, bool with_meta = true) {
   dns::Host host{node.name, node.address.substr(0, kHostAddressBytesMax)};
   if (!with_meta) return host;
   for (const auto& [key, value] : node.meta) host.meta.emplace(key, value);
@@ -27,17 +27,17 @@ dns::Host ForDns(const coord::consul::Node& node, bool with_meta = true) {
 }
 
 // `instances` are ordered by node.
-std::vector<dns::Instance> ForDns(const std::vector<coord::consul::Instance>& instances,
+std::vector<dns::Instance> ToDns(const std::vector<coord::consul::Instance>& instances,
                                   const frontend::consul::Rights& rights) {
-  coord::consul::CheckMatcher warning = HavingStatus(coord::consul::kWarning);
+  coord::consul::CheckMatcher warning = StatusMatcher(coord::consul::kWarning);
   const coord::consul::Node* previous = nullptr;
   std::vector<dns::Instance> found;
   for (const coord::consul::Instance& instance : instances) {
-    if (!rights.Sees(instance)) continue;
+    if (!rights.CanSee(instance)) continue;
     const coord::consul::Service& service = *instance.service;
     const bool first_of_node = std::exchange(previous, instance.node) != instance.node;
     const std::int64_t weight = warning.Matches(instance) ? service.weight_warning : service.weight_passing;
-    found.push_back({ForDns(*instance.node, first_of_node), service.address, static_cast<std::uint16_t>(service.port),
+    found.push_back({ToDns(*instance.node, first_of_node), service.address, static_cast<std::uint16_t>(service.port),
                      static_cast<std::uint16_t>(weight)});
   }
   return found;
@@ -45,10 +45,10 @@ std::vector<dns::Instance> ForDns(const std::vector<coord::consul::Instance>& in
 
 }  // namespace
 
-CatalogDirectory::CatalogDirectory(const coord::consul::Feed& feed, frontend::consul::Authority& authority, View view)
+CatalogDirectory::CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options)
     : feed_(feed),
       authority_(authority),
-      view_(std::move(view)),
+      options_(std::move(options)),
       no_rights_(std::make_shared<frontend::consul::Rights>(false)) {}
 
 const coord::consul::Store& CatalogDirectory::store() const {
@@ -61,57 +61,57 @@ CatalogDirectory::Rights CatalogDirectory::RightsOf(const std::string& token) co
 }
 
 std::uint64_t CatalogDirectory::version() {
-  Basis basis{IndexOfCatalog(store()), RightsOf(view_.token), complete()};
-  if (basis == basis_) return version_;
-  basis_ = std::move(basis);
+  Inputs inputs{IndexOfCatalog(store()), RightsOf(options_.token), caught_up()};
+  if (inputs == inputs_) return version_;
+  inputs_ = std::move(inputs);
   owners_.reset();
-  return version_ = std::max(version_ + 1, basis_.index);
+  return version_ = std::max(version_ + 1, inputs_.index);
 }
 
 std::optional<dns::Host> CatalogDirectory::FindHost(std::string_view name) {
   const auto* node = store().Find<coord::consul::Node>(name);
-  if (node == nullptr) node = store().Linked<coord::consul::Node>(coord::consul::By::kName, name).first();  // by its id
-  if (node == nullptr || !basis_.rights->Reads(Resource::kNode, node->name)) return std::nullopt;
-  return ForDns(*node);
+  if (node == nullptr) node = store().Lookup<coord::consul::Node>(coord::consul::By::kName, name).first();  // by its id
+  if (node == nullptr || !inputs_.rights->CanRead(Resource::kNode, node->name)) return std::nullopt;
+  return ToDns(*node);
 }
 
 std::vector<dns::Instance> CatalogDirectory::FindService(std::string_view name, std::string_view tag) {
-  if (!basis_.rights->SeesAnyInstance()) return {};
-  coord::consul::CheckMatcher critical = HavingStatus(coord::consul::kCritical);
-  coord::consul::CheckMatcher warning = HavingStatus(coord::consul::kWarning);
+  if (!inputs_.rights->CanSeeAnyInstance()) return {};
+  coord::consul::CheckMatcher critical = StatusMatcher(coord::consul::kCritical);
+  coord::consul::CheckMatcher warning = StatusMatcher(coord::consul::kWarning);
   coord::consul::TagMatcher tags;
   if (!tag.empty()) tags.Require(tag);
   std::vector<coord::consul::Instance> instances = InstancesOf(store(), name);
-  std::erase_if(instances, [&](const coord::consul::Instance& one) {
-    return critical.Matches(one) || (view_.only_passing && warning.Matches(one)) || !tags.Matches(*one.service);
+  std::erase_if(instances, [&](const coord::consul::Instance& instance) {
+    return critical.Matches(instance) || (options_.only_passing && warning.Matches(instance)) || !tags.Matches(*instance.service);
   });
-  return ForDns(instances, *basis_.rights);
+  return ToDns(instances, *inputs_.rights);
 }
 
-std::optional<dns::Selection> CatalogDirectory::RunQuery(std::string_view name_or_id) {
+std::optional<dns::QueryResult> CatalogDirectory::RunQuery(std::string_view name_or_id) {
   const Result<coord::consul::PreparedQuery> query = frontend::consul::ResolveQuery(store(), name_or_id);
   if (!query.ok()) return std::nullopt;
-  dns::Selection selection{query->service, {}};
-  selection.near = query->near == "_agent" ? view_.own_node : query->near;
+  dns::QueryResult selection{query->service, {}};
+  selection.near = query->near == "_agent" ? options_.own_node : query->near;
   if (const Result<std::uint64_t> ttl_ns = ParseDuration(query->dns_ttl); ttl_ns.ok()) {
     selection.ttl = std::min<std::uint64_t>(*ttl_ns / kNsPerSecond, INT32_MAX);
   }
-  const Rights rights = query->token.empty() ? basis_.rights : RightsOf(query->token);
-  if (rights->SeesAnyInstance()) selection.instances = ForDns(frontend::consul::RunQuery(store(), *query), *rights);
+  const Rights rights = query->token.empty() ? inputs_.rights : RightsOf(query->token);
+  if (rights->CanSeeAnyInstance()) selection.instances = ToDns(frontend::consul::RunQuery(store(), *query), *rights);
   return selection;
 }
 
 std::optional<dns::AddressOwner> CatalogDirectory::FindOwner(const net::IpAddress& address) {
   const auto add = [this](const auto& record, Resource resource) {
-    const auto owned = net::IpAddress::Parse(record.address);
-    if (!owned || !basis_.rights->Reads(resource, record.name)) return;
-    owners_->try_emplace(*owned, dns::AddressOwner{record.name, resource == Resource::kService});
+    const auto record_address = net::IpAddress::Parse(record.address);
+    if (!record_address || !inputs_.rights->CanRead(resource, record.name)) return;
+    owners_->try_emplace(*record_address, dns::AddressOwner{record.name, resource == Resource::kService});
   };
   if (!owners_) {
     owners_.emplace();
     for (const auto& node : store().All<coord::consul::Node>()) add(node, Resource::kNode);
     for (const auto& service : store().All<coord::consul::Service>()) {
-      if (basis_.rights->Reads(Resource::kNode, service.node)) add(service, Resource::kService);
+      if (inputs_.rights->CanRead(Resource::kNode, service.node)) add(service, Resource::kService);
     }
   }
   const auto found = owners_->find(address);

@@ -17,41 +17,41 @@ namespace quorate::server::consul {
 
 class CatalogDirectory final : public frontend::dns::Directory {
  public:
-  struct View {
+  struct Options {
     std::string datacenter, own_node;
     std::string token;  // empty: the default one
     bool only_passing = false;
-    std::function<bool()> complete;  // whether this member has caught up since it started
+    std::function<bool()> caught_up;  // whether this member has caught up since it started
   };
 
-  CatalogDirectory(const coord::consul::Feed& feed, frontend::consul::Authority& authority, View view);
+  CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options);
 
   std::uint64_t version() override;
-  bool complete() const override { return view_.complete(); }
-  std::string datacenter() const override { return view_.datacenter; }
+  bool caught_up() const override { return options_.caught_up(); }
+  std::string datacenter() const override { return options_.datacenter; }
   std::optional<frontend::dns::Host> FindHost(std::string_view name) override;
   std::vector<frontend::dns::Instance> FindService(std::string_view name, std::string_view tag) override;
-  std::optional<frontend::dns::Selection> RunQuery(std::string_view name_or_id) override;
+  std::optional<frontend::dns::QueryResult> RunQuery(std::string_view name_or_id) override;
   std::optional<frontend::dns::AddressOwner> FindOwner(const net::IpAddress& address) override;
 
  private:
   using Rights = std::shared_ptr<const frontend::consul::Rights>;
   // All that answers depend on.
-  struct Basis {
+  struct Inputs {
     coord::consul::Index index = 0;
     Rights rights;
-    bool complete = false;
-    friend bool operator==(const Basis&, const Basis&) = default;
+    bool caught_up = false;
+    friend bool operator==(const Inputs&, const Inputs&) = default;
   };
 
   const coord::consul::Store& store() const;
   Rights RightsOf(const std::string& token) const;
 
-  const coord::consul::Feed& feed_;
-  frontend::consul::Authority& authority_;
-  const View view_;
+  const coord::consul::ChangeFeed& feed_;
+  frontend::consul::AclResolver& authority_;
+  const Options options_;
   const Rights no_rights_;
-  Basis basis_;
+  Inputs inputs_;
   std::uint64_t version_ = 0;
   std::optional<std::map<net::IpAddress, frontend::dns::AddressOwner>> owners_;  // once somebody has asked
 };

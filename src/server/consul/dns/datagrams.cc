@@ -12,7 +12,7 @@
 
 namespace quorate::server::consul {
 
-class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
+class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
  public:
   Impl(net::Reactor& reactor, frontend::dns::Responder* responder, QueryHandler handler)
       : responder_(responder), handler_(std::move(handler)), socket_(reactor.context()) {}
@@ -25,33 +25,33 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     if (!error) socket_.open(endpoint.protocol(), error);
     if (!error) socket_.bind(endpoint, error);
     if (error) return Status::Unavailable("cannot listen on " + address.ToString() + " (UDP): " + error.message());
-    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBytes), error);  // as far as the system allows
-    socket_.set_option(Udp::socket::send_buffer_size(kSocketBytes), error);
+    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBufferBytes), error);  // as far as the system allows
+    socket_.set_option(Udp::socket::send_buffer_size(kSocketBufferBytes), error);
     const bool v4 = endpoint.address().is_v4();
     const int want_pktinfo = endpoint.address().is_unspecified() ? 1 : 0;
     ::setsockopt(socket_.native_handle(), v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
                  &want_pktinfo, sizeof want_pktinfo);
-    Await();
+    WaitForQueries();
     return Status::Ok();
   }
 
  private:
   using Udp = boost::asio::ip::udp;
-  static constexpr std::size_t kBatch = 32;
-  static constexpr int kSocketBytes = 1 << 20;
+  static constexpr std::size_t kBatchSize = 32;
+  static constexpr int kSocketBufferBytes = 1 << 20;
   static constexpr int kPendingRepliesMax = 1000;
   static constexpr std::uint64_t kBatchNsMax = 50'000'000;
 
   struct Slot {
     sockaddr_in6 from;
     alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
-    char question[1500];
-    iovec bytes;
+    char query[1500];
+    iovec iov;
     std::string answer;
   };
 
   // Ends in the next turn if more is there.
-  void Await() {
+  void WaitForQueries() {
     socket_.async_wait(Udp::socket::wait_read, [weak = weak_from_this()](const boost::system::error_code&) {
       const auto self = weak.lock();
       if (self == nullptr) return;
@@ -64,19 +64,19 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   // Slow questions leave the rest of their batch to later turns of the loop.
   void AnswerBatch() {
     Send(BuildResponses());
-    if (next_ >= received_) return Await();
+    if (next_ >= received_) return WaitForQueries();
     boost::asio::post(socket_.get_executor(), [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->AnswerBatch();
     });
   }
 
   int Receive() {
-    for (std::size_t i = 0; i < kBatch; ++i) {
+    for (std::size_t i = 0; i < kBatchSize; ++i) {
       Slot& slot = slots_[i];
-      slot.bytes = {slot.question, sizeof slot.question};
-      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.bytes, 1, slot.control, sizeof slot.control, 0};
+      slot.iov = {slot.query, sizeof slot.query};
+      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.iov, 1, slot.control, sizeof slot.control, 0};
     }
-    return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatch, MSG_DONTWAIT, nullptr);
+    return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatchSize, MSG_DONTWAIT, nullptr);
   }
 
   // Turns the messages round, and says how many there are now.
@@ -86,36 +86,36 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     while (next_ < received_) {
       const int i = next_++;
       Slot& slot = slots_[i];
-      const auto from = net::IpAddress::OfSocket(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
-      const std::string_view question(slot.question, messages_[i].msg_len);
-      if (responder_ != nullptr) responder_->AnswerDatagram(question, from, now_ns, &slot.answer);
-      slot.bytes = {slot.answer.data(), slot.answer.size()};
-      ForgetInterface(messages_[i].msg_hdr);
-      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax) handler_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
+      const auto from = net::IpAddress::FromSockaddr(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
+      const std::string_view query(slot.query, messages_[i].msg_len);
+      if (responder_ != nullptr) responder_->AnswerDatagram(query, from, now_ns, &slot.answer);
+      slot.iov = {slot.answer.data(), slot.answer.size()};
+      ClearInterfaceIndex(messages_[i].msg_hdr);
+      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax) handler_(query, from, MakeReplyCallback(slot, messages_[i].msg_hdr));
       if (!slot.answer.empty()) messages_[response_count++] = messages_[i];
       if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
     }
     return response_count;
   }
 
-  Reply ReplyTo(Slot slot, msghdr message) {
+  Reply MakeReplyCallback(Slot slot, msghdr message) {
     return [weak = weak_from_this(), token = pending_reply_token_, slot = std::move(slot), message](std::string_view answer) mutable {
       const auto self = weak.lock();
       if (self == nullptr || answer.empty()) return;
       slot.answer = answer;
-      slot.bytes = {slot.answer.data(), slot.answer.size()};
-      message = {&slot.from, message.msg_namelen, &slot.bytes, 1, slot.control, message.msg_controllen, 0};
+      slot.iov = {slot.answer.data(), slot.answer.size()};
+      message = {&slot.from, message.msg_namelen, &slot.iov, 1, slot.control, message.msg_controllen, 0};
       ::sendmsg(self->socket_.native_handle(), &message, MSG_DONTWAIT);
     };
   }
 
   // The way back need not be the way in.
-  static void ForgetInterface(msghdr& message) {
+  static void ClearInterfaceIndex(msghdr& message) {
     cmsghdr* const control = CMSG_FIRSTHDR(&message);
     if (control == nullptr) return;
     const bool v4 = control->cmsg_level == IPPROTO_IP;
-    const std::size_t at = v4 ? offsetof(in_pktinfo, ipi_ifindex) : offsetof(in6_pktinfo, ipi6_ifindex);
-    std::memset(CMSG_DATA(control) + at, 0, sizeof(int));
+    const std::size_t offset = v4 ? offsetof(in_pktinfo, ipi_ifindex) : offsetof(in6_pktinfo, ipi6_ifindex);
+    std::memset(CMSG_DATA(control) + offset, 0, sizeof(int));
   }
 
   // One that cannot be sent does not keep the others back.
@@ -129,21 +129,21 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   const QueryHandler handler_;
   const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
-  std::array<Slot, kBatch> slots_{};
-  std::array<mmsghdr, kBatch> messages_{};
+  std::array<Slot, kBatchSize> slots_{};
+  std::array<mmsghdr, kBatchSize> messages_{};
   int received_ = 0;  // the size of the current batch; negative if the read failed
   int next_ = 0;      // the first question of the batch that is not answered yet
 };
 
-Datagrams::Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder)
+DnsUdpServer::DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder)
     : impl_(std::make_shared<Impl>(reactor, &responder, nullptr)) {}
 
-Datagrams::Datagrams(net::Reactor& reactor, QueryHandler handler)
+DnsUdpServer::DnsUdpServer(net::Reactor& reactor, QueryHandler handler)
     : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(handler))) {}
 
-Datagrams::~Datagrams() = default;
+DnsUdpServer::~DnsUdpServer() = default;
 
-Status Datagrams::Listen(const env::HostPort& address) {
+Status DnsUdpServer::Listen(const env::HostPort& address) {
   return impl_->Listen(address);
 }
 

@@ -16,16 +16,16 @@
 
 namespace quorate::server::consul {
 
-class Datagrams {
+class DnsUdpServer {
  public:
-  Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder);
+  DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder);
   // For who answers later, or never. While a thousand replies are held, questions are dropped.
   using Reply = std::function<void(std::string_view answer)>;
-  using QueryHandler = std::function<void(std::string_view question, const net::IpAddress& from, Reply reply)>;
-  Datagrams(net::Reactor& reactor, QueryHandler handler);
-  Datagrams(const Datagrams&) = delete;
-  Datagrams& operator=(const Datagrams&) = delete;
-  ~Datagrams();
+  using QueryHandler = std::function<void(std::string_view query, const net::IpAddress& from, Reply reply)>;
+  DnsUdpServer(net::Reactor& reactor, QueryHandler handler);
+  DnsUdpServer(const DnsUdpServer&) = delete;
+  DnsUdpServer& operator=(const DnsUdpServer&) = delete;
+  ~DnsUdpServer();
 
   Status Listen(const env::HostPort& address);  // once
 

@@ -23,12 +23,12 @@ class Acceptor;
 
 namespace quorate::server::consul {
 
-class Streams {
+class DnsTcpServer {
  public:
-  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer, std::size_t connections_max);
-  Streams(const Streams&) = delete;
-  Streams& operator=(const Streams&) = delete;
-  ~Streams();
+  DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer, std::size_t connections_max);
+  DnsTcpServer(const DnsTcpServer&) = delete;
+  DnsTcpServer& operator=(const DnsTcpServer&) = delete;
+  ~DnsTcpServer();
 
   Result<std::uint16_t> Listen(const env::HostPort& address);  // once; the port
   void Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from);

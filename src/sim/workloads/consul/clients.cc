@@ -8,10 +8,10 @@
 namespace quorate::sim::consul {
 namespace {
 
-constexpr std::uint64_t kThinkNsMax = 150 * kMillisecond;
+constexpr std::uint64_t kThinkTimeMaxNs = 150 * kMillisecond;
 constexpr std::uint64_t kResponsesPerClientMin = 30;  // on average; a run with fewer proves nothing
 
-std::string Field(const std::string& name, const std::string& text) {
+std::string JsonField(const std::string& name, const std::string& text) {
   return '"' + name + "\":\"" + text + '"';
 }
 
@@ -21,27 +21,27 @@ Clients::Clients(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
     : cluster_(cluster),
       random_(SeededRandom::ForPurpose(seed, "consul")),
       count_(random_.Between(scenario.consul.low, scenario.consul.high)),
-      ports_(seed, cluster) {}
+      frontends_(seed, cluster) {}
 
 void Clients::Start() {
-  for (std::uint64_t client = 0; client < count_; ++client) Turn(client);
+  for (std::uint64_t client = 0; client < count_; ++client) ScheduleNextStep(client);
 }
 
-void Clients::Turn(std::uint64_t client) {
-  cluster_.scheduler().After(random_.Below(kThinkNsMax), kSimulator, [this, client] {
+void Clients::ScheduleNextStep(std::uint64_t client) {
+  cluster_.scheduler().After(random_.Below(kThinkTimeMaxNs), kSimulator, [this, client] {
     if (stopped_) return;
-    Turn(client);
+    ScheduleNextStep(client);
     const std::uint64_t draw = random_.Below(100);
     if (draw < 4) return WriteKey();
     if (draw < 9) return WriteCatalog();
-    if (draw < 50) return holders_.Act(client);
-    readers_.Read();
+    if (draw < 50) return lock_clients_.DoRandomAction(client);
+    query_clients_.Read();
   });
 }
 
 void Clients::WriteKey() {
   const std::string key = Numbered("kv/data/", random_.Below(3)), value = Numbered("v", random_.Below(2));
-  ports_.Send(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
+  frontends_.Send(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
                                                         {"PUT", key + "?cas=0", value},
                                                         {"PUT", "kv/lock/0", value},
                                                         {"DELETE", key, ""},
@@ -50,31 +50,31 @@ void Clients::WriteKey() {
 
 void Clients::WriteCatalog() {
   const std::string service = Numbered("service", random_.Below(2)), check = Numbered("check", random_.Below(2));
-  std::string body = "{" + Field("Node", Numbered("host", random_.Below(2)));
+  std::string body = "{" + JsonField("Node", Numbered("host", random_.Below(2)));
   if (random_.Chance(300)) {
     if (random_.Chance(800))
-      body += "," + (random_.Chance(700) ? Field("ServiceID", service) : Field("CheckID", check));
-    return ports_.Send({"PUT", "catalog/deregister", body + "}"});
+      body += "," + (random_.Chance(700) ? JsonField("ServiceID", service) : JsonField("CheckID", check));
+    return frontends_.Send({"PUT", "catalog/deregister", body + "}"});
   }
-  body += "," + Field("Address", random_.Chance(800) ? "192.0.2.1" : "192.0.2.2");
-  if (random_.Chance(500)) body += R"(,"Service":{)" + Field("Service", service) + "}";
+  body += "," + JsonField("Address", random_.Chance(800) ? "192.0.2.1" : "192.0.2.2");
+  if (random_.Chance(500)) body += R"(,"Service":{)" + JsonField("Service", service) + "}";
   body +=
-      R"(,"Check":{)" + Field("CheckID", check) + "," + Field("Status", random_.Chance(750) ? "passing" : "critical");
-  if (random_.Chance(400)) body += "," + Field("ServiceID", service);
-  ports_.Send({"PUT", "catalog/register", body + "}}"});
+      R"(,"Check":{)" + JsonField("CheckID", check) + "," + JsonField("Status", random_.Chance(750) ? "passing" : "critical");
+  if (random_.Chance(400)) body += "," + JsonField("ServiceID", service);
+  frontends_.Send({"PUT", "catalog/register", body + "}}"});
 }
 
-bool Clients::HaveDoneEnough() const {
-  return count_ == 0 || (readers_.responses() >= kResponsesPerClientMin * count_ && holders_.grants() != 0);
+bool Clients::HasEnoughCoverage() const {
+  return count_ == 0 || (query_clients_.responses() >= kResponsesPerClientMin * count_ && lock_clients_.grants() != 0);
 }
 
 void Clients::CheckAtEnd() {
   Monitor& monitor = cluster_.monitor();
   if (monitor.model().consul().HasSessions())
     monitor.Report("consul-session", "a session is still there long after its time in a healed cluster");
-  if (HaveDoneEnough()) return;
-  monitor.Report("effort", Numbered("Consul's clients got ", readers_.responses()) +
-                               Numbered(" answers and ", holders_.grants()) + " locks");
+  if (HasEnoughCoverage()) return;
+  monitor.Report("effort", Numbered("Consul's clients got ", query_clients_.responses()) +
+                               Numbered(" answers and ", lock_clients_.grants()) + " locks");
 }
 
 }  // namespace quorate::sim::consul

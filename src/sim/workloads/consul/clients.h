@@ -19,21 +19,21 @@ class Clients {
 
   void Start();
   void Stop() { stopped_ = true; }
-  Accounts AccountsOf(ReplicaId member) const { return ports_.AccountsOf(member); }
-  bool HaveDoneEnough() const;
+  Accounts AccountsOf(ReplicaId member) const { return frontends_.AccountsOf(member); }
+  bool HasEnoughCoverage() const;
   void CheckAtEnd();  // long after Stop, in a healed cluster
 
  private:
-  void Turn(std::uint64_t client);
+  void ScheduleNextStep(std::uint64_t client);
   void WriteKey();
   void WriteCatalog();
 
   Cluster& cluster_;
   SeededRandom random_;
   const std::uint64_t count_;
-  Ports ports_;
-  Holders holders_{cluster_, ports_, random_};
-  Readers readers_{cluster_, ports_, random_};
+  Frontends frontends_;
+  SessionClients lock_clients_{cluster_, frontends_, random_};
+  QueryClients query_clients_{cluster_, frontends_, random_};
   bool stopped_ = false;
 };
 

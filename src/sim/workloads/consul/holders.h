@@ -17,23 +17,23 @@
 
 namespace quorate::sim::consul {
 
-class Holders {
+class SessionClients {
  public:
-  Holders(Cluster& cluster, Ports& ports, SeededRandom& random) : cluster_(cluster), ports_(ports), random_(random) {}
+  SessionClients(Cluster& cluster, Frontends& frontends, SeededRandom& random) : cluster_(cluster), frontends_(frontends), random_(random) {}
 
-  void Act(std::uint64_t client);
+  void DoRandomAction(std::uint64_t client);
   std::uint64_t grants() const { return grants_; }
 
  private:
   struct Claim;
-  void Open(std::uint64_t client);
+  void CreateSession(std::uint64_t client);
   void Renew(Claim& claim);
   void Acquire(Claim& claim);
-  bool CountsOnLock(const Claim& claim) const;
+  bool AssumesLockHeld(const Claim& claim) const;
   std::uint64_t now() const { return cluster_.scheduler().now(); }
 
   Cluster& cluster_;
-  Ports& ports_;
+  Frontends& frontends_;
   SeededRandom& random_;
   std::vector<std::shared_ptr<Claim>> claims_;  // all there ever were
   std::map<std::uint64_t, Claim*> current_;     // by client

@@ -25,60 +25,60 @@ struct Exchange final : net::HttpExchange {
   void Reserve(std::size_t) override {}
   std::string peer() const override { return "192.0.2.1:4711"; }
 
-  Ports::ResponseCallback on_response;
+  Frontends::ResponseCallback on_response;
   std::unique_ptr<net::HttpHandler> handler;
 };
 
 }  // namespace
 
-struct Ports::Port {
-  Port(frontend::consul::Options options, frontend::consul::ApiContext context)
+struct Frontends::Frontend {
+  Frontend(frontend::consul::Options options, frontend::consul::ApiContext context)
       : api(std::move(options), std::move(context)) {}
 
   frontend::consul::Api api;
-  std::list<Exchange> open;
+  std::list<Exchange> exchanges;
 };
 
-void Ports::Send(const net::HttpRequest& request, const ResponseCallback& on_response,
-                const std::function<void(Member&)>& blocked) {
+void Frontends::Send(const net::HttpRequest& request, const ResponseCallback& on_response,
+                const std::function<void(Member&)>& on_blocked) {
   const std::vector<Member*> members = cluster_.WithStanding(Standing::kMember);
   Member* member = members.empty() ? nullptr : random_.Pick(members);
   if (member == nullptr || !member->running()) return;
   cluster_.scheduler().After(random_.Below(kMillisecond), member->process(), [=, this] {
-    Port& port = PortOf(*member);
-    const auto exchange = port.open.emplace(port.open.end());
-    exchange->on_response = [=, &port](const net::HttpResponse& response) {
+    Frontend& instance = FrontendOf(*member);
+    const auto exchange = instance.exchanges.emplace(instance.exchanges.end());
+    exchange->on_response = [=, &instance](const net::HttpResponse& response) {
       if (on_response) on_response(response);
-      member->executor().Post([exchange, &port] {
+      member->executor().Post([exchange, &instance] {
         exchange->handler->OnDone();
-        port.open.erase(exchange);
+        instance.exchanges.erase(exchange);
       });
     };
-    net::HttpRequest arrived{request.method, "/v1/" + request.target, request.body};
-    const std::size_t blocked_before = port.api.blocked();
-    exchange->handler = port.api.OpenHttp(arrived, *exchange);
+    net::HttpRequest api_request{request.method, "/v1/" + request.target, request.body};
+    const std::size_t blocked_before = instance.api.blocked_count();
+    exchange->handler = instance.api.OpenHttp(api_request, *exchange);
     CHECK(exchange->handler != nullptr) << "no route for " << request.target;
-    if (blocked && port.api.blocked() > blocked_before) blocked(*member);
+    if (on_blocked && instance.api.blocked_count() > blocked_before) on_blocked(*member);
   });
 }
 
-Ports::Port& Ports::PortOf(Member& member) {
-  if (const std::shared_ptr<Port> running = ports_[member.id()].lock()) return *running;
+Frontends::Frontend& Frontends::FrontendOf(Member& member) {
+  if (const std::shared_ptr<Frontend> existing = frontends_[member.id()].lock()) return *existing;
   frontend::consul::Options options;
   options.node = Numbered("member", member.id().value);
   options.session_ttl_min_ns = kSecond;
-  const auto port = std::make_shared<Port>(
+  const auto instance = std::make_shared<Frontend>(
       std::move(options), frontend::consul::ApiContext{member.backend(), member.machine().consul(), member.executor(),
                                                          member.clock(), random_});
-  ports_[member.id()] = port;
-  member.Keep(port);
-  return *port;
+  frontends_[member.id()] = instance;
+  member.Keep(instance);
+  return *instance;
 }
 
-Accounts Ports::AccountsOf(ReplicaId member) const {
-  const std::shared_ptr<Port> port = ports_.contains(member) ? ports_.at(member).lock() : nullptr;
-  if (port == nullptr) return {};
-  return {{"blocked queries", port->api.blocked()}, {"requests of Consul's clients", port->open.size()}};
+Accounts Frontends::AccountsOf(ReplicaId member) const {
+  const std::shared_ptr<Frontend> instance = frontends_.contains(member) ? frontends_.at(member).lock() : nullptr;
+  if (instance == nullptr) return {};
+  return {{"blocked queries", instance->api.blocked_count()}, {"requests of Consul's clients", instance->exchanges.size()}};
 }
 
 }  // namespace quorate::sim::consul

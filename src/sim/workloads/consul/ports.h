@@ -16,29 +16,29 @@
 namespace quorate::sim::consul {
 
 // In true nanoseconds, of what a member takes for so many milliseconds: its clock may be a twentieth fast.
-inline std::uint64_t AtLeast(std::uint64_t ms) {
+inline std::uint64_t MinRealNs(std::uint64_t ms) {
   return ms * kMillisecond * 94 / 100;
 }
 
-class Ports {
+class Frontends {
  public:
   using ResponseCallback = std::function<void(const net::HttpResponse&)>;
 
-  Ports(std::uint64_t seed, Cluster& cluster)
+  Frontends(std::uint64_t seed, Cluster& cluster)
       : cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "consul ports")) {}
 
   // Of any member; the target is what follows /v1/. `blocked` is told when the query begins to wait as it arrives.
   void Send(const net::HttpRequest& request, const ResponseCallback& on_response = {},
-           const std::function<void(Member&)>& blocked = {});
+           const std::function<void(Member&)>& on_blocked = {});
   Accounts AccountsOf(ReplicaId member) const;
 
  private:
-  struct Port;
-  Port& PortOf(Member& member);
+  struct Frontend;
+  Frontend& FrontendOf(Member& member);
 
   Cluster& cluster_;
   SeededRandom random_;
-  std::map<ReplicaId, std::weak_ptr<Port>> ports_;
+  std::map<ReplicaId, std::weak_ptr<Frontend>> frontends_;
 };
 
 }  // namespace quorate::sim::consul

@@ -11,82 +11,82 @@ namespace {
 constexpr std::uint64_t kWaitMsMax = 8'000;  // ends before the accounts are looked at
 constexpr std::uint64_t kPollIntervalNs = 100 * kMillisecond;
 
-std::string WordsOf(const Question& question, const std::string& body) {
+std::string FormatResponse(const ModelQuery& model_query, const std::string& body) {
   using frontend::consul::Value;
-  std::string words;
-  const auto add = [&words](const Value& record, const char* what) {
-    words += WordOf(record[what].Text(), record["ModifyIndex"].Unsigned());
+  std::string result;
+  const auto add = [&result](const Value& record, const char* field) {
+    result += FormatRecord(record[field].Text(), record["ModifyIndex"].Unsigned());
   };
   frontend::consul::Input input(body);
   for (const Value& item : input.root().Items()) {
-    if (question.of == Question::Of::kSessions) {
+    if (model_query.kind == ModelQuery::Kind::kSessions) {
       add(item, "ID");
-    } else if (question.of == Question::Of::kService) {
+    } else if (model_query.kind == ModelQuery::Kind::kService) {
       add(item["Node"], "Node");
       add(item["Service"], "ID");
       for (const Value& check : item["Checks"].Items()) add(check, "Status");
     } else {
-      words += WordOf({item["Key"].Text(), item["Value"].Base64(), 0, item["Session"].Text(),
+      result += FormatRecord({item["Key"].Text(), item["Value"].Base64(), 0, item["Session"].Text(),
                        item["LockIndex"].Unsigned(), item["CreateIndex"].Unsigned(), item["ModifyIndex"].Unsigned()});
     }
   }
-  return words;
+  return result;
 }
 
 }  // namespace
 
-struct Readers::Query {
-  Question question;
-  Index least = 0, after = 0;
+struct QueryClients::Query {
+  ModelQuery model_query;
+  Index min_index = 0, wait_index = 0;
   std::uint64_t waits_until_ns = 0;  // at least
   bool responded = false;
 };
 
-void Readers::Read() {
-  const auto query = std::make_shared<Query>(Query{random_.Pick(Questions())});
-  const Index newest = model().ResultsOf(query->question).rbegin()->first;
+void QueryClients::Read() {
+  const auto query = std::make_shared<Query>(Query{random_.Pick(ModelQueries())});
+  const Index newest = model().ResultsOf(query->model_query).rbegin()->first;
   const std::uint64_t wait_ms = random_.Between(1, kWaitMsMax);
   const bool stale = random_.Chance(500);
-  query->least = stale ? 0 : newest;
-  query->after = random_.Chance(600) ? newest : 0;
-  query->waits_until_ns = cluster_.scheduler().now() + AtLeast(wait_ms);
-  const std::string target = query->question.target() + Numbered("index=", query->after) + Numbered("&wait=", wait_ms) +
+  query->min_index = stale ? 0 : newest;
+  query->wait_index = random_.Chance(600) ? newest : 0;
+  query->waits_until_ns = cluster_.scheduler().now() + MinRealNs(wait_ms);
+  const std::string target = query->model_query.target() + Numbered("index=", query->wait_index) + Numbered("&wait=", wait_ms) +
                              (stale ? "ms&stale" : "ms");
-  ports_.Send(
+  frontends_.Send(
       {"GET", target, ""},
       [this, query](const net::HttpResponse& response) {
         query->responded = true;
         if (response.status == 200 || response.status == 404) CheckResponse(*query, response);
       },
-      [this, query](Member& member) { WatchOver(query, member); });
+      [this, query](Member& member) { MonitorBlockedQuery(query, member); });
 }
 
-void Readers::CheckResponse(const Query& query, const net::HttpResponse& response) {
+void QueryClients::CheckResponse(const Query& query, const net::HttpResponse& response) {
   ++responses_;
   const std::string* header = net::FindHeader(response.headers, "X-Consul-Index");
   const Index index = header == nullptr ? 0 : std::stoull(*header);
-  const auto wrong = [&](const char* checker, const std::string& how) {
+  const auto report = [&](const char* checker, const std::string& detail) {
     cluster_.monitor().Report(checker,
-                              query.question.target() + Numbered(" was answered with index ", index) + ", " + how);
+                              query.model_query.target() + Numbered(" was answered with index ", index) + ", " + detail);
   };
-  const ConsulModel::ResultHistory& results = model().ResultsOf(query.question);
-  if (!results.contains(index)) return wrong("consul-index", "which did not change it");
-  const std::string words = WordsOf(query.question, response.body);
-  if (words != results.at(index)) return wrong("consul-index", "as: " + words + "; right: " + results.at(index));
-  if (index < query.least) return wrong("consul-index", Numbered("and was asked at ", query.least));
-  if (index <= query.after && cluster_.scheduler().now() < query.waits_until_ns)
-    wrong("consul-blocking", "before its time and without news");
+  const ConsulModel::ResultHistory& results = model().ResultsOf(query.model_query);
+  if (!results.contains(index)) return report("consul-index", "which did not change it");
+  const std::string result = FormatResponse(query.model_query, response.body);
+  if (result != results.at(index)) return report("consul-index", "as: " + result + "; right: " + results.at(index));
+  if (index < query.min_index) return report("consul-index", Numbered("and was asked at ", query.min_index));
+  if (index <= query.wait_index && cluster_.scheduler().now() < query.waits_until_ns)
+    report("consul-blocking", "before its time and without news");
 }
 
 // In the member's own tasks, which keep their order when it stands still.
-void Readers::WatchOver(const std::shared_ptr<Query>& query, Member& member) {
-  const Index has = model().IndexAt(query->question, static_cast<Index>(member.machine().revision()));
-  cluster_.scheduler().After(kPollIntervalNs, member.process(), [this, query, has, &member] {
+void QueryClients::MonitorBlockedQuery(const std::shared_ptr<Query>& query, Member& member) {
+  const Index member_index = model().IndexAt(query->model_query, static_cast<Index>(member.machine().revision()));
+  cluster_.scheduler().After(kPollIntervalNs, member.process(), [this, query, member_index, &member] {
     if (query->responded) return;
-    if (has <= query->after) return WatchOver(query, member);
-    cluster_.monitor().Report("consul-blocking", query->question.target() + Numbered("index=", query->after) +
+    if (member_index <= query->wait_index) return MonitorBlockedQuery(query, member);
+    cluster_.monitor().Report("consul-blocking", query->model_query.target() + Numbered("index=", query->wait_index) +
                                                      Numbered(" stays blocked on member ", member.id().value) +
-                                                     Numbered(", which has ", has));
+                                                     Numbered(", which has ", member_index));
   });
 }
 

@@ -14,9 +14,9 @@
 
 namespace quorate::sim::consul {
 
-class Readers {
+class QueryClients {
  public:
-  Readers(Cluster& cluster, Ports& ports, SeededRandom& random) : cluster_(cluster), ports_(ports), random_(random) {}
+  QueryClients(Cluster& cluster, Frontends& frontends, SeededRandom& random) : cluster_(cluster), frontends_(frontends), random_(random) {}
 
   void Read();
   std::uint64_t responses() const { return responses_; }
@@ -24,11 +24,11 @@ class Readers {
  private:
   struct Query;
   void CheckResponse(const Query& query, const net::HttpResponse& response);
-  void WatchOver(const std::shared_ptr<Query>& query, Member& member);
+  void MonitorBlockedQuery(const std::shared_ptr<Query>& query, Member& member);
   const ConsulModel& model() const { return cluster_.monitor().model().consul(); }
 
   Cluster& cluster_;
-  Ports& ports_;
+  Frontends& frontends_;
   SeededRandom& random_;
   std::uint64_t responses_ = 0;
 };

@@ -11,7 +11,7 @@ namespace {
 // A damaged voter may already be loading a snapshot, and another voter's commit index may be stale. Both pass sooner.
 constexpr std::uint64_t kStuckNs = 15 * kSecond;
 
-void Whatever(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
+void IgnoreStatus(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
 
 std::string NodeName(ReplicaId node_or_replica) {
   return Numbered("n", coord::NodeTagOf(node_or_replica).value);
@@ -25,11 +25,11 @@ bool IsRemoved(Cluster& cluster, ReplicaId replica) {
   return NodeOf(cluster, replica).standing() >= Standing::kRemoved;
 }
 
-std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica) {
-  Member& node = NodeOf(cluster, replica);
+std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica_id) {
+  Member& node = NodeOf(cluster, replica_id);
   const fleet::Replica* local_replica = node.running() ? node.spaces().manager().replicas().Find(group) : nullptr;
-  if (local_replica == nullptr || local_replica->spec().self != replica) return std::nullopt;
-  return local_replica->HostOfAHaltedNode().group().status();
+  if (local_replica == nullptr || local_replica->spec().self != replica_id) return std::nullopt;
+  return local_replica->HostUnchecked().group().status();
 }
 
 // Returns whether `voter` has a damaged keyspace, and all remaining voters seem to be behind the start of its log.
@@ -45,40 +45,40 @@ bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std
 
 }  // namespace
 
-void Operator::Turn() {
+void Operator::ScheduleNextStep() {
   Member& member = *random_.Pick(cluster_.WithStanding(Standing::kMember));
-  if (member.running()) member.executor().Post([this, &member] { Act(member.spaces().manager().admin()); });
-  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { Turn(); });
+  if (member.running()) member.executor().Post([this, &member] { DoRandomAction(member.spaces().manager().admin()); });
+  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { ScheduleNextStep(); });
 }
 
-bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
+bool Operator::IsLost(const SpaceMonitors::MonitoredSpace& space) const {
   const auto stuck = stuck_since_ns_.find(space.row.group);
   if (stuck != stuck_since_ns_.end() && cluster_.scheduler().now() - stuck->second >= kStuckNs) return true;
   return LacksMajority(space, /*count_damaged=*/false);
 }
 
 // By what is decided, and by what any copy takes to be in force.
-bool Operator::LacksMajority(const SpaceMonitors::Watched& space, bool count_damaged) const {
-  const auto lost = [&](const std::vector<ReplicaId>& voters) {
+bool Operator::LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool count_damaged) const {
+  const auto lacks_majority = [&](const std::vector<ReplicaId>& voters) {
     const auto is_removed = [this](ReplicaId voter) { return IsRemoved(cluster_, voter); };
-    const auto gone = std::ranges::count_if(voters, [&](ReplicaId voter) {
+    const auto lost_voters = std::ranges::count_if(voters, [&](ReplicaId voter) {
       return is_removed(voter) || (count_damaged && CannotBeRebuilt(cluster_, space.row.group, voter, voters));
     });
-    return std::ranges::any_of(voters, is_removed) && 2 * gone >= std::ssize(voters);
+    return std::ranges::any_of(voters, is_removed) && 2 * lost_voters >= std::ssize(voters);
   };
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
     const fleet::Replica* replica = member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
-    if (replica != nullptr && replica->votes()) views.push_back(replica->HostOfAHaltedNode().group().membership());
+    if (replica != nullptr && replica->is_voter()) views.push_back(replica->HostUnchecked().group().membership());
   }
-  return std::ranges::any_of(views, [&](const auto& view) { return lost(view.voters) || lost(view.outgoing); });
+  return std::ranges::any_of(views, [&](const auto& view) { return lacks_majority(view.voters) || lacks_majority(view.outgoing); });
 }
 
 std::uint32_t Operator::DrawReplicaCount() {
   return random_.Pick(std::vector<std::uint32_t>{1, 2, 3, 3, 3, 3, 3, 4});
 }
 
-void Operator::Act(fleet::Admin& admin) {
+void Operator::DoRandomAction(fleet::SpaceAdmin& admin) {
   std::map<std::string, const coord::Space*> listed;
   for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
     if (!space.listed) continue;
@@ -88,7 +88,7 @@ void Operator::Act(fleet::Admin& admin) {
     } else {
       stuck_since_ns_.erase(group);
     }
-    if (space.row.phase != coord::Space::Phase::kForced && IsLost(space)) admin.Delete(space.row.name, true, Whatever);
+    if (space.row.phase != coord::Space::Phase::kForceDeleting && IsLost(space)) admin.Delete(space.row.name, true, IgnoreStatus);
     MoveOffLeavingNodes(admin, space.row);
   }
   if (stopped_) return;
@@ -101,42 +101,42 @@ void Operator::Act(fleet::Admin& admin) {
     admin.Create(std::move(request), [](const Result<GroupId>&) {});
   }
   const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
-  if (chosen != listed.end()) Change(admin, *chosen->second);
+  if (chosen != listed.end()) ChangeSpace(admin, *chosen->second);
 }
 
-void Operator::MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space) {
-  if (space.wanted.size() >= 3) return;  // It keeps a majority without any one node.
+void Operator::MoveOffLeavingNodes(fleet::SpaceAdmin& admin, const coord::Space& space) {
+  if (space.desired.size() >= 3) return;  // It keeps a majority without any one node.
   for (const ReplicaId node : leaving_) {
-    if (IsRemoved(cluster_, node) || !coord::ReplicaOnNode(node, space.wanted)) continue;
+    if (IsRemoved(cluster_, node) || !coord::ReplicaOnNode(node, space.desired)) continue;
     const ReplicaId target = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
-    admin.MoveReplica(space.name, NodeName(node), NodeName(target), Whatever);
+    admin.MoveReplica(space.name, NodeName(node), NodeName(target), IgnoreStatus);
   }
 }
 
-void Operator::Change(fleet::Admin& admin, const coord::Space& space) {
-  if (space.wanted.empty()) return;
-  const std::string holder = NodeName(random_.Pick(space.wanted));
+void Operator::ChangeSpace(fleet::SpaceAdmin& admin, const coord::Space& space) {
+  if (space.desired.empty()) return;
+  const std::string source = NodeName(random_.Pick(space.desired));
   const ReplicaId node = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
   const std::uint64_t draw = random_.Below(100);
-  if (draw < 55) return admin.MoveReplica(space.name, holder, NodeName(node), Whatever);
-  if (draw < 70) return admin.MoveLeader(space.name, holder, Whatever);
+  if (draw < 55) return admin.MoveReplica(space.name, source, NodeName(node), IgnoreStatus);
+  if (draw < 70) return admin.MoveLeader(space.name, source, IgnoreStatus);
   if (draw < 80) {
     const auto resize = [replica_count = DrawReplicaCount()](coord::Space& row) {
       row.replica_count = replica_count;
       return Status();
     };
-    return admin.Update(space.name, resize, Whatever);
+    return admin.Update(space.name, resize, IgnoreStatus);
   }
-  if (draw < 85) return admin.Drain(node, true, Whatever);
+  if (draw < 85) return admin.Drain(node, true, IgnoreStatus);
   if (draw < 95) {
     const auto set = [after_ms = random_.Between(500, 5'000)](coord::PlacementPolicy& policy, const fleet::Nodes&) {
       policy.replace_after_ms = after_ms;
       policy.draining.clear();
       return Status();
     };
-    return admin.SetPolicy(set, Whatever);
+    return admin.SetPolicy(set, IgnoreStatus);
   }
-  if (options_.deletes) admin.Delete(space.name, random_.Chance(250), Whatever);
+  if (options_.deletes) admin.Delete(space.name, random_.Chance(250), IgnoreStatus);
 }
 
 }  // namespace quorate::sim

@@ -13,7 +13,7 @@
 #include "sim/world/cluster.h"
 
 namespace quorate::fleet {
-class Admin;
+class SpaceAdmin;
 }
 
 namespace quorate::sim {
@@ -27,21 +27,21 @@ class Operator {
   Operator(std::uint64_t seed, Options options, Cluster& cluster)
       : options_(options), cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "operator")) {}
 
-  void Start() { Turn(); }
+  void Start() { ScheduleNextStep(); }
   // Ends the random changes. The operator still deletes lost spaces, and moves replicas off the nodes in `leaving`,
   // because a running node cannot leave the cluster while a space has no majority without it.
   void Stop(std::vector<ReplicaId> leaving = {}) {
     stopped_ = true;
     leaving_ = std::move(leaving);
   }
-  bool IsLost(const SpaceMonitors::Watched& space) const;
+  bool IsLost(const SpaceMonitors::MonitoredSpace& space) const;
 
  private:
-  bool LacksMajority(const SpaceMonitors::Watched& space, bool count_damaged) const;
-  void Turn();
-  void Act(fleet::Admin& admin);
-  void Change(fleet::Admin& admin, const coord::Space& space);
-  void MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space);
+  bool LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool count_damaged) const;
+  void ScheduleNextStep();
+  void DoRandomAction(fleet::SpaceAdmin& admin);
+  void ChangeSpace(fleet::SpaceAdmin& admin, const coord::Space& space);
+  void MoveOffLeavingNodes(fleet::SpaceAdmin& admin, const coord::Space& space);
   std::uint32_t DrawReplicaCount();
 
   const Options options_;

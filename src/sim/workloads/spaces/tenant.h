@@ -10,20 +10,20 @@
 
 namespace quorate::sim {
 
-class Tenant final : private coord::WatchSink {
+class SpaceClients final : private coord::WatchSink {
  public:
-  Tenant(std::uint64_t seed, GroupId group, Cluster& cluster);
-  void Turn();  // about once a second
+  SpaceClients(std::uint64_t seed, GroupId group, Cluster& cluster);
+  void Tick();  // about once a second
   void Stop();  // the watch goes on
-  void EndWatch(bool has_all);
+  void EndWatch(bool expect_all_events);
   Workload& workload() { return workload_; }
 
  private:
-  void Watch(Member& member);
+  void StartWatch(Member& member);
   void OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) override;
   void OnCompacted(std::int64_t id, Revision compact_revision) override;
   bool CanTake() const override { return true; }
-  bool watches() const { return watcher_ != nullptr && watcher_->process() == process_; }
+  bool watching() const { return watcher_ != nullptr && watcher_->process() == process_; }
 
   const GroupId group_;
   Cluster& cluster_;

@@ -9,7 +9,7 @@ namespace quorate::sim {
 namespace {
 
 constexpr std::uint64_t kSpaceHealTimeoutNs = 60 * kSecond;
-constexpr std::uint64_t kSleepersElectWithinNs = 10 * kSecond;
+constexpr std::uint64_t kQuiescedElectionTimeoutNs = 10 * kSecond;
 constexpr std::uint64_t kSpacePollIntervalNs = 200 * kMillisecond;
 
 std::vector<fleet::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) {
@@ -22,10 +22,10 @@ std::vector<fleet::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) {
 }
 
 // Spaces that it leads, and that can do without it.
-std::ptrdiff_t LedAmongThree(Member* member) {
+std::ptrdiff_t CountLedSpacesWithFailover(Member* member) {
   if (!member->running()) return 0;
-  return std::ranges::count_if(member->spaces().manager().replicas().all(), [](const auto& one) {
-    return one.second->leads() && one.second->HostOfAHaltedNode().group().membership().voters.size() >= 3;
+  return std::ranges::count_if(member->spaces().manager().replicas().all(), [](const auto& entry) {
+    return entry.second->is_leader() && entry.second->HostUnchecked().group().membership().voters.size() >= 3;
   });
 }
 
@@ -40,7 +40,7 @@ std::string ReplicaNames(const std::vector<ReplicaId>& replicas) {
 
 }  // namespace
 
-Tenants::Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
+SpaceWorkload::SpaceWorkload(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
     : seed_(seed),
       count_(scenario.transactions.high != 0
                  ? 0
@@ -48,73 +48,73 @@ Tenants::Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
       cluster_(cluster),
       operator_(seed, {.spaces = count_}, cluster) {}
 
-void Tenants::Start() {
+void SpaceWorkload::Start() {
   if (count_ == 0) return;
   operator_.Start();
-  Turn();
+  Tick();
 }
 
-void Tenants::Stop(std::vector<ReplicaId> leaving) {
+void SpaceWorkload::Stop(std::vector<ReplicaId> leaving) {
   stopped_ = true;
   operator_.Stop(std::move(leaving));
 }
 
-void Tenants::Turn() {
+void SpaceWorkload::Tick() {
   for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
-    std::unique_ptr<Tenant>& tenant = tenants_[group];
-    if (tenant == nullptr) tenant = std::make_unique<Tenant>(seed_, group, cluster_);
-    if (stopped_ || !space.listed) tenant->Stop();
-    if (watching_ && space.serves()) tenant->Turn();
+    std::unique_ptr<SpaceClients>& clients = clients_[group];
+    if (clients == nullptr) clients = std::make_unique<SpaceClients>(seed_, group, cluster_);
+    if (stopped_ || !space.listed) clients->Stop();
+    if (watching_ && space.serving()) clients->Tick();
   }
-  cluster_.scheduler().After(kSecond, kSimulator, [this] { Turn(); });
+  cluster_.scheduler().After(kSecond, kSimulator, [this] { Tick(); });
 }
 
-bool Tenants::Await(const char* checker, std::uint64_t within_ns,
-                    const std::function<std::string(const Watched&)>& lacks) {
-  const std::uint64_t until = cluster_.scheduler().now() + within_ns;
+bool SpaceWorkload::Await(const char* checker, std::uint64_t timeout_ns,
+                    const std::function<std::string(const MonitoredSpace&)>& problem) {
+  const std::uint64_t deadline_ns = cluster_.scheduler().now() + timeout_ns;
   while (cluster_.RunUntil(cluster_.scheduler().now() + kSpacePollIntervalNs)) {
     const auto& all = cluster_.monitor().spaces().all();
-    const auto lacking =
-        std::ranges::find_if(all, [&](const auto& one) { return one.second.listed && !lacks(one.second).empty(); });
-    if (lacking == all.end()) return true;
-    if (cluster_.scheduler().now() < until) continue;
-    lacking->second.monitor->Report(checker, lacks(lacking->second) + DescribeReplicas(lacking->second));
+    const auto failing =
+        std::ranges::find_if(all, [&](const auto& entry) { return entry.second.listed && !problem(entry.second).empty(); });
+    if (failing == all.end()) return true;
+    if (cluster_.scheduler().now() < deadline_ns) continue;
+    failing->second.monitor->Report(checker, problem(failing->second) + DescribeReplicas(failing->second));
     break;
   }
   return false;
 }
 
-std::string Tenants::Unplaced(const Watched& space) const {
-  if (!space.serves() || operator_.IsLost(space)) return "its deletion does not end";
+std::string SpaceWorkload::PlacementProblem(const MonitoredSpace& space) const {
+  if (!space.serving() || operator_.IsLost(space)) return "its deletion does not end";
   if (space.row.moving()) return "its move does not end";
-  return tenants_.contains(space.row.group) ? "" : "it is new";
+  return clients_.contains(space.row.group) ? "" : "it is new";
 }
 
-std::string Tenants::Restless(const Watched& space) const {
+std::string SpaceWorkload::QuiescenceProblem(const MonitoredSpace& space) const {
   if (!space.monitor->model().leases().empty()) return "a lease does not end";
   for (const fleet::Replica* replica : ReplicasOf(space.row.group, cluster_)) {
-    if (replica->HostOfAHaltedNode().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
-    if (!replica->HostOfAHaltedNode().group().status().asleep) return "a copy does not sleep";
+    if (replica->HostUnchecked().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
+    if (!replica->HostUnchecked().group().status().asleep) return "a copy does not sleep";
   }
-  return Unplaced(space);
+  return PlacementProblem(space);
 }
 
-bool Tenants::AwaitConvergence() {
+bool SpaceWorkload::AwaitConvergence() {
   if (count_ == 0) return true;
-  const auto placed = [this](const Watched& space) { return Unplaced(space); };
-  const auto at_rest = [this](const Watched& space) { return Restless(space); };
-  const bool calm = Await("liveness", kSpaceHealTimeoutNs, placed) && AllServe() &&
-                    Await("sleep", kSpaceHealTimeoutNs, at_rest) &&
+  const auto placed = [this](const MonitoredSpace& space) { return PlacementProblem(space); };
+  const auto quiesced = [this](const MonitoredSpace& space) { return QuiescenceProblem(space); };
+  const bool converged = Await("liveness", kSpaceHealTimeoutNs, placed) && AwaitAllNodesServe() &&
+                    Await("sleep", kSpaceHealTimeoutNs, quiesced) &&
                     cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond);
-  if (!calm) return false;
+  if (!converged) return false;
   watching_ = false;
-  for (const auto& [group, tenant] : tenants_) tenant->EndWatch(cluster_.monitor().spaces().all().at(group).listed);
-  return SleepersElect() && Await("sleep", kSpaceHealTimeoutNs, at_rest) && ShrinkSleepers() &&
-         Await("sleep", kSpaceHealTimeoutNs, at_rest);
+  for (const auto& [group, clients] : clients_) clients->EndWatch(cluster_.monitor().spaces().all().at(group).listed);
+  return CheckQuiescedSpacesElect() && Await("sleep", kSpaceHealTimeoutNs, quiesced) && ShrinkQuiescedSpace() &&
+         Await("sleep", kSpaceHealTimeoutNs, quiesced);
 }
 
 // No client wakes them for it.
-bool Tenants::ShrinkSleepers() {
+bool SpaceWorkload::ShrinkQuiescedSpace() {
   const auto shrink = [](coord::Space& row) {
     row.replica_count = std::min(row.replica_count, 2U);
     return Status();
@@ -123,25 +123,25 @@ bool Tenants::ShrinkSleepers() {
   return cluster_.RunUntil(cluster_.scheduler().now() + 2 * kSecond);
 }
 
-bool Tenants::AllServe() {
+bool SpaceWorkload::AwaitAllNodesServe() {
   for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
     if (!space.listed) continue;
     for (const Member* member : cluster_.WithStanding(Standing::kMember)) {
       for (const OperationKind kind : {OperationKind::kPut, OperationKind::kGet}) {
-        ++unserved_[group];
+        ++pending_probes_[group];
         RetryUntilSuccess(group, member->id(), kind);
       }
     }
   }
-  return Await("liveness", kSpaceHealTimeoutNs, [this](const Watched& space) {
-    return unserved_[space.row.group] == 0 ? "" : "not every node serves it";
+  return Await("liveness", kSpaceHealTimeoutNs, [this](const MonitoredSpace& space) {
+    return pending_probes_[space.row.group] == 0 ? "" : "not every node serves it";
   });
 }
 
-void Tenants::RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind kind) {
-  tenants_.at(group)->workload().Ask(member, kind, "key1", [=, this](const Operation& operation) {
+void SpaceWorkload::RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind kind) {
+  clients_.at(group)->workload().Ask(member, kind, "key1", [=, this](const Operation& operation) {
     if (operation.fate == OperationFate::kGood) {
-      --unserved_[group];
+      --pending_probes_[group];
     } else if (cluster_.monitor().spaces().all().at(group).listed) {
       cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator, [=, this] { RetryUntilSuccess(group, member, kind); });
     }
@@ -149,22 +149,22 @@ void Tenants::RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind k
 }
 
 // A process that is stopped keeps its links, and nobody asks for anything.
-bool Tenants::SleepersElect() {
-  Member& silent = *std::ranges::max(cluster_.WithStanding(Standing::kMember), {}, LedAmongThree);
-  const std::uint64_t until = cluster_.scheduler().now() + kSleepersElectWithinNs + kSecond;
-  if (silent.running()) silent.Pause(until);
-  const auto unled = [&](const Watched& space) {
-    std::vector<fleet::Replica*> others = ReplicasOf(space.row.group, cluster_);
-    std::erase_if(others, [&](const fleet::Replica* replica) {
-      return coord::ReplicaOnNode(silent.id(), {replica->spec().self}) || !replica->votes();
+bool SpaceWorkload::CheckQuiescedSpacesElect() {
+  Member& paused_node = *std::ranges::max(cluster_.WithStanding(Standing::kMember), {}, CountLedSpacesWithFailover);
+  const std::uint64_t deadline_ns = cluster_.scheduler().now() + kQuiescedElectionTimeoutNs + kSecond;
+  if (paused_node.running()) paused_node.Pause(deadline_ns);
+  const auto election_problem = [&](const MonitoredSpace& space) {
+    std::vector<fleet::Replica*> live_voters = ReplicasOf(space.row.group, cluster_);
+    std::erase_if(live_voters, [&](const fleet::Replica* replica) {
+      return coord::ReplicaOnNode(paused_node.id(), {replica->spec().self}) || !replica->is_voter();
     });
-    const bool can = 2 * others.size() > space.monitor->members().voters.size();
-    return !can || std::ranges::any_of(others, &fleet::Replica::leads) ? "" : "nobody notices that its leader is silent";
+    const bool has_quorum = 2 * live_voters.size() > space.monitor->members().voters.size();
+    return !has_quorum || std::ranges::any_of(live_voters, &fleet::Replica::is_leader) ? "" : "nobody notices that its leader is silent";
   };
-  return Await("sleep", kSleepersElectWithinNs, unled) && cluster_.RunUntil(until);
+  return Await("sleep", kQuiescedElectionTimeoutNs, election_problem) && cluster_.RunUntil(deadline_ns);
 }
 
-void Tenants::CheckNothingIsLeft() {
+void SpaceWorkload::CheckNoLeftovers() {
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
     const std::map<GroupId, Bytes> logged = member->spaces().manager().context().node.log.groups();
     const std::vector<GroupId> stored = member->spaces().manager().context().store.groups();
@@ -174,43 +174,43 @@ void Tenants::CheckNothingIsLeft() {
       space.monitor->Report("placement",
                             Numbered("node ", member->id().value) + (placed ? " lacks its copy" : " keeps some of it"));
     }
-    for (const auto& [name, amount] : member->spaces().spaces().accounts()) {
+    for (const auto& [name, amount] : member->spaces().backends().accounts()) {
       if (amount != 0)
         cluster_.monitor().Report("accounts", Numbered("nobody waits, and a node counts ", amount) + " " + name);
     }
   }
 }
 
-void Tenants::CheckAtEnd() {
+void SpaceWorkload::CheckAtEnd() {
   if (count_ == 0) return;
-  const auto at_rest = [this](const Watched& space) { return Restless(space); };
-  if (!Await("sleep", kSpaceHealTimeoutNs, at_rest) || !cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond))
+  const auto quiesced = [this](const MonitoredSpace& space) { return QuiescenceProblem(space); };
+  if (!Await("sleep", kSpaceHealTimeoutNs, quiesced) || !cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond))
     return;
-  CheckNothingIsLeft();
-  for (const auto& [group, tenant] : tenants_) {
-    Monitor& monitor = cluster_.monitor().spaces().Of(group);
-    const History& history = tenant->workload().history();
+  CheckNoLeftovers();
+  for (const auto& [group, clients] : clients_) {
+    Monitor& monitor = cluster_.monitor().spaces().MonitorFor(group);
+    const History& history = clients->workload().history();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
     for (const fleet::Replica* replica : ReplicasOf(group, cluster_)) {
-      monitor.Report(CheckDurability(history, replica->spec().self, replica->HostOfAHaltedNode().machine()));
+      monitor.Report(CheckDurability(history, replica->spec().self, replica->HostUnchecked().machine()));
     }
   }
-  if (tenants_.empty()) cluster_.monitor().Report("effort", "no space was made");
+  if (clients_.empty()) cluster_.monitor().Report("effort", "no space was made");
 }
 
-std::string Tenants::DescribeReplicas(const Watched& space) const {
+std::string SpaceWorkload::DescribeReplicas(const MonitoredSpace& space) const {
   std::ostringstream out;
   out << "\n    table: phase " << static_cast<int>(space.row.phase) << " generation " << space.row.generation
-      << " voters" << ReplicaNames(space.row.voters) << " wanted" << ReplicaNames(space.row.wanted) << " leaving"
+      << " voters" << ReplicaNames(space.row.voters) << " wanted" << ReplicaNames(space.row.desired) << " leaving"
       << ReplicaNames(space.row.leaving);
   for (const fleet::Replica* local_replica : ReplicasOf(space.row.group, cluster_)) {
-    const replica::GroupStatus status = local_replica->HostOfAHaltedNode().group().status();
-    const consensus::Membership& members = local_replica->HostOfAHaltedNode().group().membership();
+    const replica::GroupStatus status = local_replica->HostUnchecked().group().status();
+    const consensus::Membership& members = local_replica->HostUnchecked().group().membership();
     out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role " << static_cast<int>(status.leadership.role)
         << " term " << status.leadership.ballot.number << " leader"
         << ReplicaNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
-        << " charter " << local_replica->HostOfAHaltedNode().machine().spaces().desired_config().generation
+        << " charter " << local_replica->HostUnchecked().machine().spaces().desired_config().generation
         << (status.asleep ? " asleep" : "") << (status.installing ? " installing" : "") << "; voters"
         << ReplicaNames(members.voters) << " outgoing" << ReplicaNames(members.outgoing) << " learners"
         << ReplicaNames(members.learners);

@@ -16,34 +16,34 @@
 
 namespace quorate::sim {
 
-class Tenants {
+class SpaceWorkload {
  public:
-  Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
+  SpaceWorkload(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   void Start();
   void Stop(std::vector<ReplicaId> leaving);  // See Operator::Stop.
   bool AwaitConvergence();                              // false: a violation
   void CheckAtEnd();
 
  private:
-  using Watched = SpaceMonitors::Watched;
-  void Turn();
+  using MonitoredSpace = SpaceMonitors::MonitoredSpace;
+  void Tick();
   // Runs until `lacks` says nothing of any listed space; if it goes on to, that is a violation.
-  bool Await(const char* checker, std::uint64_t within_ns, const std::function<std::string(const Watched&)>& lacks);
-  std::string Unplaced(const Watched& space) const;
-  std::string Restless(const Watched& space) const;
-  bool AllServe();
+  bool Await(const char* checker, std::uint64_t timeout_ns, const std::function<std::string(const MonitoredSpace&)>& problem);
+  std::string PlacementProblem(const MonitoredSpace& space) const;
+  std::string QuiescenceProblem(const MonitoredSpace& space) const;
+  bool AwaitAllNodesServe();
   void RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind kind);
-  bool SleepersElect();
-  bool ShrinkSleepers();
-  void CheckNothingIsLeft();
-  std::string DescribeReplicas(const Watched& space) const;
+  bool CheckQuiescedSpacesElect();
+  bool ShrinkQuiescedSpace();
+  void CheckNoLeftovers();
+  std::string DescribeReplicas(const MonitoredSpace& space) const;
 
   const std::uint64_t seed_;
   const std::uint64_t count_;
   Cluster& cluster_;
   Operator operator_;
-  std::map<GroupId, std::unique_ptr<Tenant>> tenants_;
-  std::map<GroupId, std::uint64_t> unserved_;
+  std::map<GroupId, std::unique_ptr<SpaceClients>> clients_;
+  std::map<GroupId, std::uint64_t> pending_probes_;
   bool stopped_ = false;
   bool watching_ = true;
 };

@@ -8,18 +8,18 @@
 namespace quorate::sim::across {
 namespace {
 
-using ListFate = ListTransaction::Fate;
+using ListOutcome = ListTransaction::Outcome;
 
 constexpr std::uint64_t kListsInUse = 3;  // of a space
 constexpr std::uint64_t kListLength = 10;
-constexpr std::uint64_t kForbidden = 999'999'999;
+constexpr std::uint64_t kForbiddenElement = 999'999'999;
 constexpr std::int64_t kCommittedMin = 30;
 
-coord::RangeRequest ReadOf(const std::string& list) {
+coord::RangeRequest ListRead(const std::string& list) {
   return {.key = list, .end = PrefixEnd(list), .target = coord::RangeRequest::SortTarget::kCreate};
 }
 
-coord::PutRequest AppendOf(const std::string& list, std::uint64_t element) {
+coord::PutRequest ListAppend(const std::string& list, std::uint64_t element) {
   return {Numbered(list, element), Bytes(std::to_string(element))};
 }
 
@@ -33,41 +33,41 @@ std::vector<std::uint64_t> ElementsIn(const coord::ResponseOp& read) {
 
 }  // namespace
 
-std::size_t Appenders::Begin() {
-  history_.push_back({.called_ns = callers_.cluster.scheduler().now(), .fate = ListFate::kUnknown});
-  submissions_.emplace_back().transaction.id = callers_.NewId();
+std::size_t ListAppendWorkload::Begin() {
+  history_.push_back({.called_ns = driver_.cluster.scheduler().now(), .outcome = ListOutcome::kUnknown});
+  submissions_.emplace_back().transaction.id = driver_.NewId();
   return history_.size() - 1;
 }
 
-void Appenders::DrawOperations(std::size_t number, bool writes, txn::Part* part) {
-  SeededRandom& random = callers_.random;
-  const std::uint64_t which = appended_[part->group] / kListLength + random.Below(kListsInUse);
-  const std::string list = part->space + Numbered(".", part->group.value % 1'000'000) + Numbered("/", which) + "/";
+void ListAppendWorkload::DrawOperations(std::size_t number, bool writes, txn::Part* part) {
+  SeededRandom& random = driver_.random;
+  const std::uint64_t list_number = appended_[part->group] / kListLength + random.Below(kListsInUse);
+  const std::string list = part->space + Numbered(".", part->group.value % 1'000'000) + Numbered("/", list_number) + "/";
   lists_[list] = part->group;
   std::vector<coord::RequestOp>& ops = part->request.success;
   if (writes) {
     ++appended_[part->group];
     history_[number].appends[list] = {number};
-    ops = {coord::PutRequest{list, {}}, AppendOf(list, number)};
+    ops = {coord::PutRequest{list, {}}, ListAppend(list, number)};
   }
-  if (!writes || random.Chance(500)) ops.insert(random.Chance(500) ? ops.begin() : ops.end(), ReadOf(list));
+  if (!writes || random.Chance(500)) ops.insert(random.Chance(500) ? ops.begin() : ops.end(), ListRead(list));
 }
 
-void Appenders::AddOtherBranch(Submission* submission) {
+void ListAppendWorkload::AddOtherBranch(Submission* submission) {
   std::vector<txn::Part>& parts = submission->transaction.parts;
-  submission->succeeds = callers_.random.Chance(400);
+  submission->succeeds = driver_.random.Chance(400);
   parts.front().request.compares.push_back({.key = "never", .end = {}, .number = submission->succeeds ? 0 : 1, .value = {}});
   for (txn::Part& part : parts) {
     if (const auto* put = std::get_if<coord::PutRequest>(&part.request.success.front()))
-      part.request.failure = {AppendOf(put->key, kForbidden)};
+      part.request.failure = {ListAppend(put->key, kForbiddenElement)};
     if (!submission->succeeds) std::swap(part.request.success, part.request.failure);
   }
 }
 
-void Appenders::RunTransaction(const Then& then) {
-  SeededRandom& random = callers_.random;
-  std::vector<txn::Part> spaces = callers_.Spaces();
-  if (spaces.empty()) return then();
+void ListAppendWorkload::RunTransaction(const DoneCallback& done) {
+  SeededRandom& random = driver_.random;
+  std::vector<txn::Part> spaces = driver_.Spaces();
+  if (spaces.empty()) return done();
   const std::size_t number = Begin();
   txn::Transaction& transaction = submissions_[number].transaction;
   const bool may_write = random.Chance(750);
@@ -76,30 +76,30 @@ void Appenders::RunTransaction(const Then& then) {
     DrawOperations(number, may_write && random.Chance(650), &transaction.parts.emplace_back(std::move(spaces.back())));
     spaces.pop_back();
   }
-  if (random.Chance(30)) return callers_.UnderRecord(transaction, Listener(number, then));
+  if (random.Chance(30)) return driver_.RunWithRecord(transaction, MakeCallback(number, done));
   if (random.Chance(200)) AddOtherBranch(&submissions_[number]);
   if (transaction.parts.size() == 1 && random.Chance(700))
-    return callers_.Plainly(transaction.parts.front(), Listener(number, then));
-  callers_.Run(transaction, Listener(number, then));
+    return driver_.RunSingleSpace(transaction.parts.front(), MakeCallback(number, done));
+  driver_.Run(transaction, MakeCallback(number, done));
   if (history_[number].appends.empty() || !random.Chance(300)) return;
-  callers_.Within(random.Chance(500) ? 5 * kMillisecond : 10 * kSecond, [this, number] {
-    if (!stopped_) callers_.Run(submissions_[number].transaction, Listener(number, [] {}));
+  driver_.AfterRandomDelay(random.Chance(500) ? 5 * kMillisecond : 10 * kSecond, [this, number] {
+    if (!stopped_) driver_.Run(submissions_[number].transaction, MakeCallback(number, [] {}));
   });
 }
 
-AnswerCallback Appenders::Listener(std::size_t number, const Then& then) {
+AnswerCallback ListAppendWorkload::MakeCallback(std::size_t number, const DoneCallback& done) {
   ++submissions_[number].calls;
-  return [this, number, then](const Result<txn::TransactionResult>& answer) {
+  return [this, number, done](const Result<txn::TransactionResult>& answer) {
     if (answer.ok()) OnAnswer(number, *answer);
     if (!answer.ok() && !coord::MayHaveHappened(answer.status())) --submissions_[number].calls;
-    then();
+    done();
   };
 }
 
-void Appenders::OnAnswer(std::size_t number, const txn::TransactionResult& answer) {
-  Monitor& monitor = callers_.cluster.monitor();
+void ListAppendWorkload::OnAnswer(std::size_t number, const txn::TransactionResult& answer) {
+  Monitor& monitor = driver_.cluster.monitor();
   const Submission& submission = submissions_[number];
-  ListTransaction& noted = history_[number];
+  ListTransaction& recorded = history_[number];
   if (answer.succeeded != submission.succeeds)
     return monitor.Report("serializability", Numbered("T", number) + " has taken the wrong branch");
   Lists reads;
@@ -118,53 +118,53 @@ void Appenders::OnAnswer(std::size_t number, const txn::TransactionResult& answe
       read.pop_back();
     }
   }
-  if (noted.fate != ListFate::kCommitted) {
-    noted = {noted.appends, reads, noted.called_ns, callers_.cluster.scheduler().now(), ListFate::kCommitted};
-  } else if (reads != noted.reads) {
+  if (recorded.outcome != ListOutcome::kCommitted) {
+    recorded = {recorded.appends, reads, recorded.called_ns, driver_.cluster.scheduler().now(), ListOutcome::kCommitted};
+  } else if (reads != recorded.reads) {
     monitor.Report("repeat", "transaction " + answer.id + " has read something else the second time");
   }
 }
 
-bool Appenders::has_done_enough() const {
-  const auto counts = [](const ListTransaction& one) {
-    return one.fate == ListFate::kCommitted && one.appends.size() > 1;
+bool ListAppendWorkload::has_enough_coverage() const {
+  const auto is_cross_space_commit = [](const ListTransaction& entry) {
+    return entry.outcome == ListOutcome::kCommitted && entry.appends.size() > 1;
   };
-  return std::ranges::count_if(history_, counts) >= kCommittedMin;
+  return std::ranges::count_if(history_, is_cross_space_commit) >= kCommittedMin;
 }
 
-void Appenders::ReadAll() {
-  for (txn::Part& part : callers_.Spaces()) {
+void ListAppendWorkload::ReadAll() {
+  for (txn::Part& part : driver_.Spaces()) {
     for (const auto& [list, group] : lists_) {
       if (group != part.group) continue;
-      part.request.success = {ReadOf(list)};
-      ++unread_;
+      part.request.success = {ListRead(list)};
+      ++pending_reads_;
       ReadUntilAnswered(part);
     }
   }
 }
 
-void Appenders::ReadUntilAnswered(const txn::Part& part) {
+void ListAppendWorkload::ReadUntilAnswered(const txn::Part& part) {
   const std::size_t number = Begin();
   submissions_[number].transaction.parts = {part};
-  callers_.Plainly(part, Listener(number, [this, number, part] {
-                     if (history_[number].fate != ListFate::kCommitted)
-                       return callers_.Within(kSecond, [this, part] { ReadUntilAnswered(part); });
-                     --unread_;
+  driver_.RunSingleSpace(part, MakeCallback(number, [this, number, part] {
+                     if (history_[number].outcome != ListOutcome::kCommitted)
+                       return driver_.AfterRandomDelay(kSecond, [this, part] { ReadUntilAnswered(part); });
+                     --pending_reads_;
                    }));
 }
 
 // With a space that is deleted by force go its lists, and what was promised about its transactions: but for their being
 // whole in the others.
-void Appenders::CheckAtEnd(const Witness& witness) {
+void ListAppendWorkload::CheckAtEnd(const TransactionObserver& observer) {
   for (std::size_t number = 0; number < history_.size(); ++number) {
-    ListTransaction& one = history_[number];
-    if (submissions_[number].calls == 0) one.fate = ListFate::kRefused;
+    ListTransaction& entry = history_[number];
+    if (submissions_[number].calls == 0) entry.outcome = ListOutcome::kRefused;
 
     for (const txn::Part& part : submissions_[number].transaction.parts) {
-      if (witness.WasForced(part.group)) one.fate = ListFate::kUnknown;
+      if (observer.WasForceDeleted(part.group)) entry.outcome = ListOutcome::kUnknown;
     }
   }
-  Monitor& monitor = callers_.cluster.monitor();
+  Monitor& monitor = driver_.cluster.monitor();
   if (std::string anomaly = FindAnomaly(history_); !anomaly.empty())
     monitor.Report("serializability", std::move(anomaly));
 }

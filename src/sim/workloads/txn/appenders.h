@@ -15,16 +15,16 @@
 
 namespace quorate::sim::across {
 
-class Appenders {
+class ListAppendWorkload {
  public:
-  explicit Appenders(Callers& callers) : callers_(callers) {}
+  explicit ListAppendWorkload(TransactionDriver& driver) : driver_(driver) {}
 
-  void RunTransaction(const Then& then);
+  void RunTransaction(const DoneCallback& done);
   void Stop() { stopped_ = true; }
   void ReadAll();  // each list, until that is answered
-  bool reading() const { return unread_ != 0; }
-  bool has_done_enough() const;
-  void CheckAtEnd(const Witness& witness);
+  bool reading() const { return pending_reads_ != 0; }
+  bool has_enough_coverage() const;
+  void CheckAtEnd(const TransactionObserver& observer);
 
  private:
   struct Submission {
@@ -35,16 +35,16 @@ class Appenders {
   std::size_t Begin();
   void DrawOperations(std::size_t number, bool writes, txn::Part* part);
   void AddOtherBranch(Submission* submission);
-  AnswerCallback Listener(std::size_t number, const Then& then);
+  AnswerCallback MakeCallback(std::size_t number, const DoneCallback& done);
   void OnAnswer(std::size_t number, const txn::TransactionResult& answer);
   void ReadUntilAnswered(const txn::Part& part);
 
-  Callers& callers_;
+  TransactionDriver& driver_;
   std::vector<ListTransaction> history_;
   std::vector<Submission> submissions_;  // as history_
   std::map<GroupId, std::uint64_t> appended_;
   std::map<std::string, GroupId> lists_;
-  std::size_t unread_ = 0;
+  std::size_t pending_reads_ = 0;
   bool stopped_ = false;
 };
 

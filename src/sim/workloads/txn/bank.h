@@ -12,21 +12,21 @@
 
 namespace quorate::sim::across {
 
-class Bank {
+class BankWorkload {
  public:
   static constexpr std::size_t kSpaces = 3;  // beside `default`
-  explicit Bank(Callers& callers) : callers_(callers) {}
+  explicit BankWorkload(TransactionDriver& driver) : driver_(driver) {}
 
   void Audit(const AnswerCallback& on_answer);
-  void Transfer(const Then& then);
+  void Transfer(const DoneCallback& done);
   void BackUp();
 
  private:
-  std::vector<txn::Part> Reads() const;  // of all accounts; empty: its spaces are not there yet
-  void Book(const txn::PartResult& seen, std::int64_t amount, txn::Part* part);
-  void Pin(const fleet::Gate& gate, std::size_t space, std::int64_t sum);
+  std::vector<txn::Part> ReadAllAccounts() const;  // of all accounts; empty: its spaces are not there yet
+  void AddToBalance(const txn::PartResult& audit, std::int64_t amount, txn::Part* part);
+  void BackUpSpace(const fleet::BackupGate& gate, std::size_t space, std::int64_t sum);
 
-  Callers& callers_;
+  TransactionDriver& driver_;
 };
 
 }  // namespace quorate::sim::across

@@ -12,27 +12,27 @@
 
 namespace quorate::sim::across {
 
-using Then = std::function<void()>;
+using DoneCallback = std::function<void()>;
 using AnswerCallback = std::function<void(const Result<txn::TransactionResult>&)>;
 
-class Callers {
+class TransactionDriver {
  public:
-  Callers(std::uint64_t seed, bool classic, Cluster& simulated)
+  TransactionDriver(std::uint64_t seed, bool classic, Cluster& simulated)
       : cluster(simulated), random(SeededRandom::ForPurpose(seed, "transactions")), classic_(classic) {}
 
   std::vector<txn::Part> Spaces() const;  // an empty part for each that serves, by name
   void AtAnyNode(std::function<void(Member&)> task);
-  void Within(std::uint64_t most_ns, Then task) {
-    cluster.scheduler().After(random.Below(most_ns), kSimulator, std::move(task));
+  void AfterRandomDelay(std::uint64_t max_delay_ns, DoneCallback task) {
+    cluster.scheduler().After(random.Below(max_delay_ns), kSimulator, std::move(task));
   }
   std::string NewId();
 
   void Run(txn::Transaction transaction, const AnswerCallback& on_answer);
-  void Plainly(const txn::Part& part, const AnswerCallback& on_answer);  // as etcd's clients do
+  void RunSingleSpace(const txn::Part& part, const AnswerCallback& on_answer);  // as etcd's clients do
   // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
-  void UnderRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default = {});
-  void WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest program,
-                 const std::function<void(bool written)>& then);
+  void RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default = {});
+  void WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest user_request,
+                 const std::function<void(bool written)>& done);
 
   Cluster& cluster;
   SeededRandom random;
@@ -41,7 +41,7 @@ class Callers {
   const bool classic_;
   // In some runs, nodes also acquire `default` first, as they do while the cluster's feature level rises.
   const std::uint64_t default_first_permille_ = random.Chance(300) ? 500 : 0;
-  std::uint64_t ids_ = 0;
+  std::uint64_t last_id_ = 0;
   std::uint64_t wall_ms_ = 0;  // of the node that was asked last
 };
 

@@ -25,8 +25,8 @@ class Clients {
   bool StopAndCheck();  // stops them, and judges; false: a violation
 
  private:
-  class Running;
-  std::unique_ptr<Running> running_;
+  class Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace quorate::sim::across

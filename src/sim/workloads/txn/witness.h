@@ -17,41 +17,41 @@ namespace quorate::sim::across {
 
 using namespace coord::across;
 
-class Witness {
+class TransactionObserver {
  public:
-  explicit Witness(Cluster& cluster);
+  explicit TransactionObserver(Cluster& cluster);
 
   // A step has become durable; `at` is the first node to know. Called from that one's task.
-  std::function<void(Move::Verb, Member& coordinator, Member& at)> on_step;
+  std::function<void(Action::Type, Member& coordinator, Member& observed_at)> on_step;
 
   std::size_t prepared_parts() const;      // parts, in spaces that are there
-  std::string Leftover() const;  // of attempts, in words; empty: all are forgotten
-  bool WasForced(GroupId group) const;
+  std::string DescribeLeftover() const;  // of attempts, in words; empty: all are forgotten
+  bool WasForceDeleted(GroupId group) const;
   void CheckAtEnd();
 
  private:
-  struct Known {
+  struct AttemptState {
     AttemptSpec terms;
-    Stage stage = Stage::kUnheard;
+    Stage stage = Stage::kUnknown;
     std::uint64_t since_ns = 0;
   };
   struct Space {
-    std::map<AttemptId, Known> attempts;
+    std::map<AttemptId, AttemptState> attempts;
     std::map<LogIndex, std::uint32_t> reply_digests;
   };
-  struct Ends {
+  struct FinalStages {
     AttemptSpec terms;
     std::map<GroupId, Stage> stages = {};
   };
-  void OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
+  void OnApplied(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
                   const coord::CommandOutcome& outcome);
   std::string NameOf(GroupId group) const;
-  void ReportSteps(const coord::CommandBody& body, Member& at) const;
-  void OnReleased(GroupId group, const Known& part, Stage end);
+  void ReportSteps(const coord::CommandBody& body, Member& observed_at) const;
+  void OnReleased(GroupId group, const AttemptState& part, Stage final_stage);
 
   Cluster& cluster_;
   std::map<GroupId, Space> spaces_;
-  std::map<AttemptId, Ends> ends_;
+  std::map<AttemptId, FinalStages> final_stages_;
 };
 
 }  // namespace quorate::sim::across

@@ -17,7 +17,7 @@ namespace quorate::sim::zookeeper {
 
 class Client {
  public:
-  Client(std::uint64_t seed, Cluster& cluster, Ports& ports) : cluster_(cluster), ports_(ports), random_(seed) {}
+  Client(std::uint64_t seed, Cluster& cluster, Frontends& frontends) : cluster_(cluster), frontends_(frontends), random_(seed) {}
 
   void Start();
   void Stop() { stopping_ = true; }  // it goes on until it has closed a session in good order
@@ -25,31 +25,31 @@ class Client {
   std::uint64_t frames() const { return frames_; }  // answers and events that were checked
 
  private:
-  enum class State : std::uint8_t { kApart, kGreeting, kServed, kClosing, kDone };
+  enum class State : std::uint8_t { kDisconnected, kHandshaking, kConnected, kClosing, kDone };
 
   void BeginSession();
-  void Turn();
-  void Act();
+  void ScheduleNextStep();
+  void DoRandomAction();
   void Connect();
   void Disconnect();
-  Request Draw();
+  Request DrawRequest();
   void Send(Request request);
   void OnFrame(std::string_view frame);
-  void OnGreeted(JuteReader in);
+  void OnConnectResponse(JuteReader in);
   void Report(Verdict verdict);
   std::uint64_t now() const { return cluster_.scheduler().now(); }
 
   Cluster& cluster_;
-  Ports& ports_;
+  Frontends& frontends_;
   SeededRandom random_;
-  State state_ = State::kApart;
+  State state_ = State::kDisconnected;
   bool stopping_ = false;
   std::uint64_t silent_until_ns_ = 0, frames_ = 0;
   std::int32_t xid_ = 0;
 
   std::unique_ptr<SessionChecker> session_;
   std::string password_;
-  Request lasting_watch_;  // the one that this session may add
+  Request persistent_watch_;  // the one that this session may add
 
   std::shared_ptr<Socket> socket_;
   ReplicaId member_;

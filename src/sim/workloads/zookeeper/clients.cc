@@ -7,15 +7,15 @@
 namespace quorate::sim::zookeeper {
 namespace {
 
-constexpr std::uint64_t kFramesOfClientMin = 30;  // on average; a run with fewer proves nothing
+constexpr std::uint64_t kFramesPerClientMin = 30;  // on average; a run with fewer proves nothing
 
 }  // namespace
 
 Clients::Clients(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
-    : cluster_(cluster), ports_(std::make_unique<Ports>(seed, cluster)) {
+    : cluster_(cluster), frontends_(std::make_unique<Frontends>(seed, cluster)) {
   SeededRandom random = SeededRandom::ForPurpose(seed, "zookeeper");
   clients_.resize(random.Between(scenario.zookeeper.low, scenario.zookeeper.high));
-  for (auto& client : clients_) client = std::make_unique<Client>(random.Next(), cluster, *ports_);
+  for (auto& client : clients_) client = std::make_unique<Client>(random.Next(), cluster, *frontends_);
 }
 
 Clients::~Clients() = default;
@@ -29,7 +29,7 @@ void Clients::Stop() {
 }
 
 Accounts Clients::AccountsOf(ReplicaId member) const {
-  return ports_->AccountsOf(member);
+  return frontends_->AccountsOf(member);
 }
 
 std::uint64_t Clients::FramesReceived() const {
@@ -38,8 +38,8 @@ std::uint64_t Clients::FramesReceived() const {
   return frames;
 }
 
-bool Clients::HaveDoneEnough() const {
-  return FramesReceived() >= kFramesOfClientMin * clients_.size();
+bool Clients::HasEnoughCoverage() const {
+  return FramesReceived() >= kFramesPerClientMin * clients_.size();
 }
 
 void Clients::CheckAtEnd() {
@@ -47,7 +47,7 @@ void Clients::CheckAtEnd() {
     if (!client->done())
       return cluster_.monitor().Report("liveness", "a healed cluster does not serve a ZooKeeper client");
   }
-  if (HaveDoneEnough()) return;
+  if (HasEnoughCoverage()) return;
   cluster_.monitor().Report("effort",
                             "ZooKeeper's clients got " + std::to_string(FramesReceived()) + " answers and events");
 }

@@ -15,7 +15,7 @@
 namespace quorate::sim::zookeeper {
 
 class Client;
-class Ports;
+class Frontends;
 
 class Clients {
  public:
@@ -25,14 +25,14 @@ class Clients {
   void Start();
   void Stop();
   Accounts AccountsOf(ReplicaId member) const;  // of its port
-  bool HaveDoneEnough() const;
+  bool HasEnoughCoverage() const;
   void CheckAtEnd();  // long after Stop, in a healed cluster
 
  private:
   std::uint64_t FramesReceived() const;
 
   Cluster& cluster_;
-  std::unique_ptr<Ports> ports_;
+  std::unique_ptr<Frontends> frontends_;
   std::vector<std::unique_ptr<Client>> clients_;
 };
 

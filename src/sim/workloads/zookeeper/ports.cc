@@ -12,7 +12,7 @@ Socket::Socket(Scheduler& scheduler, ProcessId server, std::uint64_t seed, Liste
     : scheduler_(scheduler), server_(server), random_(seed), listener_(std::move(listener)) {}
 
 void Socket::Open(std::function<Service&()> service) {
-  scheduler_.At(Arrival(&at_server_ns_), server_, [self = shared_from_this(), service = std::move(service)] {
+  scheduler_.At(NextArrivalNs(&server_arrival_ns_), server_, [self = shared_from_this(), service = std::move(service)] {
     self->connection_ = service().Accept("192.0.2.1:4711", [self] { self->Wake(); });
   });
 }
@@ -21,8 +21,8 @@ void Socket::Send(std::string_view frame) {
   std::string bytes;
   frontend::zookeeper::JuteWriter(&bytes).Buffer(frame);
   const std::size_t cut = random_.Chance(100) ? random_.Below(bytes.size()) : 0;
-  for (const std::string& piece : {bytes.substr(0, cut), bytes.substr(cut)}) {
-    if (!piece.empty()) ToServer([piece](Connection& connection) { connection.Receive(piece); });
+  for (const std::string& chunk : {bytes.substr(0, cut), bytes.substr(cut)}) {
+    if (!chunk.empty()) ToServer([chunk](Connection& connection) { connection.Receive(chunk); });
   }
 }
 
@@ -45,24 +45,24 @@ void Socket::Pump() {
   woken_ = false;
   const std::shared_ptr<Connection> connection = connection_.lock();
   if (connection == nullptr) return ToClient({}, true);
-  connection->Proceed();
+  connection->ProcessPendingInput();
   ToClient(std::string(connection->output()), connection->closed());
-  connection->Sent(connection->output().size());
+  connection->OnSent(connection->output().size());
   if (connection->closed()) connection->Drop();
 }
 
-void Socket::ToServer(std::function<void(Connection&)> arrive) {
+void Socket::ToServer(std::function<void(Connection&)> deliver) {
   if (!scheduler_.alive(server_)) return;
-  scheduler_.At(Arrival(&at_server_ns_), server_, [self = shared_from_this(), arrive = std::move(arrive)] {
-    if (const std::shared_ptr<Connection> connection = self->connection_.lock()) arrive(*connection);
+  scheduler_.At(NextArrivalNs(&server_arrival_ns_), server_, [self = shared_from_this(), deliver = std::move(deliver)] {
+    if (const std::shared_ptr<Connection> connection = self->connection_.lock()) deliver(*connection);
   });
 }
 
 void Socket::ToClient(std::string frames, bool last) {
   if (frames.empty() && !last) return;
-  scheduler_.At(Arrival(&at_client_ns_), kSimulator, [self = shared_from_this(), frames = std::move(frames), last] {
+  scheduler_.At(NextArrivalNs(&client_arrival_ns_), kSimulator, [self = shared_from_this(), frames = std::move(frames), last] {
     for (frontend::zookeeper::JuteReader in(frames); !in.rest().empty() && !self->closed_;) {
-      const std::string_view frame = in.Text();
+      const std::string_view frame = in.String();
       CHECK(in.ok()) << "a connection's output ends inside a frame";
       self->listener_.on_frame(frame);
     }
@@ -70,24 +70,24 @@ void Socket::ToClient(std::string frames, bool last) {
   });
 }
 
-std::uint64_t Socket::Arrival(std::uint64_t* last_ns) {
+std::uint64_t Socket::NextArrivalNs(std::uint64_t* last_ns) {
   const std::uint64_t delay_ns = random_.Below(random_.Chance(10) ? 400 * kMillisecond : 2 * kMillisecond);
   return *last_ns = std::max(*last_ns + 1, scheduler_.now() + delay_ns);
 }
 
-std::shared_ptr<Socket> Ports::Connect(Member& member, Socket::Listener listener) {
+std::shared_ptr<Socket> Frontends::Connect(Member& member, Socket::Listener listener) {
   auto socket = std::make_shared<Socket>(cluster_.scheduler(), member.process(), random_.Next(), std::move(listener));
   socket->Open([this, &member]() -> Service& { return ServiceOf(member); });
   return socket;
 }
 
-Service& Ports::ServiceOf(Member& member) {
-  if (const std::shared_ptr<Service> running = services_[member.id()].lock()) return *running;
+Service& Frontends::ServiceOf(Member& member) {
+  if (const std::shared_ptr<Service> existing = services_[member.id()].lock()) return *existing;
   frontend::zookeeper::Options options;
   options.server_id = member.id().value;
   options.session_timeout_min_ms = 1'000;
   options.ttl_nodes = true;
-  if (random_.Chance(300)) options.writing_bytes_max = random_.Between(1 << 10, 8 << 10);  // so that writes wait
+  if (random_.Chance(300)) options.inflight_write_bytes_max = random_.Between(1 << 10, 8 << 10);  // so that writes wait
   const Service::Context context{member.backend(), member.machine().znodes(), member.executor(), member.clock(),
                                      random_};
   const auto service = std::make_shared<Service>(std::move(options), frontend::zookeeper::Hooks(), context);
@@ -96,7 +96,7 @@ Service& Ports::ServiceOf(Member& member) {
   return *service;
 }
 
-Accounts Ports::AccountsOf(ReplicaId member) const {
+Accounts Frontends::AccountsOf(ReplicaId member) const {
   const std::shared_ptr<Service> service = services_.contains(member) ? services_.at(member).lock() : nullptr;
   return service == nullptr ? Accounts() : service->accounts();
 }

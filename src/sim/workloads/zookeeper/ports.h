@@ -34,22 +34,22 @@ class Socket : public std::enable_shared_from_this<Socket> {
  private:
   void Wake();
   void Pump();
-  void ToServer(std::function<void(frontend::zookeeper::Connection&)> arrive);
+  void ToServer(std::function<void(frontend::zookeeper::Connection&)> deliver);
   void ToClient(std::string frames, bool last);
-  std::uint64_t Arrival(std::uint64_t* last_ns);
+  std::uint64_t NextArrivalNs(std::uint64_t* last_ns);
 
   Scheduler& scheduler_;
   const ProcessId server_;
   SeededRandom random_;
   const Listener listener_;
   std::weak_ptr<frontend::zookeeper::Connection> connection_;
-  std::uint64_t at_server_ns_ = 0, at_client_ns_ = 0;  // when the last bytes arrive
+  std::uint64_t server_arrival_ns_ = 0, client_arrival_ns_ = 0;  // when the last bytes arrive
   bool woken_ = false, closed_ = false;
 };
 
-class Ports {
+class Frontends {
  public:
-  Ports(std::uint64_t seed, Cluster& cluster)
+  Frontends(std::uint64_t seed, Cluster& cluster)
       : cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "zookeeper ports")) {}
 
   std::shared_ptr<Socket> Connect(Member& member, Socket::Listener listener);  // REQUIRES that it runs

@@ -68,10 +68,10 @@ bool ReadsNode(Op op) {
   return op == Op::kExists || op == Op::kGetData || op == Op::kGetChildren2;
 }
 
-template <class Texts>
-void WriteTexts(const Texts& texts, JuteWriter& out) {
-  out.Count(texts.size());
-  for (const std::string& text : texts) out.Buffer(text);
+template <class Strings>
+void WriteStrings(const Strings& strings, JuteWriter& out) {
+  out.Count(strings.size());
+  for (const std::string& text : strings) out.Buffer(text);
 }
 
 }  // namespace
@@ -97,11 +97,11 @@ Request DrawWrite(SeededRandom& random, const Model& model) {
   return write;
 }
 
-std::string BodyOf(const Request& request) {
+std::string EncodeBody(const Request& request) {
   std::string body;
   JuteWriter out(&body);
-  for (const ZnodeOp& op : request.ops) WriteOp(op, request.op == Op::kMulti ? out.PartOfMulti(OpOf(op)) : out);
-  if (request.op == Op::kMulti) out.EndOfMulti();
+  for (const ZnodeOp& op : request.ops) WriteOp(op, request.op == Op::kMulti ? out.MultiHeader(OpOf(op)) : out);
+  if (request.op == Op::kMulti) out.MultiEnd();
   if (!request.path.empty()) out.Buffer(request.path);
   if (ReadsNode(request.op)) out.Bool(request.watch);
   if (request.op == Op::kAddWatch) out.Int(request.recursive ? 1 : 0);
@@ -117,7 +117,7 @@ std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& w
     for (std::size_t at = 0; at < write.ops.size(); ++at) {
       Op op = OpOf(write.ops[at]);
       if (op == Op::kCreateContainer || op == Op::kCreateTtl) op = Op::kCreate2;
-      if (multi) out.PartOfMulti(op);
+      if (multi) out.MultiHeader(op);
       if (op == Op::kCreate || op == Op::kCreate2) out.Buffer(written.results[at].path);
       if (op == Op::kSetData || op == Op::kCreate2) out.Stat(written.results[at].stat);
     }
@@ -125,9 +125,9 @@ std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& w
     std::vector<Code> codes(written.results.size(), Code::kOk);
     codes.push_back(written.code);
     codes.resize(write.ops.size(), Code::kNotAttempted);
-    for (const Code code : codes) out.ErrorOfMulti(code);
+    for (const Code code : codes) out.MultiError(code);
   }
-  if (multi) out.EndOfMulti();
+  if (multi) out.MultiEnd();
   return response;
 }
 
@@ -138,11 +138,11 @@ std::string ExpectedResponse(const Request& read, const ZnodeModel& znodes, Sess
     out.Int(Code::kOk);
     if (read.op == Op::kSync) out.Buffer(read.path);
     if (read.op == Op::kAddWatch) out.Int(Code::kOk);
-    if (read.op == Op::kGetEphemerals) WriteTexts(znodes.EphemeralsOf(session, zxid), out);
+    if (read.op == Op::kGetEphemerals) WriteStrings(znodes.EphemeralsOf(session, zxid), out);
   } else if (const ZnodeModel::Node* node = znodes.At(read.path, zxid)) {
     out.Int(Code::kOk);
     if (read.op == Op::kGetData) out.Buffer(node->data);
-    if (read.op == Op::kGetChildren2) WriteTexts(node->children, out);
+    if (read.op == Op::kGetChildren2) WriteStrings(node->children, out);
     out.Stat(node->stat);
   } else {
     out.Int(Code::kNoNode);

@@ -26,7 +26,7 @@ struct Request {
   bool recursive = false;                // of addWatch
   std::vector<coord::ZnodeOp> ops = {};  // of a write
   std::int32_t xid = 0;
-  Revision sent_at = 0;  // the highest zxid that any member had then
+  Revision zxid_at_send = 0;  // the highest zxid that any member had then
 };
 
 // Of few paths, so that clients meet.
@@ -35,7 +35,7 @@ Request DrawRead(SeededRandom& random, const Model& model);
 Request DrawWrite(SeededRandom& random, const Model& model);
 
 // What follows xid and operation. That of setWatches is WatchChecker's.
-std::string BodyOf(const Request& request);
+std::string EncodeBody(const Request& request);
 // What follows xid and zxid: the code, then the body.
 std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& written);
 std::string ExpectedResponse(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid);

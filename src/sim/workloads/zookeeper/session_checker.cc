@@ -12,7 +12,7 @@ namespace {
 // Of the time between two answers no more counts as served: the member may have stood still.
 constexpr std::uint64_t kServedGapMaxNs = 100 * kMillisecond;
 
-std::string InHex(std::string_view bytes) {
+std::string ToHex(std::string_view bytes) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;
   for (const unsigned char byte : bytes) text += {kDigits[byte / 16], kDigits[byte % 16]};
@@ -21,10 +21,10 @@ std::string InHex(std::string_view bytes) {
 
 }  // namespace
 
-Verdict SessionChecker::OnWelcome(SessionId id, std::uint64_t timeout_ns) {
+Verdict SessionChecker::OnConnected(SessionId id, std::uint64_t timeout_ns) {
   if (id_ && id != id_) return Violation{"zk-session", "it was silently given another session"};
   if (!model_.znodes().WasOpened(id)) return Violation{"zk-session", "it was given a session that is in no log"};
-  if (ended_before_hello_) return Violation{"zk-session", "it was welcomed after its end"};
+  if (ended_before_connect_) return Violation{"zk-session", "it was welcomed after its end"};
   id_ = id;
   timeout_ns_ = timeout_ns;
   served_ns_ = 0;
@@ -37,7 +37,7 @@ Verdict SessionChecker::OnExpired() {
 }
 
 void SessionChecker::OnSent(Request request) {
-  request.sent_at = model_.revision();
+  request.zxid_at_send = model_.revision();
   unanswered_.push_back(std::move(request));
 }
 
@@ -49,7 +49,7 @@ Verdict SessionChecker::OnFrame(std::string_view frame, std::uint64_t now_ns) {
     in.Int();  // a code
     const auto type = static_cast<EventType>(in.Int());
     in.Int();  // the connection's state
-    watches_.OnEvent({type, std::string(in.Text())});
+    watches_.OnEvent({type, std::string(in.String())});
     return std::nullopt;
   }
   if (unanswered_.empty() || xid != unanswered_.front().xid) {
@@ -57,33 +57,33 @@ Verdict SessionChecker::OnFrame(std::string_view frame, std::uint64_t now_ns) {
   }
   const Request request = std::move(unanswered_.front());
   unanswered_.pop_front();
-  if (Verdict wrong = CheckAnswer(request, zxid, in.rest())) return wrong;
-  if (Verdict wrong = watches_.OnAnswer(request, std::exchange(seen_, zxid), zxid)) return wrong;
+  if (Verdict violation = CheckAnswer(request, zxid, in.rest())) return violation;
+  if (Verdict violation = watches_.OnAnswer(request, std::exchange(last_zxid_, zxid), zxid)) return violation;
   return CheckRenewed(now_ns);
 }
 
 Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::string_view answer) {
-  const auto wrong = [&](const char* checker, const std::string& how) {
-    return Violation{checker, Describe(request) + " was answered at zxid " + std::to_string(zxid) + ", " + how};
+  const auto violation = [&](const char* checker, const std::string& detail) {
+    return Violation{checker, Describe(request) + " was answered at zxid " + std::to_string(zxid) + ", " + detail};
   };
-  if (zxid < seen_) return wrong("zk-order", "after it had seen " + std::to_string(seen_));
-  if (zxid > model_.revision()) return wrong("zk-order", "which nobody has reached");
-  if (request.op == Op::kSync && zxid < request.sent_at) {
-    return wrong("zk-order", "a sync that was sent at " + std::to_string(request.sent_at));
+  if (zxid < last_zxid_) return violation("zk-order", "after it had seen " + std::to_string(last_zxid_));
+  if (zxid > model_.revision()) return violation("zk-order", "which nobody has reached");
+  if (request.op == Op::kSync && zxid < request.zxid_at_send) {
+    return violation("zk-order", "a sync that was sent at " + std::to_string(request.zxid_at_send));
   }
-  if (request.op == Op::kCloseSession && Deadline() != 0) return wrong("zk-session", "and the session lives on");
-  std::string right;
+  if (request.op == Op::kCloseSession && Deadline() != 0) return violation("zk-session", "and the session lives on");
+  std::string expected;
   if (request.ops.empty()) {
-    right = ExpectedResponse(request, model_.znodes(), id_, zxid);
+    expected = ExpectedResponse(request, model_.znodes(), id_, zxid);
   } else {
     const ZnodeModel::Write* write = TakeAppliedWrite(request);
-    if (write == nullptr) return wrong("zk-order", "and is not the session's next write in the log");
-    if (write->after != zxid) return wrong("zk-order", "and executed at " + std::to_string(write->after));
-    if (write->before < seen_) return wrong("zk-order", "and an earlier request has seen it");
-    right = ExpectedResponse(request, write->written);
+    if (write == nullptr) return violation("zk-order", "and is not the session's next write in the log");
+    if (write->after != zxid) return violation("zk-order", "and executed at " + std::to_string(write->after));
+    if (write->before < last_zxid_) return violation("zk-order", "and an earlier request has seen it");
+    expected = ExpectedResponse(request, write->written);
   }
-  if (answer == right) return std::nullopt;
-  return wrong("zk-answer", "with " + InHex(answer) + "; right: " + InHex(right));
+  if (answer == expected) return std::nullopt;
+  return violation("zk-answer", "with " + ToHex(answer) + "; right: " + ToHex(expected));
 }
 
 // A client needs the last third of its time-out to find another member.
@@ -102,14 +102,14 @@ Verdict SessionChecker::CheckUnanswered() {
     if (!request.ops.empty() && TakeAppliedWrite(request) == nullptr) break;
   }
   const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
-  if (executed_ == writes.size()) return std::nullopt;
-  return Violation{"zk-order", Describe(writes[executed_].ops) + " was executed out of turn"};
+  if (matched_writes_ == writes.size()) return std::nullopt;
+  return Violation{"zk-order", Describe(writes[matched_writes_].ops) + " was executed out of turn"};
 }
 
 const ZnodeModel::Write* SessionChecker::TakeAppliedWrite(const Request& write) {
   const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
-  if (executed_ == writes.size() || Describe(writes[executed_].ops) != Describe(write.ops)) return nullptr;
-  return &writes[executed_++];
+  if (matched_writes_ == writes.size() || Describe(writes[matched_writes_].ops) != Describe(write.ops)) return nullptr;
+  return &writes[matched_writes_++];
 }
 
 std::uint64_t SessionChecker::Deadline() const {

@@ -21,15 +21,15 @@ class SessionChecker {
  public:
   explicit SessionChecker(const Model& model) : model_(model), watches_(model.znodes()) {}
 
-  void OnHello() { ended_before_hello_ = id_ && Deadline() == 0; }
-  Verdict OnWelcome(SessionId id, std::uint64_t timeout_ns);
+  void OnConnectRequest() { ended_before_connect_ = id_ && Deadline() == 0; }
+  Verdict OnConnected(SessionId id, std::uint64_t timeout_ns);
   Verdict OnExpired();
   void OnSent(Request request);
   Verdict OnFrame(std::string_view frame, std::uint64_t now_ns);
-  Verdict OnDisconnected() { return watches_.OnDisconnected(seen_, model_.revision()); }
+  Verdict OnDisconnected() { return watches_.OnDisconnected(last_zxid_, model_.revision()); }
 
   SessionId id() const { return id_; }  // 0 before the first welcome
-  Revision seen() const { return seen_; }
+  Revision last_zxid() const { return last_zxid_; }
   std::size_t unanswered() const { return unanswered_.size(); }
   const WatchChecker& watches() const { return watches_; }
 
@@ -44,10 +44,10 @@ class SessionChecker {
   WatchChecker watches_;
   SessionId id_;
   std::uint64_t timeout_ns_ = 0;
-  bool ended_before_hello_ = false;
-  Revision seen_ = 0;
+  bool ended_before_connect_ = false;
+  Revision last_zxid_ = 0;
   std::deque<Request> unanswered_;
-  std::size_t executed_ = 0;                         // of the model's writes, those that are matched with requests
+  std::size_t matched_writes_ = 0;                         // of the model's writes, those that are matched with requests
   std::uint64_t answered_ns_ = 0, deadline_ns_ = 0;  // of the last answer, and as it was then
   std::uint64_t served_ns_ = 0;                      // since the deadline last moved
 };

@@ -22,17 +22,17 @@ class WatchChecker {
 
   void OnEvent(const Event& event) { received_.push_back(event); }
   // `seen` is the zxid of the answer before.
-  Verdict OnAnswer(const Request& request, Revision seen, Revision zxid);
-  Verdict OnDisconnected(Revision seen, Revision newest);
-  std::string BodyOfSetWatches(Revision seen) const;
+  Verdict OnAnswer(const Request& request, Revision last_zxid, Revision zxid);
+  Verdict OnDisconnected(Revision last_zxid, Revision newest);
+  std::string EncodeSetWatches(Revision last_zxid) const;
 
  private:
   enum Kind { kData, kAbsent, kChildren, kPersistent, kRecursive, kKinds };  // in the order of setWatches2
 
   // These two end the watches that fire once.
   bool Fire(const Event& event);
-  std::vector<Event> FireMissed(Revision seen, Revision zxid);
-  Verdict Expect(const std::vector<Event>& right, Revision seen, Revision zxid);
+  std::vector<Event> FireMissed(Revision last_zxid, Revision zxid);
+  Verdict Expect(const std::vector<Event>& expected, Revision last_zxid, Revision zxid);
 
   const ZnodeModel& znodes_;
   std::array<std::set<std::string>, kKinds> paths_;

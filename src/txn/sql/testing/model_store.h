@@ -13,7 +13,7 @@
 
 namespace quorate::txn {
 
-inline const std::string kProgramsKey = "balance";  // is written with every commit that brings the program's part
+inline const std::string kClientKey = "balance";  // is written with every commit that brings the program's part
 
 class ModelStore {
  public:
@@ -22,17 +22,17 @@ class ModelStore {
   StoreResponse Run(const StoreTransaction& transaction, bool compares_hold = true) {
     StoreResponse response;
     response.cluster = cluster;
-    const bool guarded = std::all_of(transaction.guards.begin(), transaction.guards.end(),
-                                     [this](const Guard& guard) { return Holds(guard); });
-    if (guarded && (!transaction.with_program || compares_hold)) {
-      response.ran = StoreResponse::Ran::kWrites;
+    const bool conditions_hold = std::all_of(transaction.conditions.begin(), transaction.conditions.end(),
+                                     [this](const Condition& condition) { return Holds(condition); });
+    if (conditions_hold && (!transaction.with_client_txn || compares_hold)) {
+      response.executed = StoreResponse::Executed::kWrites;
       Apply(transaction.writes);
-      if (transaction.with_program) Apply({{kProgramsKey, "changed"}});
-    } else if (guarded) {
-      response.ran = StoreResponse::Ran::kOtherwise;
-      Apply(transaction.otherwise);
+      if (transaction.with_client_txn) Apply({{kClientKey, "changed"}});
+    } else if (conditions_hold) {
+      response.executed = StoreResponse::Executed::kAbortWrites;
+      Apply(transaction.abort_writes);
     } else {
-      for (const KeyRange& range : transaction.reads) Read(range, &response.found);
+      for (const KeyRange& range : transaction.reads) Read(range, &response.values);
     }
     response.revision = revision_;
     return response;
@@ -50,17 +50,17 @@ class ModelStore {
   }
 
  private:
-  bool Holds(const Guard& guard) const {
-    const auto found = keys_.find(guard.key);
-    switch (guard.is) {
-      case Guard::Is::kAbsent:
+  bool Holds(const Condition& condition) const {
+    const auto found = keys_.find(condition.key);
+    switch (condition.type) {
+      case Condition::Type::kAbsent:
         return found == keys_.end();
-      case Guard::Is::kExists:
+      case Condition::Type::kExists:
         return found != keys_.end();
-      case Guard::Is::kUnchanged:
-        return found != keys_.end() && found->second.changed == guard.revision;
-      case Guard::Is::kMadeAfter:
-        return found != keys_.end() && found->second.created > guard.revision;
+      case Condition::Type::kUnchanged:
+        return found != keys_.end() && found->second.mod_revision == condition.revision;
+      case Condition::Type::kCreatedAfter:
+        return found != keys_.end() && found->second.create_revision > condition.revision;
     }
     return false;
   }
@@ -74,7 +74,7 @@ class ModelStore {
       StoredValue& stored = keys_[write.key];
       if (stored.key.empty()) stored = {write.key, "", revision_, revision_};
       stored.value = *write.value;
-      stored.changed = revision_;
+      stored.mod_revision = revision_;
     }
   }
   std::map<std::string, StoredValue> keys_;
@@ -83,7 +83,7 @@ class ModelStore {
 
 template <class Call>
 Call Run(ModelStore* store, Call call, bool compares_hold = true) {
-  while (call.On(store->Run(call.next(), compares_hold))) {
+  while (call.OnResponse(store->Run(call.next_request(), compares_hold))) {
   }
   return call;
 }
