@@ -35,7 +35,7 @@ struct LogTest : ::testing::Test {
   const std::string path = ::testing::TempDir() + "quorate_log_test." + std::to_string(::getpid());
 };
 
-TEST_F(LogTest, AFileThatWasMovedAwayIsOpenedAnewOnSighup) {
+TEST_F(LogTest, RotatedFileIsReopenedOnSighup) {
   SetUpFile(LogLevel::kWarn);
   LogInfo("not wanted");
   LogWarn("one");
@@ -52,7 +52,7 @@ TEST_F(LogTest, AFileThatWasMovedAwayIsOpenedAnewOnSighup) {
   EXPECT_EQ(Read(path).find("two"), std::string::npos);
 }
 
-TEST_F(LogTest, ALineOfJsonIsAnObjectAsEtcdWritesIt) {
+TEST_F(LogTest, JsonLineMatchesEtcdFormat) {
   SetUpFile(LogLevel::kDebug,
             [](std::string_view text, std::string* out) { out->append("<").append(text).append(">"); });
   LogDebug("a 100 % {text}");
@@ -61,7 +61,7 @@ TEST_F(LogTest, ALineOfJsonIsAnObjectAsEtcdWritesIt) {
   EXPECT_TRUE(line.ends_with("Z\",\"msg\":<a 100 % {text}>}\n")) << line;
 }
 
-TEST_F(LogTest, TheJournalIsToldTheLevel) {
+TEST_F(LogTest, JournalEntryIncludesPriority) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::strncpy(address.sun_path, path.c_str(), sizeof address.sun_path - 1);
@@ -82,7 +82,7 @@ TEST_F(LogTest, TheJournalIsToldTheLevel) {
   std::remove(path.c_str());
 }
 
-TEST_F(LogTest, AnOutputThatCannotBeOpenedIsNamed) {
+TEST_F(LogTest, ErrorNamesOutputThatCannotBeOpened) {
   LogSetup setup;
   setup.outputs = {"stderr", path + "/none/log"};
   EXPECT_NE(SetUpLog(setup).message().find(path + "/none/log: No such file"), std::string::npos);

@@ -5,7 +5,7 @@
 namespace quorate {
 namespace {
 
-TEST(NearestTest, FindsWhatAMistypedNameMeant) {
+TEST(ClosestMatchTest, MistypedNameYieldsClosestCandidate) {
   const std::vector<std::string_view> candidates{"name", "data-dir", "listen-etcd", "listen-peer", "get", "put"};
   EXPECT_EQ(ClosestMatch("listen-ectd", candidates), "listen-etcd") << "two letters swapped are one mistake";
   EXPECT_EQ(ClosestMatch("datadir", candidates), "data-dir");

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t kSecond = kNsPerSecond;
 
-TEST(QuantitiesTest, DurationsAreReadAsGoPrintsThem) {
+TEST(QuantitiesTest, ParsesGoDurationsAndRejectsMalformedOnes) {
   const std::pair<const char*, std::uint64_t> cases[] = {{"72h0m0s", 259'200 * kSecond},
                                                          {"1h30m", 5'400 * kSecond},
                                                          {"1.5h", 5'400 * kSecond},
@@ -45,14 +45,14 @@ TEST(QuantitiesTest, DurationsAreReadAsGoPrintsThem) {
   }
 }
 
-TEST(QuantitiesTest, ANumberAloneCountsTheFlagsOwnUnit) {
+TEST(QuantitiesTest, NumberWithoutUnitUsesDefaultUnit) {
   EXPECT_EQ(*ParseDuration("5", kSecond), 5 * kSecond);
   EXPECT_EQ(*ParseDuration("0.25", kSecond), kSecond / 4);
   EXPECT_EQ(*ParseDuration("1h", kSecond), 3'600 * kSecond);
   EXPECT_FALSE(ParseDuration("1m30", kSecond).ok());
 }
 
-TEST(QuantitiesTest, SizesAreReadWithTheirUnits) {
+TEST(QuantitiesTest, ParsesSizesWithUnitsAndRejectsMalformedOnes) {
   const std::pair<const char*, std::uint64_t> cases[] = {{"17", 17},
                                                          {"50MiB", 50 << 20},
                                                          {"8GiB", std::uint64_t{8} << 30},
@@ -74,7 +74,7 @@ TEST(QuantitiesTest, SizesAreReadWithTheirUnits) {
   }
 }
 
-TEST(QuantitiesTest, SwitchesAreGosBooleansAndListsMayHaveBlanks) {
+TEST(QuantitiesTest, ParsesGoBooleansAndListsWithWhitespace) {
   for (const char* yes : {"true", "True", "1", " t "}) EXPECT_TRUE(*ParseBoolValue(yes)) << yes;
   for (const char* no : {"false", "FALSE", "0", "F\r"}) EXPECT_FALSE(*ParseBoolValue(no)) << no;
   for (const char* invalid : {"", "yes", "perhaps"}) EXPECT_FALSE(ParseBoolValue(invalid).ok()) << invalid;
@@ -83,7 +83,7 @@ TEST(QuantitiesTest, SwitchesAreGosBooleansAndListsMayHaveBlanks) {
   EXPECT_EQ(NormalizeList(" a, b,"), "a,b");
 }
 
-TEST(PlainTextTest, AMarkAndWindowsLineEndsGoAndUtf16IsRefusedInWords) {
+TEST(NormalizeTextTest, StripsBomAndCrLfAndRejectsUtf16) {
   EXPECT_EQ(*NormalizeText("\xEF\xBB\xBF"
                        "a\r\nb\r\n",
                        "it"),

@@ -41,7 +41,7 @@ std::string FlagTablesMarkdown() {
   return out + "\n";
 }
 
-TEST(ConfigurePageTest, TheManualHasEveryFlagAsItIs) {
+TEST(ConfigurePageTest, PageMatchesCurrentServeFlags) {
   std::ifstream file(kConfigurePagePath);
   ASSERT_TRUE(file.is_open()) << "run it in the root of the tree";
   std::string page{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};

@@ -44,7 +44,7 @@ TEST_F(FlagKindsTest, EveryFlagThatTakesAValueHasAKind) {
   });
 }
 
-TEST_F(FlagKindsTest, TimesSizesAndListsAreReadEverywhere) {
+TEST_F(FlagKindsTest, TimeAndSizeFlagsAcceptUnitsInEveryCommand) {
   int checked_count = 0;
   ForEachOption(app, [&](const CLI::App& command, CLI::Option& option) {
     const std::optional<FlagKind> kind = FlagKindOf(option);
@@ -58,20 +58,20 @@ TEST_F(FlagKindsTest, TimesSizesAndListsAreReadEverywhere) {
   EXPECT_GT(checked_count, 20);
 }
 
-TEST_F(FlagKindsTest, ARefusalQuotesTheValueAndShowsHowItIsWritten) {
+TEST_F(FlagKindsTest, InvalidTimeErrorQuotesValueAndShowsFormat) {
   EXPECT_EQ(RefusalMessage({"get", "k", "--timeout", "5x"}), "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
   EXPECT_EQ(RefusalMessage({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not in whole seconds");
   EXPECT_EQ(RefusalMessage({"lease", "grant", "1h"}), "");
 }
 
-TEST_F(FlagKindsTest, WhatTheEnvironmentMaySayMayEndWithALinesEnd) {
+TEST_F(FlagKindsTest, TrailingNewlineIsStrippedOnlyFromFlagsWithEnvVariable) {
   EXPECT_EQ(RefusalMessage({"get", "k\n", "--password", " p w \r\n"}), "");
   const CLI::App* get = app.get_subcommand("get");
   EXPECT_EQ(get->get_option("--password")->as<std::string>(), " p w ");
   EXPECT_EQ(get->get_option("KEY")->as<std::string>(), "k\n") << "every byte of a key counts";
 }
 
-TEST_F(FlagKindsTest, OfWhatIsGivenTwiceTheLastCountsAndListsAreJoined) {
+TEST_F(FlagKindsTest, RepeatedFlagKeepsLastValueAndJoinsLists) {
   EXPECT_EQ(RefusalMessage({"get", "k", "--endpoints", "a:1,b:1", "--endpoints", "c:1", "--limit", "1", "--limit", "2"}), "");
   const CLI::App* get = app.get_subcommand("get");
   EXPECT_EQ(get->get_option("--endpoints")->as<std::string>(), "a:1,b:1,c:1");

@@ -33,7 +33,7 @@ struct HelpTest : ::testing::Test {
   std::vector<std::string> tail;
 };
 
-TEST_F(HelpTest, TheFirstHelpFitsAScreenAndHasEveryCommandInAGroup) {
+TEST_F(HelpTest, TopLevelHelpFitsOneScreenAndListsEveryCommand) {
   const std::string help = app.help();
   EXPECT_LE(Lines(help).size(), 17u) << help << "with seven lines below it, a screen";
   for (const std::string& line : Lines(help)) EXPECT_LE(line.size(), 80u) << line;
@@ -45,7 +45,7 @@ TEST_F(HelpTest, TheFirstHelpFitsAScreenAndHasEveryCommandInAGroup) {
   }
 }
 
-TEST_F(HelpTest, TheServersFlagsStandInGroupsWithWhatTheyTake) {
+TEST_F(HelpTest, ServeHelpGroupsFlagsAndShowsDefaults) {
   const CLI::App* serve = app.get_subcommand("serve");
   const std::string help = serve->help();
   for (const std::string& line : Lines(help)) EXPECT_LE(line.size(), 80u) << line;
@@ -63,7 +63,7 @@ TEST_F(HelpTest, TheServersFlagsStandInGroupsWithWhatTheyTake) {
   EXPECT_NE(all.find("(default 50ms; a number alone: ms;"), std::string::npos) << all;
 }
 
-TEST_F(HelpTest, TheManualPageHasDefaultsUnitsAndVariables) {
+TEST_F(HelpTest, ManPageShowsDefaultsUnitsAndEnvVariables) {
   const std::string page = ManPage(app);
   EXPECT_EQ(page.find("\\fB\\-\\-cacert\\fR"), page.rfind("\\fB\\-\\-cacert\\fR")) << "the same for all commands";
   EXPECT_NE(page.find(".TP\n\\fB\\-\\-heartbeat\\-interval\\fR TIME\n"), std::string::npos);

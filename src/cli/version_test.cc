@@ -11,7 +11,7 @@
 namespace quorate::cli {
 namespace {
 
-TEST(Version, ScriptsFindEtcdsTwoLinesFirstAndOursBehindThem) {
+TEST(Version, OutputStartsWithEtcdctlLinesThenQuorateVersion) {
   CLI::App app;
   Action action;
   AddVersion(app, &action);
@@ -30,7 +30,7 @@ TEST(Version, ScriptsFindEtcdsTwoLinesFirstAndOursBehindThem) {
   }
 }
 
-TEST(Licenses, HaveTheNoticesOfWhatIsLinkedIn) {
+TEST(Licenses, IncludeNoticesOfLinkedLibraries) {
   const std::string text = Licenses();
   for (const char* part : {"Apache License", "librocksdb-dev", "Boost Software License", "GNU LESSER GENERAL PUBLIC"}) {
     EXPECT_NE(text.find(part), std::string::npos) << part;

@@ -77,7 +77,7 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
   int loads_ = 0, snapshots_ = 0;
 };
 
-TEST_P(DamagedLogTest, WhoNeedsItGetsASnapshot) {
+TEST_P(DamagedLogTest, FollowerThatNeedsUnreadableEntriesGetsSnapshot) {
   RunUntil([this] { return static_cast<bool>(leader_); });
   const ReplicaId leader = leader_;
   for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});

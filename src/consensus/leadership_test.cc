@@ -40,7 +40,7 @@ class LeadershipTest : public testing::TestWithParam<Protocol> {
   std::optional<Leadership> leadership_;
 };
 
-TEST_P(LeadershipTest, TheOnlyVoterLeadsAndSaysWhetherItsCommandsMayComeLate) {
+TEST_P(LeadershipTest, SoleVoterBecomesLeaderAndReportsIfCommandsMayComeLate) {
   for (int ticks = 0; ticks < 200 && !(leadership_ && leadership_->established); ++ticks) {
     core_->Step(Tick{});
     DrainReady();
@@ -53,7 +53,7 @@ TEST_P(LeadershipTest, TheOnlyVoterLeadsAndSaysWhetherItsCommandsMayComeLate) {
   EXPECT_EQ(leadership_->may_come_late, GetParam() == Protocol::kPaxos);
 }
 
-TEST(RaftLeadership, ALearnerThatIsGivenASnapshotOfWhatItHasStillKnowsItsLeader) {
+TEST(RaftLeadership, LearnerKeepsItsLeaderAfterRedundantSnapshot) {
   Options options;
   options.self = ReplicaId(4);
   options.initial = {{ReplicaId(1), ReplicaId(2), ReplicaId(3)}, {}, {ReplicaId(4)}};
@@ -66,7 +66,7 @@ TEST(RaftLeadership, ALearnerThatIsGivenASnapshotOfWhatItHasStillKnowsItsLeader)
   while (core->HasReady()) EXPECT_FALSE(core->TakeReady().leadership.has_value());
 }
 
-TEST(PaxosLeadership, OfTwoThatAskEachOtherAtOnceOneLeadsWithoutAnotherTimeout) {
+TEST(PaxosLeadership, SimultaneousCandidatesElectOneLeaderWithoutAnotherTimeout) {
   constexpr ReplicaId kFirst(1), kSecond(2);
   struct Packet {
     ReplicaId from, to;

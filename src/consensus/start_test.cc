@@ -49,7 +49,7 @@ class StartTest : public testing::TestWithParam<Protocol> {
   Options options_;
 };
 
-TEST_P(StartTest, EachOptionOutsideItsRangeIsRefusedByName) {
+TEST_P(StartTest, OutOfRangeOptionIsRejectedByName) {
   constexpr std::uint64_t kOutOfRange = std::uint64_t{1} << 40;
   const std::vector<std::pair<std::string, std::uint64_t Options::*>> fields{
       {"heartbeat_ticks", &Options::heartbeat_ticks},       {"election_ticks", &Options::election_ticks},
@@ -65,7 +65,7 @@ TEST_P(StartTest, EachOptionOutsideItsRangeIsRefusedByName) {
   EXPECT_TRUE(Start().ok());
 }
 
-TEST_P(StartTest, ALogWithAGapARepetitionOrAnotherOrderIsRefused) {
+TEST_P(StartTest, LogWithGapDuplicateOrWrongOrderIsRejected) {
   const Recovered good = RunAndRecover();
   ASSERT_GE(good.log.size(), 4u);
   EXPECT_TRUE(Start(good).ok()) << Start(good).message();
@@ -76,7 +76,7 @@ TEST_P(StartTest, ALogWithAGapARepetitionOrAnotherOrderIsRefused) {
   for (const Recovered& bad : {gap, duplicated, reordered}) EXPECT_EQ(Start(bad).code(), StatusCode::kDataLoss);
 }
 
-TEST_P(StartTest, MembersWithoutAVoterAreRefusedByWhoeverSaysThem) {
+TEST_P(StartTest, MembershipWithoutVotersIsRejectedInHardStateAndOptions) {
   const Membership no_voters{{}, {}, {kSoleVoter}};
   const auto encoded = [&no_voters](auto hard_state) {
     hard_state.bootstrap = no_voters;
@@ -91,7 +91,7 @@ TEST_P(StartTest, MembersWithoutAVoterAreRefusedByWhoeverSaysThem) {
   EXPECT_EQ(Start().message(), "initial has no voters");
 }
 
-TEST_P(StartTest, AKeyspaceWithoutItsLogIsRefused) {
+TEST_P(StartTest, AppliedStateWithoutLogIsRejected) {
   Recovered lost;
   lost.applied = LogIndex(5);
   EXPECT_EQ(Start(lost).code(), StatusCode::kDataLoss);

@@ -55,12 +55,12 @@ constexpr char kNobody[] = "etcdserver: user name is empty";
 constexpr char kNotCapable[] = "etcdserver: not capable";
 constexpr char kCorrupt[] = "etcdserver: corrupt cluster";
 
-TEST_F(AdmissionTest, WhatBreaksNoRuleRunsAndHasHadItsTurn) {
+TEST_F(AdmissionTest, ValidCommandIsAdmittedAndAdvancesSequence) {
   EXPECT_EQ(Refusal(), "");
   EXPECT_EQ(LastSequence(), 1u);
 }
 
-TEST_F(AdmissionTest, TheTurnComesBeforeTheGroup) {
+TEST_F(AdmissionTest, SequenceIsCheckedBeforeGroup) {
   BreakGroup();
   EXPECT_EQ(Refusal(), kOtherGroup);
   BreakSequence();
@@ -68,28 +68,28 @@ TEST_F(AdmissionTest, TheTurnComesBeforeTheGroup) {
   EXPECT_EQ(LastSequence(), 0u) << "neither was this session's next command";
 }
 
-TEST_F(AdmissionTest, TheGroupComesBeforeRights) {
+TEST_F(AdmissionTest, GroupIsCheckedBeforePermissions) {
   BreakPermissions();
   BreakGroup();
   EXPECT_EQ(Refusal(), kOtherGroup);
   EXPECT_EQ(LastSequence(), 0u);
 }
 
-TEST_F(AdmissionTest, RightsComeBeforeTheLevel) {
+TEST_F(AdmissionTest, PermissionsAreCheckedBeforeFeatureLevel) {
   BreakLevel();
   BreakPermissions();
   EXPECT_EQ(Refusal(), kNobody);
   EXPECT_EQ(LastSequence(), 1u) << "it was refused, and those behind it go on";
 }
 
-TEST_F(AdmissionTest, TheLevelComesBeforeAlarms) {
+TEST_F(AdmissionTest, FeatureLevelIsCheckedBeforeAlarms) {
   BreakAlarms();
   BreakLevel();
   EXPECT_EQ(Refusal(), kNotCapable);
   EXPECT_EQ(LastSequence(), 1u);
 }
 
-TEST_F(AdmissionTest, AlarmsComeLast) {
+TEST_F(AdmissionTest, AlarmsAreCheckedLast) {
   BreakAlarms();
   EXPECT_EQ(Refusal(), kCorrupt);
   EXPECT_EQ(LastSequence(), 1u);

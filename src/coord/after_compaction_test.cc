@@ -20,7 +20,7 @@ class RecordingSink final : public WatchSink {
   std::set<std::int64_t> compacted;
 };
 
-TEST(AfterCompactionTest, EachOfManyWatchesBelowItIsTold) {
+TEST(AfterCompactionTest, EveryWatchBelowCompactRevisionIsNotified) {
   MachineHarness m;
   for (int i = 0; i < 10; ++i) m.Put("k", std::to_string(i));
   RecordingSink sink;
@@ -42,7 +42,7 @@ TEST(AfterCompactionTest, EachOfManyWatchesBelowItIsTold) {
   EXPECT_EQ(m->watches().size(), 0u);
 }
 
-TEST(AfterCompactionTest, TransactionsReadThePresent) {
+TEST(AfterCompactionTest, TxnReadsLatestValue) {
   MachineHarness m;
   m.Put("k", "old");
   m.Apply(CompactRequest{m.Put("k", "new")});

@@ -9,7 +9,7 @@ namespace {
 
 constexpr ReplicaId kGoldenMember(0x0102030405060708);
 
-TEST(CoordBytes, ACommandWithItsLeaderIsFixed) {
+TEST(CoordBytes, CommandWithLeaderStampMatchesGoldenBytes) {
   Command command{{}, MachineHarness::MakePut("key", "value", 5)};
   command.envelope.trace_id = 300;
   std::string encoded = EncodeCommand(command);
@@ -64,7 +64,7 @@ void FillEveryTable(MachineHarness& m) {
   EXPECT_TRUE(m.ApplyEncoded(Bytes(std::move(late))).status.ok());
 }
 
-TEST(CoordBytes, RowsOfEveryTableAreFixed) {
+TEST(CoordBytes, RowsOfEveryTableMatchGoldenBytes) {
   MachineHarness m;
   FillEveryTable(m);
   std::vector<std::string> rows;

@@ -55,7 +55,7 @@ class LostRowsTest : public testing::Test {
   std::vector<replica::SnapshotRow> rows_;
 };
 
-TEST_F(LostRowsTest, StateThatLacksAnyRowNeitherOpensNorGivesASnapshot) {
+TEST_F(LostRowsTest, MissingRowFailsOpenAndSnapshot) {
   ASSERT_GT(rows_.size(), 15U);
   for (const replica::SnapshotRow& row : rows_) {
     SCOPED_TRACE("table " + std::to_string(row.table) + ", key " + row.key);
@@ -69,7 +69,7 @@ TEST_F(LostRowsTest, StateThatLacksAnyRowNeitherOpensNorGivesASnapshot) {
   }
 }
 
-TEST_F(LostRowsTest, OutcomesAreNotForgottenFromAScanThatMissedOne) {
+TEST_F(LostRowsTest, ForgetOutcomesDoesNotRunIfScanMissesRow) {
   consensus::Entry entry;
   entry.index = m_->applied().Next();
   entry.kind = consensus::EntryKind::kCommand;

@@ -41,7 +41,7 @@ std::optional<store::KeyValue> Find(const Machine& machine, const std::string& k
 
 // One machine has a key that the other has not. Whatever does not name the key does the same on both, and leaves it as
 // it is.
-TEST(PlanTest, AKeyThatACommandDoesNotNameIsNeitherReadNorWritten) {
+TEST(PlanTest, KeyOutsidePlanIsNeitherReadNorWritten) {
   std::set<std::size_t> kinds;
   EXPECT_TRUE(rc::check([&kinds] {
     MachineHarness with, without;
@@ -79,7 +79,7 @@ CommandBody Put(std::string key, std::string value) {
   return MachineHarness::MakePut(std::move(key), std::move(value));
 }
 
-TEST(PlanTest, ATransactionAddsWhatItsLargerBranchDoes) {
+TEST(PlanTest, TxnAddedBytesAreThoseOfLargerBranch) {
   const std::uint64_t small = Plan(Put("k", "v")).added_bytes();
   const std::uint64_t large = Plan(Put("k", "value")).added_bytes();
   EXPECT_GT(large, small);

@@ -8,7 +8,7 @@
 namespace quorate::coord {
 namespace {
 
-TEST(ReadBytesTest, EachKindOfCommandIsCountedByWhatItAnswersWith) {
+TEST(ReadBytesTest, EstimateCountsValuesThatEachCommandReturns) {
   MachineHarness m;
   for (const char* key : {"a", "b", "c"}) m.Put(key, std::string(1'000, 'v'));
   PutRequest put = MachineHarness::MakePut("a", "new");

@@ -170,7 +170,7 @@ TEST(RequestCostTest, ChangesOfUsersAndRolesAreLinear) {
   }));
 }
 
-TEST(RequestCostTest, ALimitedRangeBehindManyDeletionsIsLinear) {
+TEST(RequestCostTest, LimitedRangeAfterManyDeletionsIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(400, [](std::size_t n) {
     CostMachine m(n);
     TxnRequest txn = MakeTxn(n, [](std::size_t i) { return DeleteRangeRequest{NthKey(i), {}, false}; });
@@ -192,7 +192,7 @@ TEST(RequestCostTest, CheckingADeeplyNestedTransactionIsLinear) {
   }));
 }
 
-TEST(RequestCostTest, ATransactionThatVisitsTheSameKeysOftenIsRefusedInLinearTime) {
+TEST(RequestCostTest, TxnThatRevisitsKeysTooOftenIsRefusedInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
     CostMachine m(n);
     const TxnRequest overlapping = MakeTxn(n, [](std::size_t) { return AllKeys(); });
@@ -215,7 +215,7 @@ TEST(RequestCostTest, DeletedKeysAndOwnPutsCountAsVisited) {
   EXPECT_FALSE(CheckTxnCost(m.machine(), txn, 0).ok());
 }
 
-TEST(RequestCostTest, AWriteThatRereadsItsOwnLargeValueIsRefusedBeforeTheLog) {
+TEST(RequestCostTest, WriteThatRereadsOwnLargeValueIsRefusedBeforeProposal) {
   CostMachine m;
   TxnRequest txn{{}, {MachineHarness::MakePut("a", std::string(1 << 20, 'v'))}, {}};
   txn.success.insert(txn.success.end(), 60, RangeRequest{.key = "a", .end = {}});
@@ -224,7 +224,7 @@ TEST(RequestCostTest, AWriteThatRereadsItsOwnLargeValueIsRefusedBeforeTheLog) {
   EXPECT_EQ(ReasonOf(CheckTxnCost(m.machine(), txn)), Reason::kReadsTooMuch);
 }
 
-TEST(RequestCostTest, ALoggedWriteWithAGigabyteOfKeysInItsAnswerIsAppliedInBoundedMemory) {
+TEST(RequestCostTest, WriteWithGigabyteOfResponseKeysIsAppliedInBoundedMemory) {
   CostMachine m;
   m.Put("k/" + std::string(1 << 20, 'k'), "v");
   TxnRequest txn =

@@ -11,7 +11,7 @@
 namespace quorate::env {
 namespace {
 
-TEST(PastStartsTest, TheLastOnesAreThereAtTheNextStartOldestFirst) {
+TEST(StartHistoryTest, KeepsMostRecentStartsOldestFirst) {
   ManualExecutor executor;
   MemoryDisk disk(executor, 1);
   StartHistory starts;
@@ -21,7 +21,7 @@ TEST(PastStartsTest, TheLastOnesAreThereAtTheNextStartOldestFirst) {
   EXPECT_EQ(starts.back(), (StartRecord{Incarnation(kStartHistoryMax + 3), 10 * (kStartHistoryMax + 3)}));
 }
 
-TEST(PastStartsTest, ADamagedFileCountsAsNone) {
+TEST(StartHistoryTest, DamagedFileIsTreatedAsEmpty) {
   ManualExecutor executor;
   MemoryDisk disk(executor, 1);
   ASSERT_TRUE(RecordStart(disk, {Incarnation(1), 10}).ok());

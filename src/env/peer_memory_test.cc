@@ -23,7 +23,7 @@ class IncarnationTrackerTest : public ::testing::Test {
                      }};
 };
 
-TEST_F(IncarnationTrackerTest, AMemberThatComesBackWithAllItHadToldIsWelcome) {
+TEST_F(IncarnationTrackerTest, PeerThatRestartsAtReportedPositionIsAccepted) {
   EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kAccepted);
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnPosition(kPeer, 25);
@@ -32,7 +32,7 @@ TEST_F(IncarnationTrackerTest, AMemberThatComesBackWithAllItHadToldIsWelcome) {
   EXPECT_EQ(Verdict(MakeInfo(9, 40)), PeerVerdict::kAccepted);
 }
 
-TEST_F(IncarnationTrackerTest, OneThatComesBackWithLessWasSetBack) {
+TEST_F(IncarnationTrackerTest, PeerThatRestartsBelowReportedPositionIsRolledBack) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnPosition(kPeer, 25);
   tracker_.OnPosition(kPeer, 20);  // overtaken on its way
@@ -41,7 +41,7 @@ TEST_F(IncarnationTrackerTest, OneThatComesBackWithLessWasSetBack) {
   EXPECT_EQ(Verdict({Incarnation(3), 10, 1}), PeerVerdict::kRolledBack) << "and from the same state";
 }
 
-TEST_F(IncarnationTrackerTest, LonelyStartsDoNotMakeUpForWhatWasForgotten) {
+TEST_F(IncarnationTrackerTest, IsolatedRestartsDoNotHideRollback) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnPosition(kPeer, 25);
   const auto with_history = [](StartHistory starts) {
@@ -55,19 +55,19 @@ TEST_F(IncarnationTrackerTest, LonelyStartsDoNotMakeUpForWhatWasForgotten) {
       << "older ones are gone";
 }
 
-TEST_F(IncarnationTrackerTest, AFormerLifesLateCallIsNotTakenForThat) {
+TEST_F(IncarnationTrackerTest, LateCallFromOldIncarnationIsStaleNotRolledBack) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnConnected(kPeer, MakeInfo(5, 30));
   EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kStale);
   EXPECT_EQ(Verdict(MakeInfo(4, 20)), PeerVerdict::kStale) << "a life that was never linked";
 }
 
-TEST_F(IncarnationTrackerTest, WhatWasFoundAtAStartWasTold) {
+TEST_F(IncarnationTrackerTest, StartPositionCountsAsReportedPosition) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   EXPECT_EQ(Verdict(MakeInfo(4, 9)), PeerVerdict::kRolledBack);
 }
 
-TEST_F(IncarnationTrackerTest, ABuildThatDoesNotSayIsJudgedByItsIncarnation) {
+TEST_F(IncarnationTrackerTest, PeerWithoutStartPositionIsCheckedByIncarnationOnly) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   EXPECT_EQ(Verdict(MakeInfo(4, std::nullopt)), PeerVerdict::kAccepted);
   EXPECT_EQ(Verdict(MakeInfo(2, std::nullopt)), PeerVerdict::kStale);
@@ -76,7 +76,7 @@ TEST_F(IncarnationTrackerTest, ABuildThatDoesNotSayIsJudgedByItsIncarnation) {
   EXPECT_EQ(Verdict(MakeInfo(5, 10)), PeerVerdict::kAccepted);
 }
 
-TEST_F(IncarnationTrackerTest, ItIsRefusedForGoodAndAfterARestartToo) {
+TEST_F(IncarnationTrackerTest, RolledBackPeerStaysRejectedAfterRestart) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.MarkRolledBack(kPeer);
   EXPECT_EQ(Verdict(MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
@@ -84,7 +84,7 @@ TEST_F(IncarnationTrackerTest, ItIsRefusedForGoodAndAfterARestartToo) {
   EXPECT_EQ(CheckIncarnation(restarted.Get(kPeer), MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
 }
 
-TEST_F(IncarnationTrackerTest, WhatAnotherRemembersCountsAsIfItHadBeenTold) {
+TEST_F(IncarnationTrackerTest, MergedRecordsCountLikeDirectReports) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.Merge({{kPeer, {Incarnation(5), 30, 45, false}}});
   EXPECT_EQ(Verdict(MakeInfo(5, 30)), PeerVerdict::kAccepted) << "the very life that the other one knows";
@@ -94,7 +94,7 @@ TEST_F(IncarnationTrackerTest, WhatAnotherRemembersCountsAsIfItHadBeenTold) {
   EXPECT_EQ(Verdict(MakeInfo(6, 45)), PeerVerdict::kRolledBack);
 }
 
-TEST_F(IncarnationTrackerTest, EachLifeIsKeptAtOnceAndPositionsNowAndThen) {
+TEST_F(IncarnationTrackerTest, IncarnationIsPersistedImmediatelyAndPositionLazily) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   EXPECT_EQ(persist_count_, 1);

@@ -41,13 +41,13 @@ TEST(EarlyRefusalTest, UnauthorizedCommandsDoNotEnterTheLog) {
   EXPECT_EQ(member.group.proposals, 0);
 }
 
-TEST(EarlyRefusalTest, AGrantThatIsAppliedBeforeTheReadBarrierPassesCounts) {
+TEST(EarlyRefusalTest, GrantAppliedBeforeTheReadBarrierAuthorizesTheWrite) {
   MemberWithUsers member;
   member.ProposeAsync(coord::GrantPermission{"writer", {coord::Permission::Type::kWrite, "k", {}}});
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), member.ann), "ok");
 }
 
-TEST(EarlyRefusalTest, UnauthorizedReadsAreNotWeighed) {
+TEST(EarlyRefusalTest, SizeQueryOfAnUnauthorizedReadReturnsZero) {
   MemberWithUsers member;
   const coord::RangeRequest range{.key = "a", .end = "z"};
   const auto txn = std::make_shared<const coord::CommandBody>(coord::TxnRequest{{}, {range}, {}});
@@ -62,7 +62,7 @@ TEST(EarlyRefusalTest, UnauthorizedReadsAreNotWeighed) {
   }
 }
 
-TEST(EarlyRefusalTest, ATooExpensiveTransactionDoesNotEnterTheLog) {
+TEST(EarlyRefusalTest, TooExpensiveTransactionDoesNotEnterTheLog) {
   MemberWithUsers member;
   coord::TxnRequest txn{{}, {TestMember::Put("k", 1 << 20)}, {}};
   txn.success.insert(txn.success.end(), 100, coord::RangeRequest{.key = "k", .end = {}});

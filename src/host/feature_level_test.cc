@@ -33,7 +33,7 @@ struct UpgradedCluster {
   FeatureLevelRaiser raiser{OptionsWithOneDayDelay(), member.backend, member.clock, [this] { return support; }};
 };
 
-TEST(FeatureLevelRaiserTest, WithDataItRisesADayAfterTheLastMemberCame) {
+TEST(FeatureLevelRaiserTest, ClusterWithDataRaisesLevelOneDayAfterTheLastUpgrade) {
   UpgradedCluster cluster;
   EXPECT_EQ(cluster.LevelAfter(23), kNewest - 1);
   cluster.support.level = kNewest - 1;  // one goes back
@@ -46,7 +46,7 @@ TEST(FeatureLevelRaiserTest, WithDataItRisesADayAfterTheLastMemberCame) {
   EXPECT_EQ(cluster.raiser.TimeUntilRaiseNs(), std::nullopt);
 }
 
-TEST(FeatureLevelRaiserTest, NeitherTimeNorAPersonRaisesItPastAMemberThatIsAwayOrOlder) {
+TEST(FeatureLevelRaiserTest, LevelIsNotRaisedWhileAMemberIsUnreachableOrOlder) {
   UpgradedCluster cluster;
   cluster.support.all_linked = false;
   EXPECT_EQ(cluster.LevelAfter(25), kNewest - 1);
@@ -57,7 +57,7 @@ TEST(FeatureLevelRaiserTest, NeitherTimeNorAPersonRaisesItPastAMemberThatIsAwayO
   EXPECT_EQ(cluster.LevelAfter(0), kNewest);
 }
 
-TEST(FeatureLevelRaiserTest, ANewAnEmptyAndARestoredClusterHaveTheNewestAtOnce) {
+TEST(FeatureLevelRaiserTest, NewEmptyOrRestoredClusterRaisesLevelWithoutDelay) {
   EXPECT_EQ(UpgradedCluster(coord::kFeatureLevelMin).LevelAfter(0), kNewest);
   EXPECT_EQ(UpgradedCluster(kNewest - 1, /*data=*/false).LevelAfter(0), kNewest);
   UpgradedCluster restored(coord::kFeatureLevelMin);

@@ -21,7 +21,7 @@ const std::string kNoSpace = "etcdserver: mvcc: database space exceeded";
 const std::string kUnhealthy = "etcdserver: unhealthy cluster";
 const std::string kNotInSync = "etcdserver: can only promote a learner member which is in sync with leader";
 
-TEST(GroupBackendTest, TheAlarmIsRaisedWheneverTheQuotaIsMet) {
+TEST(GroupBackendTest, AlarmIsRaisedEachTimeTheQuotaIsReached) {
   TestMember member;
   const coord::Alarm alarm{kSelf, coord::AlarmType::kNoSpace};
   for (int round = 0; round < 3; ++round) {
@@ -62,7 +62,7 @@ TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedRaisesTheAlarm) 
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
-TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAlarm) {
+TEST(GroupBackendTest, ConcurrentPutsThatExceedTheQuotaSucceedAndRaiseTheAlarm) {
   TestMember member;
   std::vector<std::shared_ptr<std::string>> results;
   for (const char* key : {"a", "b", "c"}) results.push_back(member.ProposeAsync(TestMember::Put(key, 40'000)));
@@ -71,7 +71,7 @@ TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAla
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
-TEST(GroupBackendTest, WithAuthOnWhoAsksIsToldAndTheServersOwnCommandsPass) {
+TEST(GroupBackendTest, WithAuthEnabledClientsAreCheckedAndInternalCommandsPass) {
   TestMember member;
   EXPECT_EQ(member.ProposeAndWait(coord::AddUser{"root", "hash", false}), "ok");
   EXPECT_EQ(member.ProposeAndWait(coord::GrantRole{"root", "root"}), "ok");
@@ -87,14 +87,14 @@ TEST(GroupBackendTest, WithAuthOnWhoAsksIsToldAndTheServersOwnCommandsPass) {
   EXPECT_EQ(member.machine->alarms().size(), 1u) << "the alarm is raised in nobody's name";
 }
 
-TEST(GroupBackendTest, WhatFreesSpaceIsTakenOverTheQuota) {
+TEST(GroupBackendTest, DeleteIsAcceptedOverTheQuota) {
   TestMember member;
   for (const char* key : {"a", "b", "c"}) member.ProposeAsync(TestMember::Put(key, 40'000));
   member.executor.RunFor(kSecond);
   EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "", false}), "ok");
 }
 
-TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
+TEST(GroupBackendTest, EachProposalFailureMapsToItsErrorAndAmbiguity) {
   struct Case {
     replica::Fate fate;
     const char* message;
@@ -139,7 +139,7 @@ TEST(GroupBackendTest, LateCommandOfAFormerLeaderFailsLikeALostProposal) {
   EXPECT_EQ(put_as(1), coord::errors::LeaderLost());
 }
 
-TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
+TEST(GroupBackendTest, MembershipChangeThatEndangersTheQuorumIsRefused) {
   const ReplicaId learner(4);
   const ReplicaId other(5);
   const std::vector<std::string> url = {"http://h5:2380"};
@@ -173,7 +173,7 @@ TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
   }
 }
 
-TEST(GroupBackendTest, ALearnerIsPromotedOnceItHasCaughtUp) {
+TEST(GroupBackendTest, LearnerIsPromotedOnceItHasCaughtUp) {
   const ReplicaId learner(4);
   TestMember member;
   member.AddLearner(learner);
@@ -191,7 +191,7 @@ TEST(GroupBackendTest, ALearnerIsPromotedOnceItHasCaughtUp) {
   EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), "ok");
 }
 
-TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
+TEST(GroupBackendTest, RemovalCompletesOnceTheMemberIsNoLongerAVoter) {
   TestMember member;
   const auto result = member.ProposeAsync(coord::RemoveMember{ReplicaId(3)});
   member.executor.RunFor(kSecond);
@@ -212,7 +212,7 @@ TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
   EXPECT_EQ(*slow_result, "ok") << "before the client gives up";
 }
 
-TEST(GroupBackendTest, ANewClusterIsGivenAMomentToRiseToWhatARequestNeeds) {
+TEST(GroupBackendTest, RequestWaitsBrieflyForTheFeatureLevelItNeeds) {
   const coord::AddMember add{ReplicaId(5), {"http://h5:2380"}, true};
   TestMember raised_soon(coord::kFeatureLevelMin);
   const auto result = raised_soon.ProposeAsync(add);
@@ -227,7 +227,7 @@ TEST(GroupBackendTest, ANewClusterIsGivenAMomentToRiseToWhatARequestNeeds) {
   EXPECT_EQ(never_raised.ProposeAndWait(add), "etcdserver: not capable");
 }
 
-TEST(GroupBackendTest, BeforeThereIsATableTheMembersAreThoseOfTheFlags) {
+TEST(GroupBackendTest, WithoutAMemberTableMembersComeFromTheFlags) {
   TestMember member(coord::kFeatureLevelMin);
   member.group.ApplyCommand(
       coord::EncodeCommand({{}, coord::PublishMember{ReplicaId(2), "n2", {"http://h2:2380"}, {"http://c2:2379"}}}));
@@ -236,7 +236,7 @@ TEST(GroupBackendTest, BeforeThereIsATableTheMembersAreThoseOfTheFlags) {
   EXPECT_EQ(members[1].client_urls, std::vector<std::string>{"http://c2:2379"}) << "with what they have said since";
 }
 
-TEST(GroupBackendTest, LeadershipMovesToVotersAlone) {
+TEST(GroupBackendTest, LeadershipTransfersOnlyToVoters) {
   TestMember member;
   member.AddLearner(ReplicaId(4));
   const auto move = [&](ReplicaId to) {
@@ -260,7 +260,7 @@ TEST(GroupBackendTest, LeadershipMovesToVotersAlone) {
   EXPECT_EQ(move(ReplicaId(2)), "etcdserver: not leader");
 }
 
-TEST(GroupBackendTest, ThisMemberIsListedWithItsAddressesBeforeTheClusterKnowsThem) {
+TEST(GroupBackendTest, LocalMemberIsListedWithItsUrlsBeforeTheyArePublished) {
   for (const std::uint32_t level : {coord::kFeatureLevelMin, coord::kFeatureLevelMax}) {
     TestMember member(level);
     const std::vector<coord::MemberInfo> listed = member.backend.members();
@@ -270,7 +270,7 @@ TEST(GroupBackendTest, ThisMemberIsListedWithItsAddressesBeforeTheClusterKnowsTh
   }
 }
 
-TEST(GroupBackendTest, ADownloadGivesItsPlaceBack) {
+TEST(GroupBackendTest, ClosingASnapshotDownloadFreesItsSlot) {
   TestMember member;
   std::vector<std::unique_ptr<coord::SnapshotDownload>> open;
   for (int round = 0; round < 3; ++round) {

@@ -7,7 +7,7 @@
 namespace quorate::host {
 namespace {
 
-TEST(HandOverTest, WhoEndsAsksTheNextOneToLeadAndEndsWhateverCameOfIt) {
+TEST(HandOverTest, TransfersToTheSuccessorAndCompletesEvenOnFailure) {
   TestMember member;
   const auto transfer_completes = [&member] {
     bool done = false;

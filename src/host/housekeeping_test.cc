@@ -39,7 +39,7 @@ std::vector<std::string> UrlsOf(TestMember& member, std::size_t index) {
   return member.machine->members().at(index).client_urls;
 }
 
-TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
+TEST(HousekeepingTest, LeaseExpiryIsRetriedAfterProposalsTimeOut) {
   TestMember member;
   const HousekeepingFixture fixture(member);
   for (const std::int64_t id : {1, 2, 3}) {
@@ -74,7 +74,7 @@ TEST(HousekeepingTest, RenewalThatWaitedForAStalledLeaderSavesItsLease) {
   EXPECT_EQ(member.machine->Leases(), std::vector<std::int64_t>{1});
 }
 
-TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsAgainAndAgain) {
+TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsRepeatedly) {
   TestMember member;
   const HousekeepingFixture fixture(member);
   EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{1, 4}), "ok");
@@ -82,7 +82,7 @@ TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsAgainAndAgain) {
   EXPECT_TRUE(member.machine->Leases().empty());
 }
 
-TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) {
+TEST(HousekeepingTest, NameAndClientUrlsAreRepublishedWhenTheTableDiffers) {
   TestMember member;
   const HousekeepingFixture fixture(member);
   const std::vector<std::string> own_urls = {"http://a:2379"};
@@ -105,7 +105,7 @@ TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) 
   EXPECT_EQ(member.machine->applied(), applied_before) << "what is known is not said again";
 }
 
-TEST(HousekeepingTest, WhatNobodyAnswersIsAskedOnce) {
+TEST(HousekeepingTest, PendingPublishIsNotProposedAgain) {
   TestMember member;
   member.group.drop_proposals = true;
   const HousekeepingFixture fixture(member);
@@ -113,7 +113,7 @@ TEST(HousekeepingTest, WhatNobodyAnswersIsAskedOnce) {
   EXPECT_EQ(member.group.proposals, 1);
 }
 
-TEST(HousekeepingTest, WhereAMemberIsReachedByTheOthersIsForTheTableToSay) {
+TEST(HousekeepingTest, PublishDoesNotOverwriteUpdatedPeerUrls) {
   for (const std::uint32_t level : {coord::kMembersLevel, coord::kFeatureLevelMax}) {
     TestMember member(level);
     const HousekeepingFixture fixture(member);
@@ -126,7 +126,7 @@ TEST(HousekeepingTest, WhereAMemberIsReachedByTheOthersIsForTheTableToSay) {
   }
 }
 
-TEST(HousekeepingTest, ANewcomerIsSilentUntilItsTableHasIt) {
+TEST(HousekeepingTest, NewMemberDoesNotPublishUntilItIsInTheTable) {
   TestMember member;
   HostOptions options = ThreeMemberOptions();
   options.self = {ReplicaId(4), "n4", {"http://h4:2380"}, {}};
@@ -138,7 +138,7 @@ TEST(HousekeepingTest, ANewcomerIsSilentUntilItsTableHasIt) {
   EXPECT_EQ(member.machine->members().back().name, "n4");
 }
 
-TEST(HousekeepingTest, EventsArriveWithoutAnotherWrite) {
+TEST(HousekeepingTest, DelayedWatchEventsAreDeliveredWithoutAnotherWrite) {
   TestMember member;
   HousekeepingFixture fixture(member);
   RecordingSink sink;

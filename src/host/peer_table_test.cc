@@ -14,7 +14,7 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
+TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
   const ReplicaId two(2), three(3), four(4);
   TestMember member;
   std::vector<ReplicaId> dialled, removed, written;

@@ -22,13 +22,13 @@ struct LeaderWithSessions : TestMember {
   Housekeeping housekeeping{ThreeMemberOptions(), backend, catch_up_state, executor, clock, [] {}};
 };
 
-TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
+TEST(SessionGraceTest, WithoutMemberLossSessionExpiresAtItsDeadline) {
   LeaderWithSessions leader;
   leader.AdvanceTime(10 * kSecond + kSecond / 2);
   EXPECT_FALSE(leader.SessionIsAlive());
 }
 
-TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEndAsBefore) {
+TEST(SessionGraceTest, MemberLossPostponesSessionExpiryButNotLeaseExpiry) {
   for (const bool silent : {false, true}) {
     LeaderWithSessions leader;
     leader.AdvanceTime(4 * kSecond);
@@ -45,7 +45,7 @@ TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEn
   }
 }
 
-TEST(SessionGraceTest, AMemberThatFellSilentInAnIdleGroupIsNoticedBeforeASessionEnds) {
+TEST(SessionGraceTest, SilentMemberInAnIdleGroupIsDetectedBeforeSessionExpiry) {
   LeaderWithSessions leader;
   leader.group.current_status.commit = LogIndex(5);
   leader.AdvanceTime(10 * kSecond + kSecond / 5);
@@ -57,7 +57,7 @@ TEST(SessionGraceTest, AMemberThatFellSilentInAnIdleGroupIsNoticedBeforeASession
   EXPECT_FALSE(leader.SessionIsAlive());
 }
 
-TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
+TEST(SessionGraceTest, FlappingMemberCannotKeepASessionAlive) {
   LeaderWithSessions leader;
   for (int second = 0; second < 24; ++second) {
     if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);

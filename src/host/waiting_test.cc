@@ -33,7 +33,7 @@ class BlockedRequestsTest : public ::testing::Test, protected TestMember {
   }
 };
 
-TEST_F(BlockedRequestsTest, ReadsAndWritesGoOnInTheirOrderWhenTheTransactionHasEnded) {
+TEST_F(BlockedRequestsTest, RequestsResumeInOrderWhenTheTransactionEnds) {
   const auto read = Get();
   const auto first = ProposeAsync(Put("k", 1));
   const auto second = ProposeAsync(Put("k", 2));
@@ -44,7 +44,7 @@ TEST_F(BlockedRequestsTest, ReadsAndWritesGoOnInTheirOrderWhenTheTransactionHasE
   EXPECT_EQ(*read + *first + *second + *Get(), "vvvokokvv");
 }
 
-TEST_F(BlockedRequestsTest, TheyAreToldWhichTransactionBeforeTheirDeadlineAndHappenNoMore) {
+TEST_F(BlockedRequestsTest, TimedOutRequestNamesTheTransactionAndHasNoEffect) {
   const auto short_deadline_read = Get(clock.now_ns + kSecond);
   const auto put = ProposeAsync(Put("k", 1));
   AdvanceTime(kSecond / 10 * 9);
@@ -55,7 +55,7 @@ TEST_F(BlockedRequestsTest, TheyAreToldWhichTransactionBeforeTheirDeadlineAndHap
   EXPECT_EQ(*Get(), "vvv");
 }
 
-TEST_F(BlockedRequestsTest, OneTooManyIsToldAtOnce) {
+TEST_F(BlockedRequestsTest, RequestOverTheLimitFailsImmediately) {
   for (std::size_t i = 0; i < BlockedRequests::kRequestsMax; ++i) ASSERT_EQ(*Get(), "not answered");
   EXPECT_THAT(*Get(), ::testing::HasSubstr("transaction 1-abc"));
 }

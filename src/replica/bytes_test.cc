@@ -11,7 +11,7 @@ namespace {
 const consensus::Origin kGoldenOrigin{ReplicaId(2), Incarnation(300), ProposalId(5)};
 const consensus::Membership kGoldenMembers{{ReplicaId(1), ReplicaId(300)}, {ReplicaId(4)}, {ReplicaId(3)}};
 
-TEST(PeerBytes, PeerMessagesAreFixed) {
+TEST(PeerBytes, PeerMessagesMatchGoldenBytes) {
   const consensus::Membership target{kGoldenMembers.voters, {}, kGoldenMembers.learners};
   const ProposalRefused refused{Incarnation(300), ProposalId(5), consensus::FailureReason::kNotLeader};
   ProposalRefused full{Incarnation(300), ProposalId(5), consensus::FailureReason::kDropped};
@@ -27,7 +27,7 @@ TEST(PeerBytes, PeerMessagesAreFixed) {
       [](const Bytes& frame) { return DecodePeerMessage(GroupId(300), frame); });
 }
 
-TEST(PeerBytes, SnapshotMessagesAreFixed) {
+TEST(PeerBytes, SnapshotMessagesMatchGoldenBytes) {
   const consensus::SnapshotMeta meta{300, LogIndex(301), {302, ReplicaId(2)}, kGoldenMembers};
   ExpectGoldenBytes<SnapshotMessage>({{SnapshotWanted{}, "01"},
                                  {SnapshotOffer{meta, 303, 304, true}, "02ac02ad02ae02020201ac0201040103af02b00201"},

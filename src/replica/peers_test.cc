@@ -7,7 +7,7 @@ namespace {
 
 constexpr ReplicaId kPeer(2);
 
-TEST(PeersTest, WhoWasLostCountsForAWhile) {
+TEST(PeersTest, DisconnectedPeerStaysLiveForGracePeriod) {
   Peers peers(10);
   EXPECT_FALSE(peers.IsLive(kPeer, 0)) << "never seen";
   for (const std::uint64_t lost_ns : {100, 200}) {
@@ -19,7 +19,7 @@ TEST(PeersTest, WhoWasLostCountsForAWhile) {
   }
 }
 
-TEST(PeersTest, WhatComesTwiceOrLateIsARepeat) {
+TEST(PeersTest, DuplicateOrLateProposalIsRepeat) {
   Peers peers(10);
   const auto is_repeat = [&](std::uint64_t incarnation, std::uint64_t proposal) {
     return peers.IsRepeat({kPeer, Incarnation(incarnation), ProposalId(proposal)});

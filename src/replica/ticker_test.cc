@@ -35,7 +35,7 @@ class TickerTest : public ::testing::Test {
   Ticker ticker_{{kTickNs, 0, 10}, loop_, clock_, RecordFirings()};
 };
 
-TEST_F(TickerTest, RingsOnceForAllTicksOfARest) {
+TEST_F(TickerTest, FiresOnceForAllTicksOfOneWait) {
   ticker_.Start();
   ticker_.FireWithin(4);
   loop_.RunFor(4 * kTickNs);
@@ -44,7 +44,7 @@ TEST_F(TickerTest, RingsOnceForAllTicksOfARest) {
   EXPECT_EQ(firings_, (Firings{{4 * kTickNs, 4}, {10 * kTickNs, 6}}));
 }
 
-TEST_F(TickerTest, AnEventTakesWhatHasPassedAndMayShortenTheRest) {
+TEST_F(TickerTest, EventTakesElapsedTicksAndCanShortenWait) {
   ticker_.Start();
   ticker_.FireWithin(10);
   loop_.RunFor(3 * kTickNs + kTickNs / 2);
@@ -56,7 +56,7 @@ TEST_F(TickerTest, AnEventTakesWhatHasPassedAndMayShortenTheRest) {
   EXPECT_EQ(firings_, (Firings{{5 * kTickNs, 2}}));
 }
 
-TEST_F(TickerTest, OfAHoldUpOneRestCounts) {
+TEST_F(TickerTest, StallCountsAsAtMostOneWait) {
   ticker_.Start();
   ticker_.FireWithin(10);
   clock_.stall_ns = 500 * kTickNs;
@@ -67,7 +67,7 @@ TEST_F(TickerTest, OfAHoldUpOneRestCounts) {
   EXPECT_EQ(firings_, (Firings{{10 * kTickNs, 1}, {13 * kTickNs, 3}}));
 }
 
-TEST_F(TickerTest, NothingCountsWhileItIsStopped) {
+TEST_F(TickerTest, StoppedTickerCountsNoTicks) {
   ticker_.Start();
   ticker_.FireWithin(1);
   ticker_.Stop();
@@ -80,7 +80,7 @@ TEST_F(TickerTest, NothingCountsWhileItIsStopped) {
   EXPECT_EQ(firings_, (Firings{{30 * kTickNs, 5}}));
 }
 
-TEST_F(TickerTest, ThoseOfANodeRingTogetherWheneverTheyBegan) {
+TEST_F(TickerTest, TickersOnSameGridFireTogetherRegardlessOfStartTime) {
   const Ticker::Grid grid{kTickNs, kTickNs / 4, 10};
   Ticker early(grid, loop_, clock_, RecordFirings());
   Ticker late(grid, loop_, clock_, RecordFirings());

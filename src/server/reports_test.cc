@@ -94,7 +94,7 @@ struct ReportsTest : testing::Test {
   RecoveryReport recovery{[this](const std::function<void(std::string_view)>& done) { done(recovery_state); }};
 };
 
-TEST_F(ReportsTest, WithoutAPortForClientsThereAreAllNumbersButThePorts) {
+TEST_F(ReportsTest, PortMetricsAreExportedOnlyWithAClientPort) {
   const std::string without_port = Metrics(nullptr);
   EXPECT_THAT(without_port, HasSubstr("\nquorate_is_leader 1\n"));
   EXPECT_THAT(without_port, HasSubstr("\nprocess_open_fds "));
@@ -107,7 +107,7 @@ TEST_F(ReportsTest, WithoutAPortForClientsThereAreAllNumbersButThePorts) {
   for (std::string name; names >> name;) EXPECT_THAT(all, HasSubstr("\n# TYPE " + name + " "));
 }
 
-TEST_F(ReportsTest, RecoveryHasNumbersForEachDatabase) {
+TEST_F(ReportsTest, RecoveryExportsMetricsForEachDatabase) {
   EXPECT_THAT(Metrics(nullptr), HasSubstr("\nquorate_transactions_recovery 0\n"));
   recovery_state = txn::EncodeReport({"n2", {{"orders", 3, 1'000, 2, ""}, {"stock", 0, 0, 0, "connection refused"}}});
   const std::string metrics = Metrics(nullptr);
@@ -118,7 +118,7 @@ TEST_F(ReportsTest, RecoveryHasNumbersForEachDatabase) {
   }
 }
 
-TEST_F(ReportsTest, WhatWaitsForAMomentOnEveryBusyMemberIsNotCalledBehind) {
+TEST_F(ReportsTest, OnlyALargeApplyBacklogIsLoggedAsBehind) {
   const std::string path = testing::TempDir() + "quorate_reports_test." + std::to_string(::getpid());
   LogSetup setup;
   setup.outputs = {path};

@@ -198,7 +198,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
   std::unique_ptr<Timeline> timeline_;
 };
 
-TEST_P(ModelsContract, OneKeyInTwoModelsKeepsTwoHistories) {
+TEST_P(ModelsContract, SameKeyInTwoModelsHasSeparateHistories) {
   using testing::ElementsAre;
   const std::string large(300, 'x');
   Put(Model::kEtcd, "a", "1");             // 2
@@ -241,7 +241,7 @@ TEST_P(ModelsContract, OneKeyInTwoModelsKeepsTwoHistories) {
   check("after all of it");
 }
 
-TEST_P(ModelsContract, ARecordOfAnotherModelAmongManyThatGoStays) {
+TEST_P(ModelsContract, CompactionKeepsRecordsOfOtherModels) {
   for (int i = 0; i < 20; ++i) Put(Model::kEtcd, "k", std::to_string(i));
   const Revision lock = Put(Model::kLock, "k", "held");
   for (int i = 0; i < 20; ++i) Put(Model::kEtcd, "k", std::to_string(i));
@@ -251,7 +251,7 @@ TEST_P(ModelsContract, ARecordOfAnotherModelAmongManyThatGoStays) {
   EXPECT_THAT(RangeAll(Model::kLock), testing::SizeIs(1));
 }
 
-TEST_P(ModelsContract, NoCompactionTakesTheLastRevision) {
+TEST_P(ModelsContract, LastRevisionSurvivesCompactionAndRestart) {
   Put(Model::kEtcd, "a", "1");
   Put(Model::kLock, "a", "1");
   Delete(Model::kEtcd, "a");
@@ -312,7 +312,7 @@ inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<Refe
   EXPECT_EQ(StoredRecordKeys(), record_keys);
 }
 
-TEST_P(ModelsContract, SeveralModelsAnswerAsSimpleMapsDo) {
+TEST_P(ModelsContract, RandomOperationsOnSeveralModelsMatchReference) {
   for (std::uint64_t seed = 1; seed <= GetParam().seeds && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     timeline_.reset();

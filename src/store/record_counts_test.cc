@@ -11,7 +11,7 @@
 namespace quorate::store {
 namespace {
 
-TEST(RecordCountsTest, CountsEveryRangeAsAPlainMapDoes) {
+TEST(RecordCountsTest, RangeCountsMatchReferenceMap) {
   std::mt19937 random(7);
   RecordCounts counts;
   std::map<Revision, std::uint64_t> model;

@@ -17,13 +17,13 @@ std::string Raw(std::initializer_list<int> bytes) {
   return raw;
 }
 
-TEST(RecordTest, EtcdsHaveFormatOne) {
+TEST(RecordTest, EtcdRecordsUseFormatOne) {
   EXPECT_EQ(EncodePut("k", "v", 3, 5, 2, 1).view(), Raw({1, 0, 5, 1, 'k', 2, 2, 2, 'v'}));
   EXPECT_EQ(EncodeTombstone("k", 5).view(), Raw({1, 1, 5, 1, 'k'}));
   EXPECT_DEATH(EncodeTombstone("k", 5, {Model::kEtcd, "own"}), "no bytes of its own");
 }
 
-TEST(RecordTest, OthersNameTheirModelAndHaveBytesOfTheirOwn) {
+TEST(RecordTest, NonEtcdRecordsEncodeModelAndModelData) {
   const Bytes put = EncodePut("k", "v", 3, 5, 2, 1, {Model::kLock, "own"});
   EXPECT_EQ(put.view(), Raw({2, 0, 1, 5, 1, 'k', 3, 'o', 'w', 'n', 2, 2, 2, 'v'}));
   const std::optional<Record> record = DecodeRecord(put);
@@ -36,7 +36,7 @@ TEST(RecordTest, OthersNameTheirModelAndHaveBytesOfTheirOwn) {
   EXPECT_EQ(DecodeRecord(tombstone)->kv.own.view(), "o");
 }
 
-TEST(RecordTest, ALargeValueLiesApartWhateverTheModel) {
+TEST(RecordTest, LargeValueIsStoredSeparatelyInEveryModel) {
   const std::string large(kInlineValueMax + 1, 'x');
   for (const ModelPart& part : {ModelPart{}, ModelPart{Model::kZnode, "stat"}}) {
     const Bytes record = EncodePut("k", large, 3, 5, 2, 1, part);
@@ -50,7 +50,7 @@ TEST(RecordTest, ALargeValueLiesApartWhateverTheModel) {
   }
 }
 
-TEST(RecordTest, WhatIsCutShortOrUnknownDoesNotDecode) {
+TEST(RecordTest, TruncatedOrUnknownRecordDoesNotDecode) {
   const std::string good(EncodePut("k", "", 3, 5, 2, 1, {Model::kLock, "own"}).view());
   for (std::size_t size = 0; size < good.size(); ++size) {
     EXPECT_FALSE(DecodeRow(good.substr(0, size)).has_value()) << size;
@@ -60,7 +60,7 @@ TEST(RecordTest, WhatIsCutShortOrUnknownDoesNotDecode) {
   EXPECT_FALSE(DecodeRow(Raw({3, 1, 1, 5, 1, 'k', 0})).has_value());
 }
 
-TEST(RecordTest, AKeyspaceWithRecordsOfAnUnknownModelIsNotTakenForDamaged) {
+TEST(RecordTest, UnknownModelIsReportedAsUnsupportedNotCorrupt) {
   Harness h;
   h.engine().Write(
       [] {

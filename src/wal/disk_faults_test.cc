@@ -68,7 +68,7 @@ struct LogHarness {
   std::vector<bool> low_space_events;
 };
 
-TEST(LogOnFailingDisk, AStartHasEverythingOrEndsWithTheErrorAndTheNextOneHasIt) {
+TEST(LogOnFailingDisk, FaultDuringOpenIsReportedAndLosesNoEntries) {
   LogHarness harness;
   harness.Reopen();
   harness.Put(kEntries);
@@ -97,7 +97,7 @@ TEST(LogOnFailingDisk, AStartHasEverythingOrEndsWithTheErrorAndTheNextOneHasIt) 
   }
 }
 
-TEST(LogOnFailingDisk, EachSingleCallUnderLoadMayFail) {
+TEST(LogOnFailingDisk, AnyFaultUnderLoadLosesNoAcknowledgedEntries) {
   std::size_t error_index = 0;
   for (const auto& [call, name] : env::kDiskCalls) {
     for (const std::uint64_t times : {1, 3}) {
@@ -128,7 +128,7 @@ TEST(LogOnFailingDisk, EachSingleCallUnderLoadMayFail) {
 }
 
 // Copy-on-write, thin volumes, NFS: what was allocated is not there when it is written.
-TEST(LogOnFailingDisk, AllocatedRoomThatIsNotThereIsWaitedForAlsoWhenItComesBackInSteps) {
+TEST(LogOnFailingDisk, WritesWaitOnFullDiskAndResumeAsSpaceReturns) {
   for (const DiskCall call : {DiskCall::kWrite, DiskCall::kSync}) {
     for (const int error : {ENOSPC, EDQUOT}) {
       LogHarness harness;
@@ -159,7 +159,7 @@ TEST(LogOnFailingDisk, AllocatedRoomThatIsNotThereIsWaitedForAlsoWhenItComesBack
 }
 
 // The reserve is there for them: nobody waits until there is room, and the member does not end.
-TEST(LogOnFailingDisk, WhatWaitsForASegmentThatCannotBeMadeGoesIntoTheReserveAtOnce) {
+TEST(LogOnFailingDisk, WritesUseReserveWhenSegmentCannotBeCreated) {
   for (const int error : {ENOSPC, EIO}) {
     LogHarness harness;
     harness.Reopen();
@@ -178,7 +178,7 @@ TEST(LogOnFailingDisk, WhatWaitsForASegmentThatCannotBeMadeGoesIntoTheReserveAtO
 
 // What holds the oldest segment is copied forward, or, if it cannot be read, left alone: a disk that is failing is not
 // asked for the same again with each release.
-TEST(LogOnFailingDisk, ASegmentThatCannotBeReadIsNotRewrittenAndTriedOnce) {
+TEST(LogOnFailingDisk, UnreadableSegmentIsTriedOnceAndNotRewritten) {
   constexpr GroupId kQuiet(2);
   LogHarness harness;
   harness.Reopen();
@@ -200,7 +200,7 @@ TEST(LogOnFailingDisk, ASegmentThatCannotBeReadIsNotRewrittenAndTriedOnce) {
   EXPECT_EQ(harness.log->TakeRecovered(kQuiet).log.size(), 1u);
 }
 
-TEST(LogOnFailingDisk, AFailedSyncThatIsNotForWantOfRoomIsNeverTriedAgain) {
+TEST(LogOnFailingDisk, FailedSyncIsNotRetriedUnlessDiskIsFull) {
   LogHarness harness;
   harness.Reopen();
   harness.Put(1);

@@ -41,7 +41,7 @@ class GroupsTest : public testing::Test {
   std::uint64_t filler_index_ = 0;
 };
 
-TEST(GroupRecords, KeepTheirBytes) {
+TEST(GroupRecords, BeginAndEndRecordsMatchGoldenBytes) {
   Writer begins, gone;
   AppendBegins({GroupId(300), Bytes(std::string("spec"))}, &begins);
   AppendGone(GroupId(300), &gone);
@@ -51,7 +51,7 @@ TEST(GroupRecords, KeepTheirBytes) {
   EXPECT_EQ(gone.str().substr(kRecordHeaderBytes), "\254\2");
 }
 
-TEST_F(GroupsTest, AThousandBeginTogetherAndOutliveTheSegmentThatSaidSo) {
+TEST_F(GroupsTest, GroupsBegunTogetherShareSyncsAndSurviveSegmentRemoval) {
   std::map<GroupId, Bytes> created;
   for (std::uint64_t i = 0; i < 1000; ++i) {
     const GroupId group(kSpace.value + i);
@@ -69,7 +69,7 @@ TEST_F(GroupsTest, AThousandBeginTogetherAndOutliveTheSegmentThatSaidSo) {
   EXPECT_TRUE(log_->groups() == created);
 }
 
-TEST_F(GroupsTest, OneThatEndedIsNotCalledBackAndBeginsAgainEmpty) {
+TEST_F(GroupsTest, EndedGroupGetsNoCallbacksAndBeginsAgainEmpty) {
   log_->Begin(kSpace, Bytes(std::string("first")), nullptr);
   for (std::uint64_t index = 1; index <= 3; ++index) Put(kSpace, index, [] { ADD_FAILURE(); });
   log_->Load(kSpace, {LogIndex(1), LogIndex(3), 1 << 20}, [](const auto&) { ADD_FAILURE(); });
@@ -85,7 +85,7 @@ TEST_F(GroupsTest, OneThatEndedIsNotCalledBackAndBeginsAgainEmpty) {
   EXPECT_EQ((*ArchiveReader::Open(disk_))->ranges().at(kSpace).last, LogIndex(1));
 }
 
-TEST_F(GroupsTest, OneThatEndedHoldsNothing) {
+TEST_F(GroupsTest, EndedGroupRetainsNoSegments) {
   log_->Begin(kSpace, {}, nullptr);
   for (std::uint64_t index = 1; index <= 40; ++index) Put(kSpace, index);
   FillSegments(3);
@@ -98,7 +98,7 @@ TEST_F(GroupsTest, OneThatEndedHoldsNothing) {
   EXPECT_FALSE(log_->TakeRecovered(kSpace).hard_state);
 }
 
-TEST_F(GroupsTest, AQuietOneLagsUntilItKeepsNothing) {
+TEST_F(GroupsTest, IdleGroupIsLaggardUntilItReleasesAllEntries) {
   log_->Begin(kSpace, {}, nullptr);
   Put(kSpace, 1);
   executor_.RunDue();

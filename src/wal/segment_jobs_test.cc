@@ -17,7 +17,7 @@ struct SegmentJobsTest : testing::Test {
   const SegmentHeader header{ClusterId(1), ReplicaId(2), 3};
 };
 
-TEST_F(SegmentJobsTest, AFailureOfAnyStepIsToldAndTheNextAttemptGoesOn) {
+TEST_F(SegmentJobsTest, FailureOfAnyCreateStepIsReportedAndRetrySucceeds) {
   for (const env::DiskOp step : {env::DiskOp::kCreate, env::DiskOp::kPreallocate, env::DiskOp::kWrite,
                                  env::DiskOp::kSync, env::DiskOp::kRename, env::DiskOp::kSyncDirectory}) {
     disk.FailOperation(step, 1, Status::Unavailable("input/output error"));
@@ -30,7 +30,7 @@ TEST_F(SegmentJobsTest, AFailureOfAnyStepIsToldAndTheNextAttemptGoesOn) {
   }
 }
 
-TEST_F(SegmentJobsTest, ASegmentThatIsThereIsNotReplacedByTheReserve) {
+TEST_F(SegmentJobsTest, ExistingSegmentIsNotReplacedByReserve) {
   ASSERT_TRUE(MakeReserve(disk, "log", 4096).ok());
   ASSERT_TRUE(MakeSegment(disk, "log", header, 4096).ok());
   EXPECT_EQ(MakeSegmentFromReserve(disk, "log", header).code(), StatusCode::kAlreadyExists);
@@ -38,7 +38,7 @@ TEST_F(SegmentJobsTest, ASegmentThatIsThereIsNotReplacedByTheReserve) {
 }
 
 // Otherwise a segment that is kept for a restore would count as kept, and the next release would not find it.
-TEST_F(SegmentJobsTest, AFailureWhileSegmentsAreKeptIsToldAndTheNextAttemptGoesOn) {
+TEST_F(SegmentJobsTest, FailureDuringArchivingIsReportedAndRetrySucceeds) {
   const Retention retention{.now_seconds = 1'000, .seconds = 3'600};
   for (const env::DiskOp step : {env::DiskOp::kCreateDirectory, env::DiskOp::kRename, env::DiskOp::kSyncDirectory}) {
     ASSERT_TRUE(MakeSegment(disk, "log", header, 4096).ok());

@@ -47,7 +47,7 @@ class StrandTest : public testing::Test {
   std::array<TestWorker, 2> workers_;
 };
 
-TEST_F(StrandTest, RunsWhereItIsLent) {
+TEST_F(StrandTest, RunsOnWorkerWhenOffloadedAndOnMainWhenPinned) {
   const auto thread_id = [] { return std::this_thread::get_id(); };
   EXPECT_EQ(RunAndWait(thread_id), thread_id());
   strand_->Offload(workers_[0].executor);
@@ -59,7 +59,7 @@ TEST_F(StrandTest, RunsWhereItIsLent) {
   EXPECT_EQ(RunAndWait(thread_id), thread_id());
 }
 
-TEST_F(StrandTest, AtHomeNothingWaits) {
+TEST_F(StrandTest, TasksRunInlineWhenNotOffloaded) {
   int run_count = 0;
   strand_->RunOnStrand([&] { ++run_count; });
   strand_->RunOnMain([&] { ++run_count; });
@@ -68,7 +68,7 @@ TEST_F(StrandTest, AtHomeNothingWaits) {
   EXPECT_EQ(&Strand(main_thread_, clock_, false).executor(), &main_thread_);
 }
 
-TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
+TEST_F(StrandTest, ReturnToMainReclaimsBeforeRunningTask) {
   strand_->Offload(workers_[0].executor);
   std::optional<bool> was_offloaded;
   strand_->executor().Post([&] { strand_->ReturnToMain([&] { was_offloaded = strand_->offloaded(); }); });
@@ -76,7 +76,7 @@ TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
   EXPECT_EQ(was_offloaded, false);
 }
 
-TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
+TEST_F(StrandTest, TasksOfStalledWorkerRunOnMainAfterReclaim) {
   env::AsioExecutor never_runs;
   std::vector<int> order;
   strand_->executor().After(0, [&] { order.push_back(3); });
@@ -89,7 +89,7 @@ TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
 }
 
 // The counters are plain: under tsan this also shows that no two threads have the strand at once.
-TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
+TEST_F(StrandTest, ManyMovesPreserveTaskOrderAndTimers) {
   constexpr int kTasksPerSource = 20'000;
   int dispatched = 0, posted = 0, sent = 0, received = 0, fired = 0, total = 0;
   const auto expect_in_order = [&](int& counter, int number) {

@@ -11,7 +11,7 @@ NET_TEST = os.environ.get("QUORATE_NET_TEST", "build/release/src/net/net_test")
 
 def go_answers_as_the_table_says():
     with EtcdCluster(1) as cluster:
-        done = subprocess.run([NET_TEST, "--gtest_filter=Rfc9112Test.AServerInGoAnswersAsTheTableSays"], capture_output=True, text=True,
+        done = subprocess.run([NET_TEST, "--gtest_filter=Rfc9112Test.GoServerYieldsExpectedStatuses"], capture_output=True, text=True,
                               env={**os.environ, "QUORATE_GO_SERVER": cluster.members[0].etcd}, timeout=600)
         assert done.returncode == 0 and "[  PASSED  ] 1 test" in done.stdout, done.stdout
 

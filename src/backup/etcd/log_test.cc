@@ -107,7 +107,7 @@ std::map<std::uint64_t, std::string> Entries(EtcdLog& log) {
 
 using EntryMap = std::map<std::uint64_t, std::string>;
 
-TEST(EtcdLogTest, ALaterLeadersEntriesReplaceTheTail) {
+TEST(EtcdLogTest, EntriesOfLaterTermReplaceConflictingTail) {
   LogWriter writer;
   writer.Entry(1, 1, "a").Entry(2, 1, "b").Entry(3, 1, "lost").Entry(4, 1, "lost too").Entry(3, 2, "c");
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Write());
@@ -117,7 +117,7 @@ TEST(EtcdLogTest, ALaterLeadersEntriesReplaceTheTail) {
   EXPECT_EQ(Entries(**log), (EntryMap{{1, "a"}, {2, "b"}, {3, "c"}}));
 }
 
-TEST(EtcdLogTest, FilesFollowOneAnotherAndTheOldestMayBeGone) {
+TEST(EtcdLogTest, ReadsAcrossFilesEvenIfOldestFileWasDeleted) {
   LogWriter writer;
   writer.Entry(1, 1, "a").Entry(2, 1, "b").Cut(3).Entry(3, 1, "c").Snapshot(2, 1).Entry(2, 2, "d").Cut(3).Entry(3, 2,
                                                                                                                 "e");
@@ -129,7 +129,7 @@ TEST(EtcdLogTest, FilesFollowOneAnotherAndTheOldestMayBeGone) {
   EXPECT_EQ(Entries(**log), (EntryMap{{2, "d"}, {3, "e"}}));
 }
 
-TEST(EtcdLogTest, AFileMissingBetweenIsNamed) {
+TEST(EtcdLogTest, MissingMiddleFileIsNamedInError) {
   LogWriter writer;
   writer.Entry(1, 1).Cut(2).Entry(2, 1).Cut(3).Entry(3, 1);
   writer.files().erase(writer.files().begin() + 1);
@@ -137,7 +137,7 @@ TEST(EtcdLogTest, AFileMissingBetweenIsNamed) {
             std::string::npos);
 }
 
-TEST(EtcdLogTest, AStateThatTheLeaderSentReplacesWhatWasBefore) {
+TEST(EtcdLogTest, SnapshotFromLeaderDiscardsEarlierEntries) {
   LogWriter writer;
   writer.Entry(1, 1).Entry(2, 1).Snapshot(2, 1);
   EXPECT_EQ((*EtcdLog::Open(writer.Write()))->begin(), 0u) << "its own snapshot";
@@ -150,7 +150,7 @@ TEST(EtcdLogTest, AStateThatTheLeaderSentReplacesWhatWasBefore) {
   EXPECT_EQ((*EtcdLog::Open(writer.Write()))->begin(), 52u);
 }
 
-TEST(EtcdLogTest, ARecordThatACrashCutDoesNotCount) {
+TEST(EtcdLogTest, TornRecordIsIgnoredOnlyInLastFile) {
   LogWriter writer;
   writer.Entry(1, 1, "a");
   const std::size_t before = writer.last().size();
@@ -166,7 +166,7 @@ TEST(EtcdLogTest, ARecordThatACrashCutDoesNotCount) {
   EXPECT_FALSE(EtcdLog::Open(writer.Write()).ok());
 }
 
-TEST(EtcdLogTest, AnyOtherDamageIsNamedWithItsPlace) {
+TEST(EtcdLogTest, CorruptRecordReturnsDataLossWithOffset) {
   LogWriter writer;
   writer.Entry(1, 1, "a");
   const std::size_t at = writer.last().size();
@@ -200,7 +200,7 @@ std::string MakeMember(const std::map<std::string, std::uint64_t>& indices) {
   return path;
 }
 
-TEST(EtcdDirectoryTest, AReceivedDatabaseCountsUntilItHasTakenTheOldOnesPlace) {
+TEST(EtcdDirectoryTest, ReceivedSnapshotIsUsedWhenDatabaseIsOlderThanLog) {
   const std::string received = "0000000000000032.snap.db";
   const std::string path = MakeMember({{"db", 1}, {received, 50}});
   const Result<std::unique_ptr<EtcdDirectory>> directory = EtcdDirectory::Open(path, path);
@@ -233,7 +233,7 @@ class RequestTest : public ::testing::Test {
   etcdserverpb::InternalRaftRequest request_;
 };
 
-TEST_F(RequestTest, KeysAreWrittenForWhoAsked) {
+TEST_F(RequestTest, PutKeepsRequestingUserAndCompactionRunsAsServer) {
   ResetRequest("ann", 5);
   request_.mutable_put()->set_key("k");
   request_.mutable_put()->set_prev_kv(true);
@@ -246,7 +246,7 @@ TEST_F(RequestTest, KeysAreWrittenForWhoAsked) {
   EXPECT_EQ(Decode().command->envelope.auth_revision, coord::kServerAuthRevision) << "etcd compacts by itself";
 }
 
-TEST_F(RequestTest, PasswordsComeAsTextOrHashed) {
+TEST_F(RequestTest, PlainPasswordIsHashedAndHashedPasswordIsKept) {
   ResetRequest("", 0);
   request_.mutable_auth_user_add()->set_name("ann");
   request_.mutable_auth_user_add()->set_password("word");
@@ -256,7 +256,7 @@ TEST_F(RequestTest, PasswordsComeAsTextOrHashed) {
   EXPECT_EQ(std::get<coord::AddUser>(Decode().command->body).password_hash, "$2a$10");
 }
 
-TEST_F(RequestTest, WhatChangesNothingIsNoCommandAndWhatIsUnknownIsRefused) {
+TEST_F(RequestTest, NoOpRequestYieldsNoCommandAndUnknownRequestIsRejected) {
   EXPECT_FALSE(DecodeRequest("", HashOf)->command) << "a leader's first entry";
   EXPECT_FALSE(DecodeRequest("\x08\x01\x12\x03PUT\x1a\x02/0\x22\x02{}", HashOf)->command) << "of the v2 store";
   ResetRequest("", 0);
@@ -266,7 +266,7 @@ TEST_F(RequestTest, WhatChangesNothingIsNoCommandAndWhatIsUnknownIsRefused) {
   EXPECT_EQ(DecodeRequest(request_.SerializeAsString(), HashOf).status().code(), StatusCode::kDataLoss);
 }
 
-TEST_F(RequestTest, WhatLeasesHaveLeftIsNoted) {
+TEST_F(RequestTest, LeaseCheckpointYieldsRemainingTtlAndNoCommand) {
   ResetRequest("", 0);
   etcdserverpb::LeaseCheckpoint* lease = request_.mutable_lease_checkpoint()->add_checkpoints();
   lease->set_id(5);

@@ -83,12 +83,12 @@ std::string ReadGoldenFile() {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-TEST(RecordFormats, RecordsOfSeveralModelsAreWrittenAsEver) {
+TEST(RecordFormats, MultiModelSnapshotMatchesGoldenFile) {
   if (std::getenv("QUORATE_WRITE_GOLDEN") != nullptr) std::ofstream(kGolden, std::ios::binary) << BuildSnapshot();
   EXPECT_TRUE(BuildSnapshot() == ReadGoldenFile()) << "what later builds must read has changed";
 }
 
-TEST(RecordFormats, AMachineTakesRecordsOfSeveralModelsAndGivesThemOn) {
+TEST(RecordFormats, InstalledMultiModelSnapshotIsExportedUnchanged) {
   replica::SnapshotReader reader;
   const Status added = reader.Add(ReadGoldenFile());
   ASSERT_TRUE(added.ok() && reader.Finish().ok()) << added.message();

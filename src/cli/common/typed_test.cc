@@ -9,7 +9,7 @@ struct ProgramNameTest : ::testing::Test {
   ~ProgramNameTest() override { SetProgramName("quorate", {}); }
 };
 
-TEST_F(ProgramNameTest, HintsNameTheProgramThatWasRun) {
+TEST_F(ProgramNameTest, HintsUseThePathThatTheProgramWasRunWith) {
   SetProgramName("build/release/quorate", {"serve", "member", "status"});
   EXPECT_EQ(
       WithProgramName("quorate status: nobody answers. See `quorate status`, or quorate member list."),
@@ -20,7 +20,7 @@ TEST_F(ProgramNameTest, HintsNameTheProgramThatWasRun) {
   EXPECT_EQ(WithProgramName(without_hints), without_hints);
 }
 
-TEST_F(ProgramNameTest, WhoFoundItInThePathNeedsNone) {
+TEST_F(ProgramNameTest, HintsAreUnchangedWhenProgramWasFoundInPath) {
   SetProgramName("quorate", {"serve"});
   EXPECT_EQ(WithProgramName("quorate serve"), "quorate serve");
 }

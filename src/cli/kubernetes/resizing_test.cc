@@ -26,14 +26,14 @@ struct ResizingTest : ::testing::Test {
   std::map<int, ReplicaId> pods;
 };
 
-TEST_F(ResizingTest, NobodyGoesForBeingAwayOrSwitchedOffOrNoPod) {
+TEST_F(ResizingTest, NoRemovalForUnreachableOrNonPodMemberOrZeroReplicas) {
   AddMembers(3, {2});
   state.members[IdOf(7)] = {"my-set-7.elsewhere.svc", 2380};
   EXPECT_EQ(ChangesForReplicas(3), Changes());
   EXPECT_EQ(ChangesForReplicas(0), Changes());
 }
 
-TEST_F(ResizingTest, TheDeadGoFirstAndOneAtATime) {
+TEST_F(ResizingTest, ScaleDownRemovesUnreachableFirstAndOneAtATime) {
   AddMembers(5, {3});
   EXPECT_EQ(ChangesForReplicas(3), (Changes{Removal(3), Removal(4)}));
   state.members.erase(IdOf(3));
@@ -42,18 +42,18 @@ TEST_F(ResizingTest, TheDeadGoFirstAndOneAtATime) {
   EXPECT_EQ(ChangesForReplicas(3), Changes{Removal(4)});
 }
 
-TEST_F(ResizingTest, NobodyGoesWhomTheMajorityNeeds) {
+TEST_F(ResizingTest, MemberNeededForQuorumIsNotRemoved) {
   AddMembers(3, {0});
   EXPECT_EQ(ChangesForReplicas(1), Changes());
 }
 
-TEST_F(ResizingTest, TheLastVoterWaitsForWhoIsStillTaught) {
+TEST_F(ResizingTest, LastVoterIsNotRemovedWhileLearnerCatchesUp) {
   AddMembers(2);
   state.voters.erase(IdOf(0));
   EXPECT_EQ(ChangesForReplicas(1), Changes());
 }
 
-TEST_F(ResizingTest, AnEntryReplacesOnlyWhoIsSilentAndOnlyOnce) {
+TEST_F(ResizingTest, NewPodIdReplacesOnlyUnreachableMemberAndOnlyOnce) {
   AddMembers(3, {2});
   pods = {{1, IdOf(11)}, {2, IdOf(12)}, {3, IdOf(13)}};
   EXPECT_EQ(ChangesForReplicas(3), (Changes{{2, IdOf(2), IdOf(12)}}));
@@ -61,7 +61,7 @@ TEST_F(ResizingTest, AnEntryReplacesOnlyWhoIsSilentAndOnlyOnce) {
   EXPECT_EQ(ChangesForReplicas(4), (Changes{{3, ReplicaId(), IdOf(13)}}));
 }
 
-TEST_F(ResizingTest, ARecordThatCannotBeReadIsNotTakenForAnEmptyOne) {
+TEST_F(ResizingTest, RecordRoundTripsAndMalformedValueFailsToDecode) {
   AddMembers(2);
   const ClusterRecord record{"", ClusterId(7), {ClusterId(5), ClusterId(6)}, pods, state.members, {IdOf(3)}};
   RecordData data = EncodeRecord(record, names);
@@ -73,7 +73,7 @@ TEST_F(ResizingTest, ARecordThatCannotBeReadIsNotTakenForAnEmptyOne) {
   }
 }
 
-TEST_F(ResizingTest, OnlyAPodOfAStatefulSetHasNames) {
+TEST_F(ResizingTest, NameThatIsNotAStatefulSetPodIsRejected) {
   for (const std::string name : {"n1", "7", "q-", "q-01", "q-x", "a/b-0", "q-99999999999"}) {
     EXPECT_FALSE(PodNames::Parse(name, {name + ".peers", 2380}).ok()) << name;
   }

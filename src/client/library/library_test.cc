@@ -99,7 +99,7 @@ Reply<Written> PutUntilErrorIsKnown(Client& client) {
   }
 }
 
-TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
+TEST(ClientLibrary, RequestFailsOverWhenMemberIsUnreachable) {
   FakeMember member;
   member.AlwaysRespond(client::path::kPut, PutAt(7));
   net::TestServer server(&member);
@@ -111,7 +111,7 @@ TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
   EXPECT_EQ(result.get_future().get(), 7);
 }
 
-TEST(ClientLibrary, WithoutAnyMemberTheReasonIsTold) {
+TEST(ClientLibrary, NoReachableMemberReturnsConnectError) {
   const std::string dead_address = DeadAddress();
   Client client(dead_address);
   const Reply<Written> put = PutUntilErrorIsKnown(client);
@@ -122,7 +122,7 @@ TEST(ClientLibrary, WithoutAnyMemberTheReasonIsTold) {
   EXPECT_THROW((void)put.value(), Failure);
 }
 
-TEST(ClientLibrary, WrongArgumentsAreTheErrorOfEveryRequest) {
+TEST(ClientLibrary, InvalidClientOptionsFailEveryRequest) {
   const Reply<Found> get = Client("host:port").Get("key");
   ASSERT_FALSE(get.ok());
   EXPECT_EQ(get.error().code, ErrorCode::kInvalidArgument);
@@ -136,7 +136,7 @@ TEST(ClientLibrary, WrongArgumentsAreTheErrorOfEveryRequest) {
 }
 
 // Of a member that is gone before it answered: a read is sent to another, a write is not.
-TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
+TEST(ClientLibrary, LostConnectionRetriesReadButNotInFlightWrite) {
   for (const bool reads : {true, false}) {
     FakeMember dying;
     net::TestServer first(&dying);
@@ -165,7 +165,7 @@ TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
   }
 }
 
-TEST(ClientLibrary, AReadGoesOnWhereThereIsALeader) {
+TEST(ClientLibrary, ReadFailsOverWhenMemberHasNoLeader) {
   FakeMember leaderless;
   leaderless.On(client::path::kRange, [](std::string_view, net::ServerCall& call) {
     call.Finish(Status::Unavailable("etcdserver: no leader"));
@@ -178,7 +178,7 @@ TEST(ClientLibrary, AReadGoesOnWhereThereIsALeader) {
   EXPECT_TRUE(client.Get("key").ok());
 }
 
-TEST(ClientLibrary, AMemberThatHasStoppedAnsweringIsLeft) {
+TEST(ClientLibrary, ReadFailsOverWhenMemberStopsResponding) {
   FakeMember hanging;
   net::TestServer first(&hanging);
   FakeMember other;
@@ -188,7 +188,7 @@ TEST(ClientLibrary, AMemberThatHasStoppedAnsweringIsLeft) {
   EXPECT_TRUE(client.Get("key").ok());
 }
 
-TEST(ClientLibrary, ARequestEndsAtItsTimeAndWhenItIsStopped) {
+TEST(ClientLibrary, HangingRequestEndsOnTimeoutOrCancellation) {
   FakeMember hanging;
   net::TestServer server(&hanging);
   Client client(server.address(), {.timeout = kLongTimeout});
@@ -203,7 +203,7 @@ TEST(ClientLibrary, ARequestEndsAtItsTimeAndWhenItIsStopped) {
   EXPECT_EQ(client.Do(Put{"key"}, {.timeout = 50ms}).error().code, ErrorCode::kDeadlineExceeded);
 }
 
-TEST(ClientLibrary, WhatIsOpenEndsWithTheClient) {
+TEST(ClientLibrary, DestroyingClientCancelsOpenRequestsAndWatches) {
   FakeMember hanging;
   net::TestServer server(&hanging);
   std::future<Reply<Found>> get;
@@ -218,7 +218,7 @@ TEST(ClientLibrary, WhatIsOpenEndsWithTheClient) {
   EXPECT_EQ(watcher->Next().error().code, ErrorCode::kCancelled);
 }
 
-TEST(ClientLibrary, ACallbackMayEndTheClientButNotWaitForIt) {
+TEST(ClientLibrary, CallbackMayDestroyClientButNotMakeBlockingCalls) {
   FakeMember member;
   member.AlwaysRespond(client::path::kRange, etcdserverpb::RangeResponse());
   net::TestServer server(&member);
@@ -235,7 +235,7 @@ TEST(ClientLibrary, ACallbackMayEndTheClientButNotWaitForIt) {
   EXPECT_EQ(waited.get_future().get().code, ErrorCode::kFailedPrecondition);
 }
 
-TEST(ClientLibrary, AForkedChildIsToldToMakeAClientOfItsOwn) {
+TEST(ClientLibrary, RequestInForkedChildFailsWithFailedPrecondition) {
   Client client(DeadAddress());
   const pid_t child = ::fork();
   if (child == 0) ::_exit(client.Get("key").error().code == ErrorCode::kFailedPrecondition ? 0 : 1);
@@ -265,7 +265,7 @@ TEST(ClientLibrary, AForkedChildDoesNotRepeatItsParentsTransactionIds) {
   EXPECT_NE(own, of_child);
 }
 
-TEST(ClientLibrary, ATokenThatIsRefusedIsReplaced) {
+TEST(ClientLibrary, RejectedAuthTokenTriggersReauthentication) {
   FakeMember member;
   int tokens_issued = 0;
   member.On(client::path::kAuthenticate, [&tokens_issued](std::string_view message, net::ServerCall& call) {
@@ -294,7 +294,7 @@ TEST(ClientLibrary, ATokenThatIsRefusedIsReplaced) {
   EXPECT_FALSE(refused.error().may_have_happened);
 }
 
-TEST(ClientLibrary, SpeaksTlsAndKnowsWhomItTrusts) {
+TEST(ClientLibrary, TlsAcceptsTrustedServerAndRejectsUnknownCa) {
   env::TestFolder folder;
   env::TestCa ca("ca");
   ca.WriteTo(folder.File("ca.pem"));
@@ -344,7 +344,7 @@ void ServeWatch(FakeMember& member, std::vector<std::int64_t>* starts, int event
   });
 }
 
-TEST(ClientLibrary, AWatchGoesOnAtAnotherMemberBehindTheLastEvent) {
+TEST(ClientLibrary, WatchResumesAfterLastEventOnFailover) {
   std::vector<std::int64_t> starts;
   FakeMember dying;
   ServeWatch(dying, &starts, 2, true);
@@ -361,7 +361,7 @@ TEST(ClientLibrary, AWatchGoesOnAtAnotherMemberBehindTheLastEvent) {
   EXPECT_EQ(watcher.Next(1ms).error().code, ErrorCode::kDeadlineExceeded);
 }
 
-TEST(ClientLibrary, AWatchWithoutEventsGoesOnBehindTheNewsOfAQuietTime) {
+TEST(ClientLibrary, IdleWatchResumesAfterProgressNotificationOnFailover) {
   std::vector<std::int64_t> starts;
   FakeMember dying;
   dying.On(client::path::kWatch, [](std::string_view, net::ServerCall& call) {
@@ -381,7 +381,7 @@ TEST(ClientLibrary, AWatchWithoutEventsGoesOnBehindTheNewsOfAQuietTime) {
   EXPECT_EQ(result.get_future().get(), 501);
 }
 
-TEST(ClientLibrary, AWatchTellsThatItsHistoryIsCompacted) {
+TEST(ClientLibrary, CompactedWatchReturnsOutOfRangeWithCompactRevision) {
   FakeMember member;
   member.On(client::path::kWatch, [](std::string_view, net::ServerCall& call) {
     etcdserverpb::WatchResponse canceled;
@@ -401,7 +401,7 @@ TEST(ClientLibrary, AWatchTellsThatItsHistoryIsCompacted) {
 
 // ---- Leases
 
-TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
+TEST(ClientLibrary, LeaseIsRenewedUntilServerReportsItExpired) {
   FakeMember member;
   etcdserverpb::LeaseGrantResponse granted;
   granted.set_id(5);
@@ -425,7 +425,7 @@ TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
   EXPECT_EQ(server.Run([&] { return renewals; }), 3);
 }
 
-TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
+TEST(ClientLibrary, DestroyingLeaseOrClientRevokesLeases) {
   FakeMember member;
   etcdserverpb::LeaseGrantResponse granted;
   granted.set_id(5);
@@ -474,7 +474,7 @@ struct FakeLockMember : FakeMember {
   }
 };
 
-TEST(ClientLibrary, AnAcquireIsRepeatedUnderItsNumberAndAReleaseThatFailedMayBe) {
+TEST(ClientLibrary, AcquireRetryKeepsCallNumberAndFailedReleaseCanBeRetried) {
   FakeLockMember member;
   member.FailOnce(client::path::kLocksAcquire, Status::Unavailable("no leader"));
   member.FailOnce(client::path::kLocksRelease, Status::Internal("lost"));
@@ -491,7 +491,7 @@ TEST(ClientLibrary, AnAcquireIsRepeatedUnderItsNumberAndAReleaseThatFailedMayBe)
   EXPECT_EQ(mutex.Lock().value().token().number, 102) << "the first lease serves again";
 }
 
-TEST(ClientLibrary, WhenALockLeavesASilentMemberOtherCallsFollow) {
+TEST(ClientLibrary, UnansweredLockRenewalMovesOtherCallsToNextMember) {
   FakeLockMember silent;
   silent.responders.erase(std::string(client::path::kRange));
   FakeLockMember other;
@@ -503,7 +503,7 @@ TEST(ClientLibrary, WhenALockLeavesASilentMemberOtherCallsFollow) {
   EXPECT_TRUE(client.Get("key").ok());
 }
 
-TEST(ClientLibrary, ALocksTimeCountsFromTheSendingOfARenewalThatEndsTheDoubt) {
+TEST(ClientLibrary, InDoubtLockCountsTtlFromSendTimeOfSuccessfulRenewal) {
   std::atomic<bool> doubted = false;
   FakeLockMember member;
   member.On(client::path::kLocksRenew, [&](std::string_view, net::ServerCall& call) {

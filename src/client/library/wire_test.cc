@@ -18,7 +18,7 @@ std::string ParseToDebugString(const std::string& bytes) {
   return message.ShortDebugString();
 }
 
-TEST(Wire, RequestsAreWhatProtocReads) {
+TEST(Wire, EncodedRequestsParseWithProtobuf) {
   Get get{Keys::Prefix("a/")};
   get.limit = 5;
   get.revision = 7;
@@ -48,14 +48,14 @@ TEST(Wire, RequestsAreWhatProtocReads) {
 }
 
 // What an id has decided is known by its digest, whoever asks.
-TEST(Wire, WhatIsDecidedIsWhatProtocReads) {
+TEST(Wire, EncodedDecideRequestParsesWithProtobuf) {
   const Txn txn = Txn().If(Value("a") == "b").Then(Put{"c", "d"});
   EXPECT_EQ(ParseToDebugString<v1::DecideRequest>(EncodeDecideRequest(txn)),
             "compare { target: VALUE key: \"a\" value: \"b\" } "
             "success { request_put { key: \"c\" value: \"d\" } }");
 }
 
-TEST(Wire, ATransactionIsWhatProtocReads) {
+TEST(Wire, EncodedTxnParsesWithProtobuf) {
   const Txn txn = Txn()
                       .If(Value("a") == "", Version("b") > 0, CreateRevision("c") != 3, ModRevision("d") < 4,
                           LeaseOf(Keys::Prefix("e")) == 5, Missing("f"))
@@ -94,7 +94,7 @@ void ExpectItem(const KeyValue& item, const std::string& key) {
   EXPECT_EQ(item.lease, -4);
 }
 
-TEST(Wire, AnswersOfProtocAreRead) {
+TEST(Wire, DecodesTxnResponseWrittenByProtobuf) {
   etcdserverpb::TxnResponse response;
   response.mutable_header()->set_revision(8);
   response.mutable_header()->set_cluster_id(~0ULL);
@@ -123,7 +123,7 @@ TEST(Wire, AnswersOfProtocAreRead) {
   EXPECT_THROW((void)committed.at<Found>(4), std::out_of_range);
 }
 
-TEST(Wire, EventsOfProtocAreRead) {
+TEST(Wire, DecodesWatchResponseWrittenByProtobuf) {
   etcdserverpb::WatchResponse response;
   auto* const event = response.add_events();
   event->set_type(mvccpb::Event::DELETE);
@@ -142,7 +142,7 @@ TEST(Wire, EventsOfProtocAreRead) {
   EXPECT_EQ(news.reason, "why");
 }
 
-TEST(Wire, WhatIsCutShortOrNestedWithoutEndIsRefused) {
+TEST(Wire, TruncatedOrTooDeeplyNestedMessageIsRejected) {
   etcdserverpb::RangeResponse response;
   *response.add_kvs() = Item("a");
   const std::string encoded = response.SerializeAsString();

@@ -13,7 +13,7 @@ Entry GoldenEntry(std::uint64_t slot, Ballot ballot) {
   return {LogIndex(slot), ballot, EntryKind::kCommand, {ReplicaId(2), Incarnation(7), ProposalId(300)}, Bytes("value")};
 }
 
-TEST(PaxosBytes, MessagesAreFixed) {
+TEST(PaxosBytes, MessagesMatchGoldenBytes) {
   const Ballot ballot{300, ReplicaId(2)};
   const Ballot older{299, ReplicaId(3)};
   Entry noop{LogIndex(8), ballot, EntryKind::kNoop, {}, {}};
@@ -51,7 +51,7 @@ TEST(PaxosBytes, MessagesAreFixed) {
       EncodeMessage, DecodeMessage);
 }
 
-TEST(PaxosBytes, HardStateIsFixed) {
+TEST(PaxosBytes, HardStateMatchesGoldenBytes) {
   ExpectGoldenBytes<HardState>(
       {{{{300, ReplicaId(2)}, LogIndex(5), Life(6), {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}, {16, 2, 3}},
         "01100203ac020205060201020103"},

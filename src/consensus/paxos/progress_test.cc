@@ -5,7 +5,7 @@
 namespace quorate::consensus::paxos {
 namespace {
 
-TEST(PaxosProgress, AnAcknowledgementThatWasOvertakenTakesNothingBack) {
+TEST(PaxosProgress, StaleAcknowledgementDoesNotLowerMatch) {
   Progress progress;
   progress.OnMatch(LogIndex(5));
   progress.OnMatch(LogIndex(3));
@@ -14,7 +14,7 @@ TEST(PaxosProgress, AnAcknowledgementThatWasOvertakenTakesNothingBack) {
 }
 
 // Otherwise it would learn of the rest with the next write only.
-TEST(PaxosProgress, IsToldNoMoreToBeChosenThanItWasSent) {
+TEST(PaxosProgress, AnnouncedChosenIndexDoesNotExceedSentEntries) {
   Progress progress;
   progress.StandsAt(LogIndex());
   progress.OnSent(LogIndex(5), 100, LogIndex(9));

@@ -8,7 +8,7 @@
 namespace quorate::consensus::raft {
 namespace {
 
-TEST(RaftBytes, MessagesAreFixed) {
+TEST(RaftBytes, MessagesMatchGoldenBytes) {
   const Entry command{LogIndex(8),
                       {300, ReplicaId()},
                       EntryKind::kCommand,
@@ -39,7 +39,7 @@ TEST(RaftBytes, MessagesAreFixed) {
       EncodeMessage, DecodeMessage);
 }
 
-TEST(RaftBytes, HardStateIsFixed) {
+TEST(RaftBytes, HardStateMatchesGoldenBytes) {
   ExpectGoldenBytes<HardState>(
       {{{Term(300), ReplicaId(2), LogIndex(5), Life(6), {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}},
         "01ac020205060201020103"},

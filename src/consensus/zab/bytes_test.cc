@@ -8,7 +8,7 @@
 namespace quorate::consensus::zab {
 namespace {
 
-TEST(ZabBytes, MessagesAreFixed) {
+TEST(ZabBytes, MessagesMatchGoldenBytes) {
   const Zxid zxid{Epoch(299), LogIndex(7)};
   const Vote vote{Epoch(3), zxid, true, ReplicaId(5)};
   const Entry command{LogIndex(8),
@@ -53,7 +53,7 @@ TEST(ZabBytes, MessagesAreFixed) {
       EncodeMessage, DecodeMessage);
 }
 
-TEST(ZabBytes, HardStateIsFixed) {
+TEST(ZabBytes, HardStateMatchesGoldenBytes) {
   ExpectGoldenBytes<HardState>(
       {{{{300, ReplicaId(2)}, Epoch(299), LogIndex(5), {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}},
         "01ac0202ab02050201020103"},

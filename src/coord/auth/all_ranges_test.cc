@@ -27,7 +27,7 @@ std::vector<TestRange> AllRanges() {
   return all;
 }
 
-TEST(AllRangesTest, WhatIsGrantedIsCoveredAndNothingBetween) {
+TEST(AllRangesTest, RangeIsCoveredOnlyIfEveryKeyIsGranted) {
   const std::vector<TestRange> all = AllRanges();
   for (const TestRange& first : all) {
     for (const TestRange& second : all) {

@@ -34,7 +34,7 @@ void ExpectRow(const Record& record, int kind, std::string_view hex) {
   EXPECT_EQ(quorate::Hex(Pack(Unpack<Record>({Record::kKind, quorate::Unhex(hex)}).value_or(Record())).bytes), hex);
 }
 
-TEST(ConsulStateTest, RowsAndOperationsKeepTheirBytes) {
+TEST(ConsulStateTest, RowAndOperationEncodingsAreStable) {
   ExpectRow(TopicMark{"a", 1}, 1, "01016101");
   ExpectRow(Tombstone{"a", 1}, 2, "01016101");
   ExpectRow(TombstoneRange{"a", "b", 1}, 3, "010161016201");
@@ -95,7 +95,7 @@ TEST(ConsulStateTest, RowsAndOperationsKeepTheirBytes) {
   EXPECT_EQ(quorate::Hex(KeyOf(Service{"N", "I"})), "6e0069");
 }
 
-TEST(ConsulStateTest, AListThatFailsLeavesNothing) {
+TEST(ConsulStateTest, FailedOperationRollsBackWholeCommand) {
   Harness state;
   state.check_hash = true;
   ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
@@ -111,7 +111,7 @@ TEST(ConsulStateTest, AListThatFailsLeavesNothing) {
   EXPECT_EQ(state.store().bytes(), bytes);
 }
 
-TEST(ConsulStateTest, RenewalsTakeNoIndexAndTimersEndToTheNanosecond) {
+TEST(ConsulStateTest, RenewalsUseNoIndexAndTimersExpireExactlyOnTime) {
   Harness state;
   const Check check{.node = "n",
                     .id = "c",
@@ -136,7 +136,7 @@ TEST(ConsulStateTest, RenewalsTakeNoIndexAndTimersEndToTheNanosecond) {
   EXPECT_FALSE(state->consul().NextDeadline());
 }
 
-TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
+TEST(ConsulStateTest, TombstonesAreBoundedAndIndexesNeverDecrease) {
   Harness state;
   ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Entry{"5/quiet"})}));
   const Index untouched_index = state.index();
@@ -162,7 +162,7 @@ TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
   EXPECT_LE(state.store().count<TombstoneRange>(), 92U);  // one more than keys were ever left
 }
 
-TEST(ConsulStateTest, ALargeTreeLeavesOneGap) {
+TEST(ConsulStateTest, DeletingLargeTreeLeavesOneTombstoneRange) {
   Harness state;
   Operations operations{Op(Verb::kSet, Entry{"u"})};
   for (std::size_t i = 0; i <= kTombstonesMax; ++i)
@@ -174,7 +174,7 @@ TEST(ConsulStateTest, ALargeTreeLeavesOneGap) {
   EXPECT_EQ(IndexOfKeys(state.store(), "u"), state.index() - 1);
 }
 
-TEST(ConsulStateTest, ATimerKeepsWhatItHadLeftWhereTimeBeginsAnew) {
+TEST(ConsulStateTest, RebasedTimerKeepsItsRemainingTime) {
   const std::string row = Pack(Timer{"s", 70}).bytes;
   EXPECT_EQ(RowWithRebasedTimer("\x04s", row, 50), Pack(Timer{"s", 20}).bytes);
   EXPECT_EQ(RowWithRebasedTimer("\x04s", row, 90), Pack(Timer{"s", 0}).bytes);

@@ -11,7 +11,7 @@ namespace {
 
 class DeadlocksTest : public LockFixture {};
 
-TEST_F(DeadlocksTest, TheYoungestOfTheCycleIsToldOfIt) {
+TEST_F(DeadlocksTest, YoungestWaiterInCycleGetsDeadlockError) {
   Acquire("a", 2);
   Acquire("b", 3);
   Acquire("c", 1);
@@ -27,7 +27,7 @@ TEST_F(DeadlocksTest, TheYoungestOfTheCycleIsToldOfIt) {
   EXPECT_EQ(List().incidents.size(), 1u);
 }
 
-TEST_F(DeadlocksTest, ThreadsAreToldApartAndFollowedOverSessions) {
+TEST_F(DeadlocksTest, CycleIsDetectedByThreadRatherThanBySession) {
   const auto acquire = [this](const char* lock, std::int64_t session, std::uint64_t thread) {
     AcquireLock request = MakeAcquire(lock, session);
     request.thread = thread;
@@ -45,7 +45,7 @@ TEST_F(DeadlocksTest, ThreadsAreToldApartAndFollowedOverSessions) {
   EXPECT_EQ(ReasonOf(PollTicket(closing).end_status), Reason::kDeadlock);
 }
 
-TEST_F(DeadlocksTest, OneThatHasDissolvedMeanwhileEndsNobody) {
+TEST_F(DeadlocksTest, StaleCycleEndsNoTicket) {
   const Ticket a = Acquire("a", 1), b = Acquire("b", 2), for_b = Acquire("b", 1), for_a = Acquire("a", 2);
   Release(b);
   Apply(ResolveDeadlock{{for_a.id, a.id, for_b.id, b.id}});
@@ -53,7 +53,7 @@ TEST_F(DeadlocksTest, OneThatHasDissolvedMeanwhileEndsNobody) {
 }
 
 // The judge is the machine itself: who waits for nothing leaves, until nobody does. Some stay exactly if one was found.
-TEST_F(DeadlocksTest, OneIsFoundExactlyWhenSomebodyWouldWaitForEver) {
+TEST_F(DeadlocksTest, DeadlockIsFoundExactlyWhenWaiterWouldBlockForever) {
   m_.check_hash = false;
   RunLeaderTick();
   std::mt19937 random(20);

@@ -43,7 +43,7 @@ class FencingTest : public LockFixture {
   }
 };
 
-TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
+TEST_F(FencingTest, OnlyCurrentHolderWritesGuardedKeys) {
   ExpectOnAllWritePaths({}, Reason::kFenced);
   const Ticket paused = Acquire("l", 1);
   ExpectOnAllWritePaths({}, Reason::kFenced);
@@ -65,7 +65,7 @@ TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
   ExpectOnAllWritePaths(WithToken(paused.token), Reason::kFenced);
 }
 
-TEST_F(FencingTest, ACompareShowsAToken) {
+TEST_F(FencingTest, CompareOnFenceKeyPresentsToken) {
   const Ticket a = Acquire("l", 1, LockMode::kSemaphore), b = Acquire("l", 2, LockMode::kSemaphore);
   const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Apply(txn).body).succeeded; };
   for (const auto target :
@@ -82,14 +82,14 @@ TEST_F(FencingTest, ACompareShowsAToken) {
   EXPECT_EQ(Refusal(IfHolds(0)), Reason::kFenced) << "that it is free is true, and no token";
 }
 
-TEST_F(FencingTest, AnOlderClusterSeesAKeyLikeAnyOther) {
+TEST_F(FencingTest, FenceKeyIsOrdinaryKeyBelowLocksLevel) {
   MachineHarness old;
   old.Apply(RaiseFeatureLevel{kLocksLevel - 1, {}});
   EXPECT_TRUE(
       std::get<TxnResponse>(old.Apply(IfHolds(old.Put(std::string(kFenceKeyPrefix) + "l", "v"))).body).succeeded);
 }
 
-TEST_F(FencingTest, WhoEndsALeaseByACallWrites) {
+TEST_F(FencingTest, RevokingLeaseWithGuardedKeysRequiresToken) {
   const Ticket first = Acquire("l", 1);
   for (const std::int64_t lease : {1, 2, 3, 4}) Apply(Write(Numbered("g/", lease), lease), WithToken(first.token));
   Release(first);
@@ -111,7 +111,7 @@ TEST_F(FencingTest, WhoEndsALeaseByACallWrites) {
 }
 
 // All ranges over a small alphabet, against guards that lie in and beside each other.
-TEST_F(FencingTest, ARangeNeedsTheTokenOfEachGuardThatItMeets) {
+TEST_F(FencingTest, RangeNeedsTokenOfEveryOverlappingGuard) {
   m_.check_hash = false;
   std::vector<std::string> keys{""};
   for (std::size_t i = 0; keys[i].size() < 3; ++i) keys.insert(keys.end(), {keys[i] + 'a', keys[i] + 'b'});

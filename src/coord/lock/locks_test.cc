@@ -13,7 +13,7 @@ namespace {
 
 class LocksTest : public LockFixture {};
 
-TEST_F(LocksTest, ReadersAndWritersStandInOneQueue) {
+TEST_F(LocksTest, ReadersAndWritersShareOneFifoQueue) {
   const Ticket writer = Acquire("l", 1), a = Acquire("l", 2, LockMode::kShared), b = Acquire("l", 3, LockMode::kShared);
   const Ticket second = Acquire("l", 4);
   EXPECT_EQ(QueueString("l"), "1|234");
@@ -28,7 +28,7 @@ TEST_F(LocksTest, ReadersAndWritersStandInOneQueue) {
   EXPECT_GT(PollTicket(late).ticket.token, PollTicket(a).ticket.token);
 }
 
-TEST_F(LocksTest, EachPlaceOfASemaphoreHasItsOwnToken) {
+TEST_F(LocksTest, EachSemaphoreHolderGetsOwnToken) {
   const Ticket all = Acquire("l", 1), a = Acquire("l", 2, LockMode::kSemaphore), b = Acquire("l", 3, LockMode::kSemaphore);
   Acquire("l", 4, LockMode::kSemaphore);
   Release(all);
@@ -41,7 +41,7 @@ TEST_F(LocksTest, EachPlaceOfASemaphoreHasItsOwnToken) {
   EXPECT_NE(TryAcquire(wider).ticket.token, 0);
 }
 
-TEST_F(LocksTest, TokensAreOrderedWithWritesOverCompactionAndRestart) {
+TEST_F(LocksTest, TokensStayOrderedWithWritesAfterCompactionAndRestart) {
   const Revision before = m_.Put("k", "v");
   const Ticket first = Acquire("l", 1);
   EXPECT_GT(first.token, before);
@@ -55,7 +55,7 @@ TEST_F(LocksTest, TokensAreOrderedWithWritesOverCompactionAndRestart) {
   EXPECT_FALSE(m_->locks().CheckToken({}, {"l", Acquire("other", 1).token})->holds);
 }
 
-TEST_F(LocksTest, ARepeatGetsItsFirstTicketOrNone) {
+TEST_F(LocksTest, RetriedAcquireReturnsOriginalTicketOrFails) {
   AcquireLock second = MakeAcquire("l", 1), first = second;
   second.call = 2;
   first.call = 1;
@@ -74,7 +74,7 @@ TEST_F(LocksTest, ARepeatGetsItsFirstTicketOrNone) {
   EXPECT_EQ(TryAcquire(first).end_status.code(), StatusCode::kInvalidArgument);
 }
 
-TEST_F(LocksTest, WhatWasTriedInVainOrGivenUpIsNotGrantedLater) {
+TEST_F(LocksTest, FailedOrCancelledCallIsNotGrantedOnRetry) {
   const Ticket held = Acquire("l", 1);
   AcquireLock attempt = MakeAcquire("l", 2);
   attempt.no_wait = true;
@@ -87,7 +87,7 @@ TEST_F(LocksTest, WhatWasTriedInVainOrGivenUpIsNotGrantedLater) {
   EXPECT_EQ(QueueString("l"), "|");
 }
 
-TEST_F(LocksTest, NobodyIsGrantedWhoseTimeIsOver) {
+TEST_F(LocksTest, ExpiredWaiterIsNotGranted) {
   const Ticket held = Acquire("l", 1), dead = Acquire("l", 2);
   AcquireLock with_timeout = MakeAcquire("l", 3);
   with_timeout.wait_ms = 1'000;
@@ -107,7 +107,7 @@ TEST_F(LocksTest, NobodyIsGrantedWhoseTimeIsOver) {
   EXPECT_EQ(QueueString("l"), "3|");
 }
 
-TEST_F(LocksTest, ASessionOfItsOwnLivesFromTheGrantAndEndsWithTheTicket) {
+TEST_F(LocksTest, OwnedSessionIsRenewedOnGrantAndEndsWithTicket) {
   const Ticket held = Acquire("l", 1);
   AcquireLock own = MakeAcquire("l", 20);
   own.ttl_ms = 3'000;
@@ -123,7 +123,7 @@ TEST_F(LocksTest, ASessionOfItsOwnLivesFromTheGrantAndEndsWithTheTicket) {
   EXPECT_EQ(m_.Value("k"), "v") << "a release deletes no key";
 }
 
-TEST_F(LocksTest, AnothersTicketIsEndedByBreakingAlone) {
+TEST_F(LocksTest, OnlyBreakEndsTicketOfAnotherSession) {
   const Ticket held = Acquire("l", 1);
   Acquire("l", 2);
   EXPECT_EQ(Refusal(ReleaseLock{{"l", 2, held.id}}), Reason::kTicketOfAnother);
@@ -137,7 +137,7 @@ TEST_F(LocksTest, AnothersTicketIsEndedByBreakingAlone) {
   EXPECT_EQ(List().incidents[0].actor, "ann");
 }
 
-TEST_F(LocksTest, WhoAwaitsAtAMemberThatInstallsASnapshotIsTold) {
+TEST_F(LocksTest, WaiterIsNotifiedAfterSnapshotInstall) {
   MachineHarness behind;
   const auto install_snapshot = [&] {
     EXPECT_TRUE(behind.Install(m_.Rows(*m_->OpenSnapshot()), m_->applied(), m_->StateHash()).ok());
@@ -152,7 +152,7 @@ TEST_F(LocksTest, WhoAwaitsAtAMemberThatInstallsASnapshotIsTold) {
   EXPECT_THAT(tokens, testing::ElementsAre(PollTicket(waiter).ticket.token));
 }
 
-TEST_F(LocksTest, ListsComeInPages) {
+TEST_F(LocksTest, ListIsPaginated) {
   Acquire("a", 1);
   Acquire("b1", 1);
   Release(Acquire("b2", 1));
@@ -169,7 +169,7 @@ TEST_F(LocksTest, ListsComeInPages) {
   EXPECT_EQ(names, "b1b3b4");
 }
 
-TEST_F(LocksTest, AHundredThousandWaitAndAReleaseWakesOne) {
+TEST_F(LocksTest, ReleaseWakesOneOfHundredThousandWaiters) {
   m_.check_hash = false;
   const Ticket held = Acquire("l", 1);
   std::size_t woken = 0;
@@ -189,7 +189,7 @@ class SmallLockLimitsTest : public LockFixture {
   SmallLockLimitsTest() : LockFixture({.tickets = 2, .guards = 1, .free_locks = 1, .incidents = 1}) {}
 };
 
-TEST_F(SmallLockLimitsTest, NothingGrowsWithoutBound) {
+TEST_F(SmallLockLimitsTest, TicketsGuardsFreeLocksAndIncidentsAreLimited) {
   const Ticket a = Acquire("a", 1), b = Acquire("b", 1);
   EXPECT_EQ(Refusal(MakeAcquire("c", 1)), Reason::kLockLimit);
   Apply(BreakLock{"b", 0, "", "first"});
@@ -209,7 +209,7 @@ TEST_F(SmallLockLimitsTest, NothingGrowsWithoutBound) {
 }
 
 // A change here is a change of the format on disk.
-TEST_F(SmallLockLimitsTest, GoldenBytesOfTheRows) {
+TEST_F(SmallLockLimitsTest, RowsMatchGoldenBytes) {
   Release(Acquire("a", 1));
   Acquire("b", 1);
   Apply(BreakLock{"b", 0, "w", "y"});
@@ -225,7 +225,7 @@ TEST_F(SmallLockLimitsTest, GoldenBytesOfTheRows) {
                                             "t0000000000000006 01016c016f0002000304020500000e"}));
 }
 
-TEST(UsedCallsTest, IsASetThatForgetsOnlyItsOldestGaps) {
+TEST(UsedCallsTest, ActsAsSetAndClosesOldestGapWhenFull) {
   EXPECT_TRUE(rc::check([](const std::vector<std::uint8_t>& calls) {
     UsedCalls used;
     std::set<std::uint64_t> expected;

@@ -49,7 +49,7 @@ TEST(SessionOwnershipTest, LeasesAndTheSessionsOfLocksStayUsable) {
   }
 }
 
-TEST(SessionOwnershipTest, ATicketFromALowerLevelCannotKeepTheSessionAliveAfterTheUpgrade) {
+TEST(SessionOwnershipTest, TicketFromBeforeUpgradeCannotKeepZooKeeperSessionAlive) {
   MachineWithZooKeeperSession m(kPrivateSessionsLevel - 1);
   m.Put("k", "v", kZooKeeperId);
   const RenewLock renew{{"lock", kZooKeeperId, std::get<TicketState>(m.Acquire(kZooKeeperId).body).ticket.id}};

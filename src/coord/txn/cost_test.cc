@@ -74,7 +74,7 @@ TEST(TransactionCostTest, APartOfManyDeletesIsLinear) {
   ExpectLinearPart({[](const std::string& key) { return DeleteRangeRequest{key, key + "0"}; }});
 }
 
-TEST(TransactionCostTest, ManyRangesAreComparedWithManyHeldRangesInLinearTime) {
+TEST(TransactionCostTest, ManyRangesAreComparedWithManyLockedRangesInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
     TestSpace space;
     space.Prepare(1, TestSpace::ForKeys(n, {TestSpace::ReadBelow}));
@@ -85,7 +85,7 @@ TEST(TransactionCostTest, ManyRangesAreComparedWithManyHeldRangesInLinearTime) {
   }));
 }
 
-TEST(TransactionCostTest, OverlappingRangesAreComparedWithManyHeldKeysInLinearTime) {
+TEST(TransactionCostTest, OverlappingRangesAreComparedWithManyLockedKeysInLinearTime) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
     TestSpace space;
     space.Prepare(1, TestSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, ""}; }}));
@@ -94,7 +94,7 @@ TEST(TransactionCostTest, OverlappingRangesAreComparedWithManyHeldKeysInLinearTi
   }));
 }
 
-TEST(TransactionCostTest, APutDoesNotVisitTheRangesThatAPartHolds) {
+TEST(TransactionCostTest, PutDoesNotVisitRangesLockedByPart) {
   EXPECT_TRUE(CostStaysFlat(300, [](std::size_t n) {
     TestSpace space;
     space.Prepare(1, TestSpace::ForKeys(n, {TestSpace::ReadBelow}));
@@ -119,7 +119,7 @@ TEST(TransactionCostTest, EndingListingAndForgettingManyPartsIsLinear) {
   }));
 }
 
-TEST(TransactionCostTest, ARefusalForMissingRightsVisitsNoKey) {
+TEST(TransactionCostTest, RefusalForMissingPermissionVisitsNoKey) {
   EXPECT_TRUE(CostStaysFlat(200, [](std::size_t n) {
     TestSpace space;
     space.Apply(TestSpace::ForKeys(n, {TestSpace::Put}));

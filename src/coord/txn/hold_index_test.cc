@@ -25,7 +25,7 @@ IntentLocks RandomLocks() {
   return locks;
 }
 
-TEST(HoldIndexTest, FindsTheOwnersThatComparingEveryPairFinds) {
+TEST(IntentLockIndexTest, FindConflictsMatchesPairwiseComparison) {
   const auto property = [] {
     std::vector<IntentLocks> owners{RandomLocks(), RandomLocks(), RandomLocks(), RandomLocks()};
     IntentLockIndex index;

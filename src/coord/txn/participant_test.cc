@@ -38,7 +38,7 @@ class ParticipantTest : public LockFixture {
   }
 };
 
-TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
+TEST_F(ParticipantTest, IntentLocksSurviveRestartAndCompaction) {
   const Revision before = m_.Put("w", "old");
   Prepare(1, {RangeRequest{"r/", "r0"}, MakePut("w"), MakePut("x")});
   m_.Apply(CompactRequest{before});
@@ -59,7 +59,7 @@ TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
   EXPECT_EQ(m_.Value("w") + m_.Value("x"), "newnew");
 }
 
-TEST_F(ParticipantTest, AnswersAndWritesAsAPlainTransactionDoes) {
+TEST_F(ParticipantTest, SingleSpacePartMatchesOrdinaryTxn) {
   EXPECT_TRUE(rc::check([] {
     MachineHarness plain, dry_run;
     for (MachineHarness* machine : {&plain, &dry_run}) {
@@ -80,7 +80,7 @@ TEST_F(ParticipantTest, AnswersAndWritesAsAPlainTransactionDoes) {
   }));
 }
 
-TEST_F(ParticipantTest, WhatWasResolvedOrForgottenIsNeverPrepared) {
+TEST_F(ParticipantTest, ResolvedOrForgottenAttemptCannotPrepare) {
   EXPECT_EQ(ApplyAction(5, {Action::Type::kResolve}), Stage::kAborted);
   EXPECT_FALSE(Apply(MakePart(MakeSpec(5), {})).status.ok());
   Prepare(3, {MakePut("k")});
@@ -91,7 +91,7 @@ TEST_F(ParticipantTest, WhatWasResolvedOrForgottenIsNeverPrepared) {
   EXPECT_TRUE(Apply(MakePart(MakeSpec(6), {})).status.ok());
 }
 
-TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
+TEST_F(ParticipantTest, CreatedAndDeletedKeyFailsUnchangedCheck) {
   const Revision read_revision = m_.Put("stays", "v");
   m_.Put("p/1", "v");
   m_.Delete("p/1");
@@ -107,7 +107,7 @@ TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
   EXPECT_TRUE(unchanged("stays", ""));
 }
 
-TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
+TEST_F(ParticipantTest, PrepareWithFailedCompareDoesNotWaitOrLockKeys) {
   PreparePart stale = MakePart(MakeSpec(2), MakeTxn({MakePut("k")}));
   stale.unchanged = {{"k", "", m_.Put("k", "1")}};
   m_.Put("k", "2");
@@ -117,7 +117,7 @@ TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
   EXPECT_TRUE(Apply(MakePut("k")).status.ok());
 }
 
-TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
+TEST_F(ParticipantTest, LeaseUsedByPreparedPartEndsOnlyAfterPartFinishes) {
   m_.Put("read", "v", 1);
   Prepare(1, {RangeRequest{"read", ""}, MakePut("written", 2)});
   EXPECT_FALSE(Prepare(2, {MakePut("k", 77)}).state.can_run_success);
@@ -130,7 +130,7 @@ TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
   EXPECT_EQ(m_.Value("read") + m_.Value("written"), "(none)(none)");
 }
 
-TEST_F(ParticipantTest, AGuardWantsItsTokenAndTheLockStaysUntilTheEnd) {
+TEST_F(ParticipantTest, GuardedWriteNeedsTokenAndPinsLockUntilPartFinishes) {
   Apply(AddGuard{"l", "g/"});
   const Ticket holder = Acquire("l", 1);
   EXPECT_THAT(Prepare(1, {MakePut("g/a")}).success.refusal, HasSubstr("guards"));
@@ -147,7 +147,7 @@ TEST_F(ParticipantTest, AGuardWantsItsTokenAndTheLockStaysUntilTheEnd) {
   EXPECT_TRUE(Release(holder));
 }
 
-TEST_F(ParticipantTest, WhoIsTurnedAwayKeepsItsSessionsTurnAndIsNotOvertakenForEver) {
+TEST_F(ParticipantTest, BlockedWriteKeepsSessionSequenceAndIsNotStarved) {
   m_.OpenSession(SessionId(20));
   Prepare(1, {MakePut("hot")});
   EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, MakePut("hot")).status), Reason::kHeld);
@@ -158,7 +158,7 @@ TEST_F(ParticipantTest, WhoIsTurnedAwayKeepsItsSessionsTurnAndIsNotOvertakenForE
   EXPECT_TRUE(m_->participant().idle());
 }
 
-TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
+TEST_F(ParticipantTest, GateBlocksOnlyPreparesAndReportsItsExpiry) {
   Apply(SetPrepareGate{7, 1'000});
   EXPECT_EQ(Refusal(MakePart(MakeSpec(1), {})), Reason::kHeld);
   m_.Put("k", "v");
@@ -188,7 +188,7 @@ TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
   EXPECT_EQ(FirstParticipantIndex(spec, /*default_last=*/true), 0U);
 }
 
-TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
+TEST_F(ParticipantTest, PrecheckChecksPermissionsWithoutWaitingForLockedKeys) {
   Prepare(1, {MakePut("a")});
   for (const char* user : {"root", "ann"}) Apply(AddUser{user, "hash", false});
   Apply(AddRole{"r"});
@@ -210,7 +210,7 @@ TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
   EXPECT_EQ(precheck("ann", {}, {{"a", "c", 1}}), Reason::kPermissionDenied);
 }
 
-TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {
+TEST_F(ParticipantTest, RetryGetsStoredOutcomeAfterRestartDespiteAlarm) {
   m_.Put("k", "old");
   const TxnRequest request = MakeTxn({RangeRequest{"k", ""}, MakePut("k")});
   const Vote first = VoteOn(MakePart(MakeSpec(1), request));
@@ -228,7 +228,7 @@ TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {
   EXPECT_EQ(Apply(MakePart(retry_spec, request)).status.code(), StatusCode::kAlreadyExists);
 }
 
-TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
+TEST_F(ParticipantTest, ForgettingOutcomesIsIndependentOfFlushesAndExpiresIds) {
   MachineHarness flushing, other;
   const auto apply_to_both = [&](const CommandBody& body) {
     other.Apply(body);
@@ -258,7 +258,7 @@ TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
   EXPECT_EQ(flushing->StateHash(), flushing.WalkedHash());
 }
 
-TEST_F(ParticipantTest, OutcomesFillTheirQuotaThroughAStartUntilTheyAreForgotten) {
+TEST_F(ParticipantTest, OutcomesCountTowardQuotaAcrossRestartUntilForgotten) {
   m_.Put("k", std::string(1'000, 'v'));
   const auto make_read = [](const AttemptSpec& spec) { return MakePart(spec, MakeTxn({RangeRequest{"k", ""}})); };
   const auto exceeds_quota = [&](const AttemptSpec& spec) { return m_->participant().ExceedsOutcomeQuota(make_read(spec), 2'000); };
@@ -277,7 +277,7 @@ TEST_F(ParticipantTest, OutcomesFillTheirQuotaThroughAStartUntilTheyAreForgotten
   EXPECT_EQ(m_->participant().outcomes().bytes(), 0U);
 }
 
-TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
+TEST_F(ParticipantTest, BackupQueryWaitsOnlyForPartsThatWrite) {
   const auto blockers = [this](const PartReadRequest& read_request) {
     return m_->participant().BlockersOf(ServerIdentity(), PartQuery{Encode(read_request)});
   };
@@ -288,7 +288,7 @@ TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
   EXPECT_THAT(blockers({}), testing::IsEmpty());
 }
 
-TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
+TEST_F(ParticipantTest, RowsAndActionsMatchGoldenBytes) {
   Prepare(3, {MakePut("k")});
   ApplyAction(3);
   ApplyAction(3, {Action::Type::kForget});

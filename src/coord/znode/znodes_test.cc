@@ -68,7 +68,7 @@ struct ZnodeHarness : MachineHarness {
   }
 };
 
-TEST(ZnodesTest, AMultiThatFailsLeavesNothingAndMemoryIsAViewOfTheRows) {
+TEST(ZnodesTest, FailedMultiChangesNothingAndReopenRestoresSameTree) {
   int failed_late = 0;
   EXPECT_TRUE(rc::check([&failed_late] {
     ZnodeHarness znodes;
@@ -93,7 +93,7 @@ TEST(ZnodesTest, AMultiThatFailsLeavesNothingAndMemoryIsAViewOfTheRows) {
   EXPECT_GT(failed_late, 100);
 }
 
-TEST(ZnodesTest, WhatTravelsFromTheFormerConnectionIsRefused) {
+TEST(ZnodesTest, WriteFromPreviousConnectionIsRefused) {
   ZnodeHarness znodes;
   znodes.Apply(AttachZnodeSession{kOwner, 10'000});
   znodes.Reopen();
@@ -102,7 +102,7 @@ TEST(ZnodesTest, WhatTravelsFromTheFormerConnectionIsRefused) {
   EXPECT_EQ(znodes.Paths(), "/new ");
 }
 
-TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
+TEST(ZnodesTest, NewLeaderGivesEachSessionFullTimeout) {
   ZnodeHarness znodes;
   znodes.time_ns = 9 * kSecond;
   znodes.Write({CreateOp("/e", Lifetime::kEphemeral)});
@@ -116,7 +116,7 @@ TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
   EXPECT_TRUE(znodes.tree().sessions().empty());
 }
 
-TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
+TEST(ZnodesTest, OnlyExpiredZnodesAreReapedEvenWithoutSessions) {
   ZnodeHarness znodes;
   znodes.BecomeLeader();
   znodes.Write({CreateOp("/unused", Lifetime::kContainer), CreateOp("/used", Lifetime::kContainer),
@@ -131,7 +131,7 @@ TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
   EXPECT_EQ(znodes.Paths(), "/unused /written ");
 }
 
-TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
+TEST(ZnodesTest, SubtreeGuardRequiresTokenAndIgnoresEtcdKeys) {
   ZnodeHarness znodes;
   znodes.Apply(AddGuard{"l", GuardedKeyOf("/a")});
   EXPECT_TRUE(znodes.Delete(std::string(1, '\0'), std::string(1, '\0')).status.ok());
@@ -153,7 +153,7 @@ TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
   EXPECT_EQ(znodes.Write({fence, CreateOp("/a/c")}), ZnodeCode::kBadVersion);
 }
 
-TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
+TEST(ZnodesTest, ImportKeepsCountersAndSessionsAndRaisesRevision) {
   ZnodeHarness znodes(false);
   const auto node = [](const char* path, std::int64_t owner, std::int32_t created) {
     const Lifetime lifetime = owner == 0 ? Lifetime::kPersistent : Lifetime::kEphemeral;
@@ -174,7 +174,7 @@ TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
 }
 
 // Members of two builds must end with one hash, so the built-in znodes stay.
-TEST(ZnodesTest, ARefusedImportIntoAnEmptyTreeLeavesTheBuiltInZnodesAndNothingElse) {
+TEST(ZnodesTest, RefusedImportIntoEmptyTreeLeavesOnlyBuiltInZnodes) {
   ZnodeHarness refused(false), built_in_only(false);
   const auto node = [](const char* path) { return ImportedZnode{path, "x", false, {}, Lifetime::kPersistent, 0, {}}; };
   EXPECT_FALSE(refused.Apply(ImportZnodes{true, {}, {node("/"), node("/a"), node("//a")}, {}}).status.ok());

@@ -20,7 +20,7 @@ class CertificateNamesTest : public ::testing::Test {
 };
 
 // What Go's VerifyHostname says; where a comment tells of etcd, its word differs.
-TEST_F(CertificateNamesTest, HostsAreFoundAsGoFindsThem) {
+TEST_F(CertificateNamesTest, HostMatchingFollowsGoRules) {
   struct Case {
     const char* alt_names;
     const char* host;
@@ -59,7 +59,7 @@ TEST_F(CertificateNamesTest, HostsAreFoundAsGoFindsThem) {
   }
 }
 
-TEST_F(CertificateNamesTest, WhatAStrangerWroteStaysInOneLineOfTheLog) {
+TEST_F(CertificateNamesTest, UntrustedNamesAreSanitizedForLogging) {
   const CertificatePtr certificate = Issue("a\nb\"c", "DNS:localhost,IP:::1");
   EXPECT_EQ(QuotedSubject(certificate.get()), "\"a?b?c\"");
   EXPECT_EQ(QuotedIssuer(certificate.get()), "\"test CA\"");

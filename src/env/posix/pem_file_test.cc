@@ -48,7 +48,7 @@ class PemFileTest : public ::testing::Test {
   std::string one_, two_;
 };
 
-TEST_F(PemFileTest, FilesAreReadAsPeopleAndProgramsLeaveThem) {
+TEST_F(PemFileTest, ToleratesBomCrLfWhitespaceAndTextBetweenBlocks) {
   EXPECT_EQ(CountCertificates(one_ + two_), 2u);
   EXPECT_EQ(CountCertificates("\xef\xbb\xbf" + one_ + "text: between\n\n\xff\n" + two_ + "\n\nthe end"), 2u);
   EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", "\r\n")), 2u);
@@ -58,7 +58,7 @@ TEST_F(PemFileTest, FilesAreReadAsPeopleAndProgramsLeaveThem) {
   EXPECT_EQ(CountCertificates(one_ + "-----BEGIN DH PARAMETERS-----\nMAYCAQUCAQI=\n-----END DH PARAMETERS-----\n" + two_), 2u);
 }
 
-TEST_F(PemFileTest, WhatCannotBeReadIsSaidInWords) {
+TEST_F(PemFileTest, UnreadableFileYieldsDescriptiveError) {
   EXPECT_THAT(Refusal(""), HasSubstr("x.pem: it is empty"));
   EXPECT_THAT(Refusal(std::string("\xff\xfe-\0", 4)), HasSubstr("UTF-16: save it as UTF-8"));
   EXPECT_THAT(Refusal("\x30\x82\x01"), HasSubstr("binary"));
@@ -71,7 +71,7 @@ TEST_F(PemFileTest, WhatCannotBeReadIsSaidInWords) {
   EXPECT_THAT(ReadKey("key", File("one.pem")).status().message(), HasSubstr("one.pem: there is no private key in it"));
 }
 
-TEST_F(PemFileTest, AKeyWithAPasswordIsRefusedAndNobodyIsAsked) {
+TEST_F(PemFileTest, EncryptedKeyIsRejectedWithoutPasswordPrompt) {
   const KeyPtr key(EVP_RSA_gen(2048));
   const auto write = [&](auto put) {
     BIO* const file = BIO_new_file(File("x.key").c_str(), "w");

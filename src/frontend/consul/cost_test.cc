@@ -293,7 +293,7 @@ class ConsulCostTest : public testing::Test {
   }
 };
 
-TEST_F(ConsulCostTest, EveryRouteHasARow) {
+TEST_F(ConsulCostTest, EveryRouteHasACostCase) {
   const RouteCases cases = AllCases(1);
   for (const Routes& routes :
        {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
@@ -309,7 +309,7 @@ TEST_F(ConsulCostTest, EveryRouteHasARow) {
   }
 }
 
-TEST_F(ConsulCostTest, RequestWithoutRightsCostsTheSameWhateverTheStateHolds) {
+TEST_F(ConsulCostTest, UnauthorizedRequestCostIsIndependentOfStateSize) {
   for (const RouteCase& route_case : AllCases(kN)) {
     EXPECT_TRUE(CostStaysFlat(kN, [&route_case](std::size_t n) {
       TestApi& server = ServerOfSize(n);
@@ -321,7 +321,7 @@ TEST_F(ConsulCostTest, RequestWithoutRightsCostsTheSameWhateverTheStateHolds) {
   }
 }
 
-TEST_F(ConsulCostTest, EveryRouteCostsInProportionToItsRequestAndData) {
+TEST_F(ConsulCostTest, EveryRouteCostIsLinearInRequestAndDataSize) {
   const std::map<std::size_t, RouteCases> cases{{kN, AllCases(kN)}, {10 * kN, AllCases(10 * kN)}};
   for (std::size_t i = 0; i < cases.at(kN).size(); ++i) {
     SCOPED_TRACE(cases.at(kN)[i].line.substr(0, 80));
@@ -352,7 +352,7 @@ Cost CostOfApplying(std::size_t n, const Operations& operations) {
   return MeasureCost([&] { EXPECT_TRUE(server.Apply(operations).failures.empty()); });
 }
 
-TEST_F(ConsulCostTest, OperationsWithoutARouteOfTheirOwnCostInProportionToTheirData) {
+TEST_F(ConsulCostTest, InternalOperationCostIsLinearInDataSize) {
   const std::map<std::string, std::function<Operation(const std::string& number)>> operations{
       {"report",
        [](auto& number) {
@@ -400,7 +400,7 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
 }
 
 // Such a log entry stores the tags once for each check. It must not need much more memory than those rows.
-TEST_F(ConsulCostTest, EntryBelowTheLinkedTagsLevelNeedsAFewTimesTheSizeOfItsRows) {
+TEST_F(ConsulCostTest, EntryBelowLinkedTagsLevelUsesMemoryProportionalToItsRows) {
   TestApi server(kLinkedTagsLevel - 1);
   const Strings tags(15'000);
   Operations all{Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};

@@ -36,7 +36,7 @@ class ConsulLongReadTest : public testing::Test {
   std::list<TestExchange> exchanges;
 };
 
-TEST_F(ConsulLongReadTest, ListShowsTheStateAtItsStartAlthoughTheRecordsAreReplaced) {
+TEST_F(ConsulLongReadTest, ListReturnsInitialStateWhenRecordsAreReplaced) {
   const net::HttpResponse before = server.RoundTrip(kLongList);
   const TestExchange& list = Open(kLongList);
   ASSERT_EQ(server.background.size(), 1U);
@@ -76,7 +76,7 @@ TEST_F(ConsulLongReadTest, ListsRunOneAtATimeAndPatternsDoNotDelayThem) {
   EXPECT_THAT(slow.result->body, HasSubstr(R"("Node":"slow")"));
 }
 
-TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
+TEST_F(ConsulLongReadTest, DisconnectedOrBackloggedClientsDoNotBlockTheQueue) {
   TestExchange &running = Open(kLongList), &queued = Open(kLongList), &starved = Open(kLongList);
   const TestExchange& last = Open(kLongList);
   running.handler.reset();
@@ -90,7 +90,7 @@ TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
   EXPECT_TRUE(starved.result->body == last.result->body);
 }
 
-TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
+TEST_F(ConsulLongReadTest, TransactionWaitingForRenderQueueIsAppliedOnce) {
   Open(kLongList);
   const int proposals = server.member.group.proposals;
   const TestExchange& txn =
@@ -102,7 +102,7 @@ TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
   EXPECT_EQ(server.member.group.proposals, proposals + 1);
 }
 
-TEST_F(ConsulLongReadTest, TransactionThatReadsMuchIsProposedOnlyWithSpaceForItsAnswer) {
+TEST_F(ConsulLongReadTest, TransactionWithLargeReadsWaitsForResponseCapacity) {
   const int proposals = server.member.group.proposals;
   TestExchange txn;
   txn.has_capacity = false;
@@ -145,7 +145,7 @@ TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
   }
 }
 
-TEST(ConsulWaitsTest, PrefixQueryIsWokenByEachChangeOfTheSameKey) {
+TEST(ConsulBlockingQueriesTest, PrefixQueryIsWokenByEachChangeOfTheSameKey) {
   TestApi server;
   TestExchange unrelated;
   server.Open(&unrelated, "GET kv/z?keys&index=999");
@@ -184,7 +184,7 @@ TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) 
   }
 }
 
-TEST(ConsulTagsTest, BelowTheLevelALargeProductIsRefusedBeforeItIsProposed) {
+TEST(ConsulTagsTest, LargeTagCopiesAreRefusedBelowLinkedTagsLevel) {
   TestApi server(kLinkedTagsLevel - 1);
   const std::string large(100'000, 'x');
   EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
@@ -204,7 +204,7 @@ TEST(ConsulTagsTest, OverlongLengthPrefixIsStoredInItsShortestForm) {
   EXPECT_EQ(Pack(Unpack<Service>(packed).value()).bytes, shortest);
 }
 
-TEST(ConsulLimitsTest, FailuresThatQuoteALargeRecordStopTheList) {
+TEST(ConsulLimitsTest, OversizedFailureMessagesStopRemainingOperations) {
   TestApi server;
   server.Apply({Op(Verb::kSet, Node{"n", "id", std::string(1 << 20, 'a')}),
                Op(Verb::kSet, Check{"n", kSerfHealth, "", kPassing})});

@@ -35,14 +35,14 @@ class ResponderTest : public ::testing::Test {
   std::uint64_t now_ns_ = 1000 * kNsPerSecond;
 };
 
-TEST_F(ResponderTest, ANetworkGetsItsRateHoweverOftenItIsAskedFor) {
+TEST_F(ResponderTest, FloodFromOneNetworkIsLimitedToConfiguredRate) {
   std::size_t amplified = 0;
   for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20)
     amplified += AmplifiedBytes("192.0.2." + std::to_string(host), 50);
   EXPECT_NEAR(amplified, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
 }
 
-TEST_F(ResponderTest, OthersAndTcpAreServedMeanwhile) {
+TEST_F(ResponderTest, LimitedNetworkDoesNotAffectOtherNetworksOrTcp) {
   AmplifiedBytes("2001:db8::1", 100);
   EXPECT_EQ(AmplifiedBytes("2001:db8:0:ff::2"), 0U);
   EXPECT_NE(response_[2] & 2, 0) << "not truncated";
@@ -51,14 +51,14 @@ TEST_F(ResponderTest, OthersAndTcpAreServedMeanwhile) {
   EXPECT_EQ(Read16(response_.substr(6)), 300);
 }
 
-TEST_F(ResponderTest, AllNetworksTogetherAreBoundedButNotTheTrusted) {
+TEST_F(ResponderTest, GlobalLimitAppliesToAllButTrustedNetworks) {
   std::size_t amplified = 0;
   for (int i = 0; i < 10'000; ++i) amplified += AmplifiedBytes("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
   EXPECT_NEAR(amplified, AmplificationLimiter::kNetworksAtFullRate * settings_.rate_bytes, settings_.udp_bytes);
   EXPECT_GT(AmplifiedBytes("127.0.0.1", 100), 10 * settings_.rate_bytes);
 }
 
-TEST_F(ResponderTest, AMemberThatHasNotCaughtUpDeniesNoName) {
+TEST_F(ResponderTest, UnknownNameReturnsServfailUntilMemberCatchesUp) {
   directory_.is_caught_up = false;
   EXPECT_EQ(ResponseCode("web.service.consul"), Code::kNoError);
   EXPECT_EQ(ResponseCode("db.service.consul"), Code::kServerFailure);

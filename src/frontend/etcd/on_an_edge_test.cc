@@ -167,13 +167,13 @@ class SeededClients {
   int watch_requests_ = 0;
 };
 
-TEST(OnAnEdgeTest, ClientsSeeWhatTheySeeAtHome) {
+TEST(FrontendOnWorkerTest, ClientsSeeSameResultsAsOnMainThread) {
   for (unsigned seed = 1; seed <= 100; ++seed) {
     ASSERT_TRUE(SeededClients(true, seed).Run() == SeededClients(false, seed).Run()) << "seed " << seed;
   }
 }
 
-TEST(OnAnEdgeTest, NoAnswerComesBeforeItsEvent) {
+TEST(FrontendOnWorkerTest, WatchEventIsSentBeforeWriteResponse) {
   TestServer server(true);
   const FakeCall& stream = server.Watch("k").call;
   std::size_t sent_at_response = 0;
@@ -183,7 +183,7 @@ TEST(OnAnEdgeTest, NoAnswerComesBeforeItsEvent) {
   EXPECT_EQ(sent_at_response, 2u);
 }
 
-TEST(OnAnEdgeTest, AFullStreamHoldsNobodyUpAndIsLookedAtAgain) {
+TEST(FrontendOnWorkerTest, FullStreamDoesNotBlockOthersAndIsPolledAgain) {
   TestServer server(true);
   FakeCall& slow = server.Watch("k").call;
   const FakeCall& quick = server.Watch("k").call;
@@ -202,7 +202,7 @@ TEST(OnAnEdgeTest, AFullStreamHoldsNobodyUpAndIsLookedAtAgain) {
   EXPECT_EQ(bytes >> 20, 20u);
 }
 
-TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
+TEST(FrontendOnWorkerTest, EventsForStalledWorkerStayOnMainThread) {
   TestServer server(true);
   const FakeCall& stream = server.Watch("k").call;
   for (int i = 0; i < 5; ++i) {
@@ -217,7 +217,7 @@ TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
   EXPECT_EQ(last.header().revision(), 6);
 }
 
-TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
+TEST(FrontendOnWorkerTest, WorkerReportsLagUntilEventsAreDelivered) {
   TestServer server(true);
   for (int i = 0; i < 100; ++i) server.Watch("k");
   server.Put("k", 1);
@@ -229,7 +229,7 @@ TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
   for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(server.clients[i].call.sent.size(), 2u);
 }
 
-TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoesNot) {
+TEST(FrontendOnWorkerTest, QueuedRequestsPauseReadingButPendingResponsesDoNot) {
   bool paused = false;
   TestServer server(true, {.pause_reading = [&paused](bool hold) { paused = hold; }});
   server.group.HoldAnswers();
@@ -244,7 +244,7 @@ TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoes
   EXPECT_EQ(responses, 1);
 }
 
-TEST(OnAnEdgeTest, ALargeAnswerIsCountedBeforeItIsMade) {
+TEST(FrontendOnWorkerTest, LargeResponseIsReservedBeforeItIsBuilt) {
   TestServer server(true);
   server.Put("k", 100'000);
   etcdserverpb::TxnRequest txn;

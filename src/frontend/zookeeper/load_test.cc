@@ -84,7 +84,7 @@ coord::Acl LongAcl(std::size_t entries) {
   return acl;
 }
 
-TEST(ZooKeeperCostTest, ManyOperationsOnAZnodeWithALongAclAreLinear) {
+TEST(ZooKeeperCostTest, OperationsOnZnodeWithLongAclHaveLinearCost) {
   EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
     LoadedPort port;
     port.client.Exchange(AddWatchFrame("/b", /*recursive=*/true));
@@ -108,7 +108,7 @@ TEST(ZooKeeperCostTest, ManyOperationsOnAZnodeWithALongAclAreLinear) {
   }));
 }
 
-TEST(ZooKeeperCostTest, LookupsDoNotCostTheLengthOfASiblingsName) {
+TEST(ZooKeeperCostTest, LookupCostIsIndependentOfSiblingNameLength) {
   EXPECT_TRUE(CostStaysFlat(100'000, [](std::size_t n) {
     LoadedPort port;
     port.Write(CreateFrame("/a/" + std::string(n, 'z')) + CreateFrame("/a/b"));
@@ -116,7 +116,7 @@ TEST(ZooKeeperCostTest, LookupsDoNotCostTheLengthOfASiblingsName) {
   }));
 }
 
-TEST(ZooKeeperCostTest, RecreatingTheStatisticsOfAQuotaIsLinear) {
+TEST(ZooKeeperCostTest, RecreatingQuotaStatsHasLinearCost) {
   EXPECT_TRUE(CostGrowsLinearly(50, [](std::size_t n) {
     LoadedPort port(n);
     port.Write(CreateFrame("/zookeeper/quota/a"));
@@ -127,7 +127,7 @@ TEST(ZooKeeperCostTest, RecreatingTheStatisticsOfAQuotaIsLinear) {
   }));
 }
 
-TEST(ZooKeeperCostTest, AWriteToADeepPathWithQuotasAndWatchesIsLinear) {
+TEST(ZooKeeperCostTest, WriteToDeepPathWithQuotasAndWatchesHasLinearCost) {
   EXPECT_TRUE(CostGrowsLinearly(40, [](std::size_t n) {
     LoadedPort port;
     std::string path;
@@ -161,7 +161,7 @@ TEST(ZooKeeperCostTest, ManyWritesUnderManyGuardsAreLinear) {
   }));
 }
 
-TEST(ZooKeeperCostTest, AnEventDoesNotVisitThePlainWatchesOfItsAncestors) {
+TEST(ZooKeeperCostTest, EventDoesNotVisitNonRecursiveWatchesOfAncestors) {
   EXPECT_TRUE(CostStaysFlat(1'000, [](std::size_t n) {
     WatchTable table;
     table.Add("/", 0, WatchMode::kRecursive);
@@ -195,7 +195,7 @@ TEST(ZooKeeperCostTest, RequestsOnManyZnodesAreLinear) {
   }));
 }
 
-TEST(ZooKeeperCostTest, ShortAnswersDoNotVisitManyZnodes) {
+TEST(ZooKeeperCostTest, ShortReadCostIsIndependentOfZnodeCount) {
   EXPECT_TRUE(CostStaysFlat(100, [](std::size_t n) {
     LoadedPort port(n);
     port.Write(MultiFrame(n, [](std::size_t i, JuteWriter& out) {
@@ -211,7 +211,7 @@ TEST(ZooKeeperCostTest, ShortAnswersDoNotVisitManyZnodes) {
   }));
 }
 
-TEST(ZooKeeperCostTest, RepeatingAFilteredListInAMultiReadIsLinear) {
+TEST(ZooKeeperCostTest, RepeatedFilteredListInMultiReadHasLinearCost) {
   EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
     const auto persistent_children = [](std::size_t, JuteWriter& out) {
       out.MultiHeader(Op::kFilteredList).Buffer("/a").Bool(false).Bool(true);
@@ -269,7 +269,7 @@ struct ManyReaders : LoadedPort {
   std::deque<TestClient> readers;
 };
 
-TEST(ZooKeeperLongReadsTest, ATurnBuildsABoundedAmountOfAnswersAlsoBehindWrites) {
+TEST(ZooKeeperLongReadsTest, ResponseBytesPerTurnAreLimitedEvenBehindWrites) {
   const std::string read = ReadFrame(Op::kGetData, "/long");
   const std::string write = MultiFrame(1, [](std::size_t, JuteWriter& out) { AddSet(out, "/a"); });
   const std::string reads_between_writes = write + read + read + write;
@@ -287,7 +287,7 @@ TEST(ZooKeeperLongReadsTest, ATurnBuildsABoundedAmountOfAnswersAlsoBehindWrites)
   }
 }
 
-TEST(ZooKeeperLongReadsTest, WhenMemoryIsShortReadersWaitAndShortReadsPass) {
+TEST(ZooKeeperLongReadsTest, UnderMemoryPressureLongReadsWaitAndShortReadsProceed) {
   ManyReaders port(3 << 20);
   for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
   port.executor.RunDue();
@@ -298,7 +298,7 @@ TEST(ZooKeeperLongReadsTest, WhenMemoryIsShortReadersWaitAndShortReadsPass) {
   for (const TestClient& reader : port.readers) EXPECT_FALSE(reader.connection->closed());
 }
 
-TEST(ZooKeeperLongReadsTest, AWaitingReaderKeepsItsSessionAndClientsThatDoNotReadAreDropped) {
+TEST(ZooKeeperLongReadsTest, WaitingReaderKeepsSessionAndStalledClientsAreDropped) {
   ManyReaders port(3 << 20);
   for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
   const Connection& last = *port.readers.back().connection;
@@ -312,7 +312,7 @@ TEST(ZooKeeperLongReadsTest, AWaitingReaderKeepsItsSessionAndClientsThatDoNotRea
   EXPECT_TRUE(port.readers.front().connection->dropped());
 }
 
-TEST(ZooKeeperLongReadsTest, AReadThatWaitsSetsNoWatchAndDoesNotSeeTheNextWrite) {
+TEST(ZooKeeperLongReadsTest, WaitingReadSetsNoWatchAndDoesNotSeeLaterWrite) {
   ManyReaders port(3 << 20);
   for (TestClient& reader : port.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
   std::string answers =

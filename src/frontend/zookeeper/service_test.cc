@@ -32,7 +32,7 @@ void ExpectNoLeaks(TestPort& port) {
   for (const auto& [name, count] : port.service.accounts()) EXPECT_EQ(count, 0U) << name;
 }
 
-TEST(ZooKeeperServiceTest, AReadBetweenTwoWritesUnderWaySeesTheFirstOnly) {
+TEST(ZooKeeperServiceTest, ReadBetweenTwoInFlightWritesSeesOnlyTheFirst) {
   TestPort port;
   TestClient client(port);
   const int before = port.group.proposals;
@@ -43,7 +43,7 @@ TEST(ZooKeeperServiceTest, AReadBetweenTwoWritesUnderWaySeesTheFirstOnly) {
   ExpectNoLeaks(port);
 }
 
-TEST(ZooKeeperServiceTest, AWriteOfUnknownFateIsNeverAnswered) {
+TEST(ZooKeeperServiceTest, WriteWithUnknownOutcomeClosesConnectionWithoutReply) {
   for (const replica::Fate fate : {replica::Fate::kLeaderLost, replica::Fate::kTimedOut, replica::Fate::kOverloaded}) {
     TestPort port;
     TestClient client(port);
@@ -54,7 +54,7 @@ TEST(ZooKeeperServiceTest, AWriteOfUnknownFateIsNeverAnswered) {
   }
 }
 
-TEST(ZooKeeperServiceTest, AClientWhoseRenewalsDoNotArriveIsSentAwayWhileItsSessionLives) {
+TEST(ZooKeeperServiceTest, FailedRenewalsCloseConnectionBeforeSessionExpires) {
   TestPort port;
   TestClient client(port);
   port.group.fate = replica::Fate::kTimedOut;
@@ -65,7 +65,7 @@ TEST(ZooKeeperServiceTest, AClientWhoseRenewalsDoNotArriveIsSentAwayWhileItsSess
   EXPECT_TRUE(client.connection->closed());
 }
 
-TEST(ZooKeeperServiceTest, AFullQuotaRefusesWhatAddsAndTheSessionGoesOn) {
+TEST(ZooKeeperServiceTest, FullQuotaRejectsCreatesButAllowsDeletes) {
   TestPort port;
   TestClient client(port);
   const std::string large = CreateFrame("/b", std::string(host::kQuota, 'x'));
@@ -73,7 +73,7 @@ TEST(ZooKeeperServiceTest, AFullQuotaRefusesWhatAddsAndTheSessionGoesOn) {
             "0 -125 -125 0 ");
 }
 
-TEST(ZooKeeperServiceTest, WritesBeyondTheRoomWaitAndAreWoken) {
+TEST(ZooKeeperServiceTest, WritesOverInFlightLimitWaitAndResume) {
   Options options;
   options.inflight_write_bytes_max = 2'000;
   TestPort port(options);
@@ -94,7 +94,7 @@ TEST(ZooKeeperServiceTest, WritesBeyondTheRoomWaitAndAreWoken) {
   ExpectNoLeaks(port);
 }
 
-TEST(ZooKeeperServiceTest, WhenMemoryIsShortWhoHoldsMostGoes) {
+TEST(ZooKeeperServiceTest, MemoryPressureDropsConnectionsThatUseTheMost) {
   Options options;
   options.buffered_bytes_max = options.watch_bytes_max = 50'000;
   TestPort port(options);

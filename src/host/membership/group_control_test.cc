@@ -9,7 +9,7 @@
 namespace quorate::members {
 namespace {
 
-TEST(GroupControlTest, LeadsOnceItsTermHasBegun) {
+TEST(GroupControlTest, LeadsOnlyOnceLeadershipIsEstablished) {
   FakeGroup group;
   const GroupControl control(group);
   EXPECT_FALSE(control.leads());
@@ -21,7 +21,7 @@ TEST(GroupControlTest, LeadsOnceItsTermHasBegun) {
   EXPECT_FALSE(control.leads());
 }
 
-TEST(GroupControlTest, CaughtUpIsWhoIsThereAndHasNearlyAll) {
+TEST(GroupControlTest, CaughtUpListsLivePeersNearTheCommitIndex) {
   FakeGroup group;
   group.current_status.commit = LogIndex(5'000);
   const auto add = [&group](std::uint64_t id, std::uint64_t match, bool live = true, bool snapshot = false) {

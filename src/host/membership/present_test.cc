@@ -14,7 +14,7 @@ class CatchUpStateTest : public testing::Test {
   CatchUpState catch_up_state_{group_, [this] { ++callback_count_; }};
 };
 
-TEST_F(CatchUpStateTest, ItIsReachedByABarrierUnderTheLeaderThatIsKnown) {
+TEST_F(CatchUpStateTest, CaughtUpAfterOneReadBarrierUnderTheCurrentLeader) {
   catch_up_state_.Poll();
   EXPECT_TRUE(group_.barriers.empty()) << "there is nobody to ask";
   group_.SetLeader(2, 1);
@@ -29,7 +29,7 @@ TEST_F(CatchUpStateTest, ItIsReachedByABarrierUnderTheLeaderThatIsKnown) {
   EXPECT_TRUE(group_.barriers.empty()) << "once is enough under one leader";
 }
 
-TEST_F(CatchUpStateTest, ANewLeaderIsAskedAnew) {
+TEST_F(CatchUpStateTest, LeaderChangeRequiresANewBarrier) {
   group_.SetLeader(2, 1);
   catch_up_state_.Poll();
   group_.SetLeader(3, 2);
@@ -42,7 +42,7 @@ TEST_F(CatchUpStateTest, ANewLeaderIsAskedAnew) {
   EXPECT_TRUE(catch_up_state_.caught_up());
 }
 
-TEST_F(CatchUpStateTest, WhoWasWithoutALeaderForAWhileMayHaveMissedSomething) {
+TEST_F(CatchUpStateTest, LosingTheLeaderRequiresANewBarrierEvenIfItReturns) {
   group_.SetLeader(2, 1);
   catch_up_state_.Poll();
   group_.CompleteBarriers(Fate::kApplied);
@@ -56,7 +56,7 @@ TEST_F(CatchUpStateTest, WhoWasWithoutALeaderForAWhileMayHaveMissedSomething) {
   EXPECT_TRUE(catch_up_state_.caught_up());
 }
 
-TEST_F(CatchUpStateTest, WhileASnapshotIsLoadedItAsksAgain) {
+TEST_F(CatchUpStateTest, BarrierThatFailsDuringASnapshotLoadIsRetried) {
   group_.SetLeader(2, 1);
   catch_up_state_.Poll();
   group_.CompleteBarriers(Fate::kNotReady);

@@ -26,7 +26,7 @@ struct DiagnosisTest : ::testing::Test {
   std::vector<HealthReport> reports = HealthyMembers(3);
 };
 
-TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
+TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(CheckName(Check::kAccess), CheckNames().back());
   HealthReport& n1 = reports[0];
   HealthReport& n2 = reports[1];
@@ -53,7 +53,7 @@ TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
   EXPECT_EQ(FindingsPastLimit(n1.size_bytes, 799, 800), "warning quota");
 }
 
-TEST_F(DiagnosisTest, AFullQuotaIsMendedByWhatFillsIt) {
+TEST_F(DiagnosisTest, FullQuotaAdvisesCompactionOrDeletionDependingOnUsage) {
   reports[0].alarm_no_space = true;
   reports[0].size_bytes = 1000;
   EXPECT_EQ(AdvisedCommands(), "quorate compact 50;quorate alarm disarm;");
@@ -61,7 +61,7 @@ TEST_F(DiagnosisTest, AFullQuotaIsMendedByWhatFillsIt) {
   EXPECT_EQ(AdvisedCommands(), "quorate del --prefix PREFIX;quorate alarm disarm;");
 }
 
-TEST_F(DiagnosisTest, ALostMajorityIsRecoveredFromWhoHasComeFurthest) {
+TEST_F(DiagnosisTest, LostQuorumAdvisesRecoveryFromTheHighestCommitIndex) {
   reports = HealthyMembers(5);
   PartitionAfter(2, &reports);
   reports.resize(2);
@@ -72,14 +72,14 @@ TEST_F(DiagnosisTest, ALostMajorityIsRecoveredFromWhoHasComeFurthest) {
   EXPECT_EQ(CommandsOf(Diagnose(ClusterHealth(reports)).at(1)), "") << "the others may only be refusing it";
 }
 
-TEST_F(DiagnosisTest, ALeaderThatAllHaveLeftIsNone) {
+TEST_F(DiagnosisTest, LeaderWithoutAQuorumIsNotReportedAsLeader) {
   PartitionAfter(1, &reports);
   reports.resize(1);
   reports[0].leader = reports[0].id;
   EXPECT_EQ(ClusterHealth(reports).Summary(), "nobody leads, 1 of 3 members is up");
 }
 
-TEST_F(DiagnosisTest, MembersThatRunAreNeverGivenUp) {
+TEST_F(DiagnosisTest, RecoveryIsNeverAdvisedWhileMembersAreUp) {
   PartitionAfter(2, &reports);
   EXPECT_EQ(FindingHeadings(), "warning split");
   reports = HealthyMembers(4);
@@ -92,7 +92,7 @@ TEST_F(DiagnosisTest, MembersThatRunAreNeverGivenUp) {
   EXPECT_EQ(AdvisedCommands(), "");
 }
 
-TEST_F(DiagnosisTest, WhoIsMissingIsDownSetBackOrNeverStarted) {
+TEST_F(DiagnosisTest, AdviceDiffersForDownRolledBackAndUnstartedMembers) {
   PartitionAfter(2, &reports);
   reports.pop_back();
   MemberStatus& peer = reports[0].members[2];
@@ -104,7 +104,7 @@ TEST_F(DiagnosisTest, WhoIsMissingIsDownSetBackOrNeverStarted) {
   EXPECT_EQ(AdvisedCommands(), "");
 }
 
-TEST_F(DiagnosisTest, AnUpgradeIsANoteForADay) {
+TEST_F(DiagnosisTest, MixedVersionsAreANoteForADayAndThenAWarning) {
   for (HealthReport& report : reports) report.feature_level_max = 1;
   EXPECT_EQ(AdvisedCommands(), "quorate upgrade check;quorate upgrade finish;");
   reports[2].version = "1.1";
@@ -114,7 +114,7 @@ TEST_F(DiagnosisTest, AnUpgradeIsANoteForADay) {
   EXPECT_EQ(FindingHeadings(), "warning versions");
 }
 
-TEST_F(DiagnosisTest, OneMachineMustNotHoldTheMajorityButInATrial) {
+TEST_F(DiagnosisTest, MajorityOnOneMachineIsAWarningExceptInALocalCluster) {
   reports = HealthyMembers(5);
   reports[1].machine = "n1";
   EXPECT_EQ(FindingHeadings(), "");
@@ -124,7 +124,7 @@ TEST_F(DiagnosisTest, OneMachineMustNotHoldTheMajorityButInATrial) {
   EXPECT_EQ(FindingHeadings(), "");
 }
 
-TEST(VitalsTest, WhateverDecodesCanBeJudged) {
+TEST(HealthReportTest, AnyReportThatDecodesCanBeDiagnosed) {
   const std::string text = EncodeHealthReports(HealthyMembers(2));
   EXPECT_EQ(EncodeHealthReports(DecodeHealthReports(text).value()), text);
   for (const char* invalid : {"", "[]", "{}", "[1]", R"([{"id":1}])", R"([{"id":"1")"})
@@ -134,7 +134,7 @@ TEST(VitalsTest, WhateverDecodesCanBeJudged) {
   EXPECT_EQ(VerdictOf(Diagnose(ClusterHealth(*unusual))), "critical");
 }
 
-TEST(LagTest, CountsFromTheOldestThatIsNotReached) {
+TEST(LagTrackerTest, LagIsMeasuredFromTheOldestUnappliedCommit) {
   LagTracker lag;
   for (std::int64_t second = 0; second < 60; ++second)
     lag.Update(second * kNsPerSecond, 100 * second, 100 * (second - 20));
@@ -158,7 +158,7 @@ struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListe
   std::string forwarded;
 };
 
-TEST_F(ReportExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
+TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFrames) {
   ReportExchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
   const ReplicaId peer(1);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));

@@ -34,7 +34,7 @@ class LeaderLogTest : public testing::Test {
   std::uint64_t now_ns_ = 0;
 };
 
-TEST_F(LeaderLogTest, EachNewLeaderHasALine) {
+TEST_F(LeaderLogTest, EachNewLeaderOrTermIsLoggedOnce) {
   EXPECT_EQ(RunFor(1, {}), Lines()) << "an election takes a moment";
   EXPECT_EQ(RunFor(9, ViewWithLeader(2, 5)), Lines({"1 n2 leads (term 5)"}));
   EXPECT_EQ(RunFor(1, {}), Lines());
@@ -43,7 +43,7 @@ TEST_F(LeaderLogTest, EachNewLeaderHasALine) {
   EXPECT_EQ(RunFor(1, ViewWithLeader(1, 7)), Lines({"13 this member leads (term 7)"}));
 }
 
-TEST_F(LeaderLogTest, NoLeaderIsToldNowAndThenWithWhoIsSilentAndWhy) {
+TEST_F(LeaderLogTest, MissingLeaderIsLoggedWithBackoffAndNamesSilentVoters) {
   RunFor(1, ViewWithLeader(2, 5));
   silent_ = {{"n2", "connection refused"}, {"n3", ""}};
   EXPECT_EQ(RunFor(25, {}), Lines({"6! no leader since 5 s: n2 and n3 do not answer (n2: connection refused)",
@@ -57,7 +57,7 @@ TEST_F(LeaderLogTest, NoLeaderIsToldNowAndThenWithWhoIsSilentAndWhy) {
   EXPECT_LE(RunFor(86'400, {}).size(), 160u) << "every ten minutes in the long run";
 }
 
-TEST_F(LeaderLogTest, WhatKeepsAMemberFromServingIsTold) {
+TEST_F(LeaderLogTest, LearnerRoleSnapshotWaitAndApplyBacklogAreLogged) {
   LeaderLog::View view = ViewWithLeader(2, 5);
   view.learner = view.awaiting_snapshot = true;
   EXPECT_EQ(RunFor(8, view),

@@ -191,7 +191,7 @@ struct AcceptAllService : HttpService {
   }
 };
 
-TEST(Rfc9112Test, EachRuleHasItsAnswer) {
+TEST(Rfc9112Test, EachRuleYieldsExpectedStatus) {
   AcceptAllService service;
   ServerLimits limits;
   limits.http1_body_bytes = 10'000;
@@ -202,7 +202,7 @@ TEST(Rfc9112Test, EachRuleHasItsAnswer) {
   }
 }
 
-TEST(Rfc9112Test, AServerInGoAnswersAsTheTableSays) {
+TEST(Rfc9112Test, GoServerYieldsExpectedStatuses) {
   const char* const address = std::getenv("QUORATE_GO_SERVER");
   if (address == nullptr) GTEST_SKIP() << "QUORATE_GO_SERVER names none";
   const Result<env::HostPort> server = env::ParseHostPort(address);
@@ -239,7 +239,7 @@ std::string ParseInChunks(const std::string& bytes, std::size_t chunk_size) {
   return parsed;
 }
 
-TEST(H1ParserTest, FindsTheSameInPiecesOfAnySize) {
+TEST(H1ParserTest, ResultDoesNotDependOnInputChunkSize) {
   for (const Row& row : Rows()) {
     if (row.bytes.size() > 100'000) continue;
     const std::string expected = ParseInChunks(row.bytes + kFinalRequest, std::string::npos / 2);
@@ -247,7 +247,7 @@ TEST(H1ParserTest, FindsTheSameInPiecesOfAnySize) {
   }
 }
 
-TEST(H1ParserTest, SaysWhatTheRequestSays) {
+TEST(H1ParserTest, ExtractsMethodTargetHeadersAndBody) {
   constexpr std::size_t kAll = 100'000;
   EXPECT_EQ(ParseInChunks(kPost + kChunked + "\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX: trailer\r\n\r\n", kAll),
             "POST /v3/kv/range [abcde] host=a transfer-encoding=chunked\n")

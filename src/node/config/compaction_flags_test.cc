@@ -13,7 +13,7 @@ using Mode = CompactionPolicy::Mode;
 
 constexpr std::uint64_t kMinute = 60'000'000'000;
 
-TEST(CompactionPolicyTest, IsWrittenAsEtcdsFlags) {
+TEST(CompactionPolicyTest, ParsesEtcdFlagValuesAndRejectsInvalidOnes) {
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "0"), CompactionPolicy{});
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "1"), (CompactionPolicy{Mode::kPeriodic, 60 * kMinute}));
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "30m"), (CompactionPolicy{Mode::kPeriodic, 30 * kMinute}));

@@ -19,7 +19,7 @@
 namespace quorate::server {
 namespace {
 
-TEST(LivesFile, ItsBytesAreThoseOfTheFormat) {
+TEST(LivesFile, EncodingMatchesTheFileFormat) {
   const env::KnownPeers peers = {{ReplicaId(5), {Incarnation(3), 200, 300, false, 77}},
                                  {ReplicaId(6), {Incarnation(1), std::nullopt, 0, true}}};
   Writer w;
@@ -43,7 +43,7 @@ TEST(LivesFile, DamageIsRefused) {
   }
 }
 
-TEST(DataDirectory, FoldersMadeForAnEtcdBeforehandDoNotCount) {
+TEST(DataDirectory, EmptyEtcdFoldersAreAcceptedButAnEtcdDatabaseIsRefused) {
   env::OsRandom random;
   for (const std::string folder : {"wal", "member"}) {
     env::ManualExecutor executor;
@@ -58,7 +58,7 @@ TEST(DataDirectory, FoldersMadeForAnEtcdBeforehandDoNotCount) {
   }
 }
 
-TEST(DataDirectory, WhoHadALogDoesNotGoOnWithANewOne) {
+TEST(DataDirectory, MissingLogAfterTheFirstStartIsDataLoss) {
   env::OsRandom random;
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
@@ -72,7 +72,7 @@ TEST(DataDirectory, WhoHadALogDoesNotGoOnWithANewOne) {
   EXPECT_EQ(start(/*fresh=*/true), StatusCode::kDataLoss);
 }
 
-TEST(DataDirectory, EachStepOfAFirstStartMayFailAndTheNextOneGoesOn) {
+TEST(DataDirectory, FirstStartThatFailsAtAnyStepCanBeRetried) {
   env::OsRandom random;
   for (const env::DiskOp step : {env::DiskOp::kCreate, env::DiskOp::kWrite, env::DiskOp::kSync, env::DiskOp::kRename}) {
     env::ManualExecutor executor;
@@ -91,7 +91,7 @@ TEST(DataDirectory, EachStepOfAFirstStartMayFailAndTheNextOneGoesOn) {
   }
 }
 
-TEST(DataDirectory, WhoIsNotAdmittedHasNoDirectoryYet) {
+TEST(DataDirectory, RefusedJoinWritesNoClusterFile) {
   env::OsRandom random;
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
@@ -103,7 +103,7 @@ TEST(DataDirectory, WhoIsNotAdmittedHasNoDirectoryYet) {
   EXPECT_TRUE(DataDirectory::Open(disk, random, &config, [](ServeConfig*) { return Status::Ok(); }).ok());
 }
 
-TEST(DataDirectory, AMemberThatWasSetBackAsksForAdmissionAnew) {
+TEST(DataDirectory, RolledBackMemberRejoinsAtTheNextStart) {
   env::OsRandom random;
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
@@ -119,7 +119,7 @@ TEST(DataDirectory, AMemberThatWasSetBackAsksForAdmissionAnew) {
   EXPECT_EQ(join_requests, 1);
 }
 
-TEST(DataDirectory, WhatAMemberKnewBeforeItWasSetBackMayFailToBeRead) {
+TEST(DataDirectory, ReadErrorOnTheArchivedClusterFileFailsTheStart) {
   env::OsRandom random;
   env::ManualExecutor executor;
   env::MemoryDisk memory(executor, 1);
@@ -137,7 +137,7 @@ TEST(DataDirectory, WhatAMemberKnewBeforeItWasSetBackMayFailToBeRead) {
   EXPECT_TRUE(start().ok());
 }
 
-TEST(DataDirectory, TwoMembersDoNotShareOne) {
+TEST(DataDirectory, SecondOpenOfTheSameDirectoryIsRefused) {
   std::string root = testing::TempDir() + "/two-members-XXXXXX";
   ASSERT_NE(::mkdtemp(root.data()), nullptr);
   env::OsRandom random;
@@ -150,7 +150,7 @@ TEST(DataDirectory, TwoMembersDoNotShareOne) {
   std::filesystem::remove_all(root);
 }
 
-TEST(DataDirectory, TheAdviceOnAnEtcdsNamesPortsThatThereAre) {
+TEST(DataDirectory, AdviceForAnEtcdDirectorySuggestsAValidPort) {
   env::OsRandom random;
   for (const auto& [etcd_port, suggested_port] : {std::pair("2379", "12379"), std::pair("65000", "55000")}) {
     env::ManualExecutor executor;

@@ -40,7 +40,7 @@ class DataArchiveTest : public ::testing::Test {
   std::unique_ptr<env::PosixDisk> disk_;
 };
 
-TEST_F(DataArchiveTest, ADirectoryThatNeverWasSetBackIsLeftAlone) {
+TEST_F(DataArchiveTest, FinishWithoutBeginMovesNothing) {
   MakeMember();
   fs::remove(fs::path(root_) / "cluster");
   const auto finished = FinishArchive(*disk_, "cluster");
@@ -49,7 +49,7 @@ TEST_F(DataArchiveTest, ADirectoryThatNeverWasSetBackIsLeftAlone) {
   EXPECT_TRUE(Exists("wal"));
 }
 
-TEST_F(DataArchiveTest, TheMarkComesFirstAndTheRestFollowsAtTheNextStart) {
+TEST_F(DataArchiveTest, BeginMovesTheClusterFileAndFinishMovesTheRest) {
   MakeMember();
   const auto archive = BeginArchive(*disk_, "cluster");
   ASSERT_TRUE(archive.ok()) << archive.status().message();
@@ -67,7 +67,7 @@ TEST_F(DataArchiveTest, TheMarkComesFirstAndTheRestFollowsAtTheNextStart) {
   }
 }
 
-TEST_F(DataArchiveTest, ItMayHappenAgain) {
+TEST_F(DataArchiveTest, SecondArchiveUsesANewFolder) {
   for (const char* folder : {"set-back-1", "set-back-2"}) {
     MakeMember();
     EXPECT_EQ(BeginArchive(*disk_, "cluster").value(), folder);
@@ -77,7 +77,7 @@ TEST_F(DataArchiveTest, ItMayHappenAgain) {
   EXPECT_TRUE(Exists("set-back-2/wal"));
 }
 
-TEST_F(DataArchiveTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
+TEST_F(DataArchiveTest, RecoveryInterruptedAfterAnyStepResumes) {
   const std::vector<std::pair<std::string, std::string>> steps = {{"cluster", "recovery/cluster"},
                                                                   {"peers", "recovery/peers"},
                                                                   {"wal", "recovery/wal"},

@@ -37,7 +37,7 @@ struct ReplacerFixture {
   MemberReplacer replacer{memory, *member.machine, member.group, random};
 };
 
-TEST(SetBackMembersTest, ItIsReplacedOnceByANewMemberAtItsAddress) {
+TEST(MemberReplacerTest, RolledBackMemberIsReplacedOnceAtTheSameAddress) {
   TestMember member;
   ReplacerFixture fixture(member);
   EXPECT_EQ(fixture.Tick(), 0u);
@@ -60,7 +60,7 @@ TEST(SetBackMembersTest, ItIsReplacedOnceByANewMemberAtItsAddress) {
   EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
 }
 
-TEST(SetBackMembersTest, WithoutALeaderOrATableNothingIsDecidedAndThePersonIsTold) {
+TEST(MemberReplacerTest, WithoutALeaderOrMemberTableNothingIsProposed) {
   TestMember member;
   ReplacerFixture fixture(member);
   fixture.memory.MarkRolledBack(kRolledBackMember);

@@ -21,7 +21,7 @@ class CoresTest : public testing::Test {
   const std::string root_ = testing::TempDir() + "quorate-cores-" + std::to_string(getpid());
 };
 
-TEST_F(CoresTest, TheLeastQuotaOnTheWayUpCounts) {
+TEST_F(CoresTest, SmallestQuotaInTheCgroupHierarchyApplies) {
   Write("/proc/self/cgroup", "0::/a/b");
   Write("/sys/fs/cgroup/a/b/cpu.max", "max 100000");
   EXPECT_EQ(QuotaCores(root_), std::nullopt);
@@ -30,7 +30,7 @@ TEST_F(CoresTest, TheLeastQuotaOnTheWayUpCounts) {
   EXPECT_EQ(QuotaCores(root_), 4u);
 }
 
-TEST_F(CoresTest, AContainerOfVersionOneHasItsQuotaAtTheMount) {
+TEST_F(CoresTest, CgroupV1QuotaIsFoundAtTheMountPoint) {
   Write("/proc/self/cgroup", "5:cpuset:/other\n4:cpu,cpuacct:/docker/1f\n0::/");
   Write("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000");
   Write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1");
@@ -39,7 +39,7 @@ TEST_F(CoresTest, AContainerOfVersionOneHasItsQuotaAtTheMount) {
   EXPECT_EQ(QuotaCores(root_), 2u);
 }
 
-TEST_F(CoresTest, AffinityCounts) {
+TEST_F(CoresTest, CpuAffinityLimitsUsableCores) {
   std::thread([] {
     cpu_set_t one{};
     CPU_SET(static_cast<std::size_t>(sched_getcpu()), &one);
@@ -48,7 +48,7 @@ TEST_F(CoresTest, AffinityCounts) {
   }).join();
 }
 
-TEST_F(CoresTest, TwoCoresGetNoEdgeAndManyNoMoreThanHomeFeeds) {
+TEST_F(CoresTest, TwoCoresGetNoWorkerAndManyCoresGetAtMostSix) {
   EXPECT_EQ(WorkerThreadsFor(2), 0u);
   EXPECT_EQ(WorkerThreadsFor(4), 3u);
   EXPECT_EQ(WorkerThreadsFor(128), 6u);

@@ -50,7 +50,7 @@ std::string UniqueSocketName(char first, const std::string& label) {
   return first + ("tmp/quorate-" + label + "-" + std::to_string(::getpid()));
 }
 
-TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
+TEST(ServiceManagerTest, NotificationsArriveOnPathAndAbstractSockets) {
   for (const char first : {'/', '@'}) {
     const FakeSystemd systemd(UniqueSocketName(first, "notify"));
     ServiceManager manager;
@@ -71,7 +71,7 @@ TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
   }
 }
 
-TEST(ServiceManagerTest, IsNobodyElsesBusiness) {
+TEST(ServiceManagerTest, ClearsEnvironmentAndIgnoresForeignWatchdogAndBadSockets) {
   const FakeSystemd systemd(UniqueSocketName('@', "mine"));
   ::setenv("WATCHDOG_USEC", "1000", 1);
   ::setenv("WATCHDOG_PID", "1", 1);  // of another process
@@ -92,7 +92,7 @@ TEST(ServiceManagerTest, IsNobodyElsesBusiness) {
   }
 }
 
-TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
+TEST(ServiceManagerTest, WatchdogIsPingedOnlyWhileTheEventLoopRuns) {
   const FakeSystemd systemd(UniqueSocketName('@', "watchdog"));
   ::setenv("WATCHDOG_USEC", "2000", 1);
   ServiceManager manager;
@@ -105,14 +105,14 @@ TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
   EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
 }
 
-TEST(ServiceManagerTest, GivesMoreTimeToWhoIsAtWork) {
+TEST(ServiceManagerTest, TimeoutExtenderRequestsMoreTime) {
   const FakeSystemd systemd(UniqueSocketName('@', "work"));
   const ServiceManager manager;
   const ServiceManager::TimeoutExtender extender(manager);
   EXPECT_EQ(systemd.Receive(), "EXTEND_TIMEOUT_USEC=30000000");
 }
 
-TEST(ServiceManagerTest, DoesNotHoldTheServerUpWhenItDoesNotRead) {
+TEST(ServiceManagerTest, FullSocketDoesNotBlockAndReadyIsResent) {
   const FakeSystemd systemd(UniqueSocketName('@', "deaf"));
   ServiceManager manager;
   for (int i = 0; i < 10'000; ++i) manager.NotifyStatus(std::to_string(i));

@@ -26,7 +26,7 @@ void AddBigNode(std::size_t n, TestApi* fixture) {
   ASSERT_TRUE(fixture->Apply(operations).failures.empty());
 }
 
-TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
+TEST(ConsulDnsCostTest, LookupCostIsLinearInCatalogSize) {
   using frontend::dns::Type;
   for (const auto& [name, type] : {std::pair("tag.web.service.consul", Type::kSrv),
                                    {"web.service.consul", Type::kTxt},
@@ -47,7 +47,7 @@ TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
   }
 }
 
-TEST(ConsulAliasCostTest, ManyAliasesOfManyChecksCostInProportionToTheirSum) {
+TEST(ConsulAliasCostTest, EvaluationCostIsLinearInAliasesPlusChecks) {
   EXPECT_TRUE(CostGrowsLinearly(50, [](std::size_t n) {
     TestApi fixture;
     AddBigNode(n, &fixture);

@@ -24,19 +24,19 @@ class StallMonitorTest : public ::testing::Test {
   StallMonitor monitor_{{{&loop_, [this] { return cpu_ns_; }}}, kIntervalNs, [this] { stalled_ = true; }};
 };
 
-TEST_F(StallMonitorTest, AnIdleLoopIsNotWoken) {
+TEST_F(StallMonitorTest, IdleLoopIsNotWoken) {
   EXPECT_FALSE(PassInterval(1'000));
   EXPECT_FALSE(loop_.RunFirst());
 }
 
-TEST_F(StallMonitorTest, AFullyLoadedLoopThatTakesItsTasksIsNotStalled) {
+TEST_F(StallMonitorTest, FullyLoadedLoopThatRunsItsTasksIsNotStalled) {
   for (int interval = 0; interval < 3; ++interval) {
     EXPECT_FALSE(PassInterval(kIntervalNs));
     loop_.RunDue();
   }
 }
 
-TEST_F(StallMonitorTest, ALoopInALongStepIsStalledOnlyWhileItUsesTheCpu) {
+TEST_F(StallMonitorTest, LoopInALongStepIsStalledOnlyWhileItUsesTheCpu) {
   EXPECT_FALSE(PassInterval(kIntervalNs));
   EXPECT_TRUE(PassInterval(kIntervalNs));
   EXPECT_TRUE(PassInterval(kIntervalNs / 10));
@@ -46,7 +46,7 @@ TEST_F(StallMonitorTest, ALoopInALongStepIsStalledOnlyWhileItUsesTheCpu) {
   EXPECT_EQ(monitor_.stalled_ns(), 2 * kIntervalNs);
 }
 
-TEST_F(StallMonitorTest, AnEndlessStepIsReportedForTenSeconds) {
+TEST_F(StallMonitorTest, EndlessStepIsReportedForTenSeconds) {
   for (int step = 0; step < 2; ++step) {
     int notices = 0;
     for (int interval = 0; interval < 1000; ++interval) notices += PassInterval(kIntervalNs) ? 1 : 0;

@@ -25,7 +25,7 @@ Lists OnBoth(std::vector<std::uint64_t> x, std::vector<std::uint64_t> y) {
   return {{"x", std::move(x)}, {"y", std::move(y)}};
 }
 
-TEST(Serializability, NamesWhatOneReadShows) {
+TEST(Serializability, DetectsAnomaliesVisibleInOneRead) {
   EXPECT_EQ(AnomalyOf({{.appends = OnX({1}), .outcome = ListOutcome::kRefused}, {{}, OnX({1})}}), "G1a");
   EXPECT_EQ(AnomalyOf({{OnX({1, 2})}, {{}, OnX({1})}}), "G1b");
   EXPECT_EQ(AnomalyOf({{OnX({1})}, {{}, OnX({7})}}), "never-appended");
@@ -33,7 +33,7 @@ TEST(Serializability, NamesWhatOneReadShows) {
   EXPECT_EQ(AnomalyOf({{OnX({1})}, {OnX({2})}, {{}, OnX({1, 2})}, {{}, OnX({2})}}), "two-orders");
 }
 
-TEST(Serializability, NamesCycles) {
+TEST(Serializability, DetectsDependencyCycles) {
   EXPECT_EQ(AnomalyOf({{OnBoth({1}, {1})}, {OnBoth({2}, {2})}, {{}, OnBoth({1, 2}, {2, 1})}}), "G0");
   EXPECT_EQ(AnomalyOf({{OnX({1}), OnY({2})}, {OnY({2}), OnX({1})}}), "G1c");
   EXPECT_EQ(AnomalyOf({{OnX({1}), OnY({})}, {OnY({2}), OnX({})}}), "G2") << "write skew";
@@ -42,7 +42,7 @@ TEST(Serializability, NamesCycles) {
   EXPECT_EQ(AnomalyOf({{OnX({1})}, {OnY({2})}, {{}, OnBoth({1}, {})}, {{}, OnBoth({}, {2})}}), "G2") << "a long fork";
 }
 
-TEST(Serializability, NamesCyclesThatOnlyTheClockShows) {
+TEST(Serializability, DetectsRealTimeCycles) {
   for (const std::uint64_t called : {2, 3}) {  // at the first one's answer, and after
     const auto if_after = [called](const char* name) { return called == 3 ? name : ""; };
     EXPECT_EQ(AnomalyOf({{OnX({1}), {}, 1, 2}, {OnX({2}), {}, called, 4}, {{}, OnX({2, 1})}}), if_after("G0-realtime"));
@@ -51,7 +51,7 @@ TEST(Serializability, NamesCyclesThatOnlyTheClockShows) {
   }
 }
 
-TEST(Serializability, WhatWasNotAnsweredHappensWholeAtAnyTimeOrNever) {
+TEST(Serializability, UnansweredTransactionMayCommitAtomicallyOrNotAtAll) {
   const ListTransaction unknown{OnBoth({1}, {1}), {}, 1, 2, ListOutcome::kUnknown};
   EXPECT_EQ(AnomalyOf({unknown, {{}, OnBoth({}, {}), 3, 4}}), "");
   EXPECT_EQ(AnomalyOf({unknown, {{}, OnX({}), 3, 4}, {{}, OnY({1}), 5, 6}}), "");
@@ -77,7 +77,7 @@ bool HasSerialOrder(const std::vector<ListTransaction>& history) {
   return false;
 }
 
-TEST(Serializability, AgreesWithTryingEveryOrder) {
+TEST(Serializability, AgreesWithBruteForceSearch) {
   std::mt19937 random(1);
   int serializable_runs = 0;
   for (int run = 0; run < 2'000; ++run) {

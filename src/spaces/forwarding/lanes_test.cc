@@ -42,7 +42,7 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   std::vector<std::size_t> sizes;
 };
 
-TEST_F(FairMuxTest, ATurnsMessagesAreOneFrame) {
+TEST_F(FairMuxTest, MessagesOfOneTurnShareAFrame) {
   mux.Send(kPeer, GroupId(7), "a");
   mux.Send(kPeer, GroupId(8), "bc");
   executor.RunDue();
@@ -50,7 +50,7 @@ TEST_F(FairMuxTest, ATurnsMessagesAreOneFrame) {
   EXPECT_EQ(Hex(frames[0]), "630400070101610801026263");
 }
 
-TEST_F(FairMuxTest, ALargeMessageHoldsUpItsOwnLaneOnly) {
+TEST_F(FairMuxTest, LargeMessageDelaysOnlyItsOwnQueue) {
   constexpr std::size_t kLarge = 4 * FairMux::kWindowBytes;
   mux.Send(kPeer, GroupId(7), std::string(kLarge, 'x'));
   mux.Send(kPeer, GroupId(7), "a");
@@ -59,7 +59,7 @@ TEST_F(FairMuxTest, ALargeMessageHoldsUpItsOwnLaneOnly) {
   EXPECT_EQ(sizes, (std::vector<std::size_t>{2, kLarge, 1}));
 }
 
-TEST_F(FairMuxTest, NothingOfALostLinkReachesTheNext) {
+TEST_F(FairMuxTest, PartialMessageIsDroppedWhenLinkIsReplaced) {
   mux.Send(kPeer, GroupId(7), std::string(2 * FairMux::kWindowBytes, 'x'));
   DeliverFrames();
   router.OnLinkUp(kPeer, LinkId(2), {});
@@ -68,7 +68,7 @@ TEST_F(FairMuxTest, NothingOfALostLinkReachesTheNext) {
   EXPECT_EQ(sizes, std::vector<std::size_t>{1});
 }
 
-TEST(RemoteShare, FloodsLeaveRoomForTheNext) {
+TEST(QuotaShareTest, GreedySharesLeaveCapacityForANewShare) {
   QuotaPool pool{.size = 900};
   QuotaShare first(pool), second(pool);
   while (first.CanAcquire(1)) first.Acquire(1);

@@ -28,7 +28,7 @@ void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank =
   }
 }
 
-TEST(RemoteWire, BytesArePinned) {
+TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
   ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
   ExpectOnWire(coord::RequestContext{0, coord::TokenCredential{LogIndex(5), "d"}, 9}, "0205016409");
@@ -50,13 +50,13 @@ TEST(RemoteWire, BytesArePinned) {
   ExpectOnWire(outcome, "00080001020101016b017602040608030000", blank);
 }
 
-TEST(RemoteWire, ReasonsKeepTheirNumbers) {
+TEST(WireCodecTest, ReasonsKeepTheirNumbers) {
   EXPECT_EQ(static_cast<int>(coord::Reason::kTimedOut), 47);
   EXPECT_EQ(static_cast<int>(coord::Reason::kFenced), 64);
   EXPECT_EQ(static_cast<int>(coord::Reason::kFleetChanged), 67);
 }
 
-TEST(RemoteWire, RefusesWhatNoBackendCouldTake) {
+TEST(WireCodecTest, RejectsInvalidQueriesAndDeepNesting) {
   for (coord::Query query :
        {coord::Query(coord::TxnQuery{{{}, {coord::PutRequest()}, {}}}), coord::Query(coord::NodeCall())}) {
     const Bytes message(Encode(query));

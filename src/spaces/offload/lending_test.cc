@@ -36,17 +36,17 @@ class OffloadPolicyTest : public testing::Test {
   std::vector<SpaceAssignment> assignments_;
 };
 
-TEST_F(OffloadPolicyTest, ACalmNodeLendsNothingAndNoNodeWhatIsIdleOrLarge) {
+TEST_F(OffloadPolicyTest, NoOffloadOnLightlyLoadedNodeOrForIdleOrDominantSpace) {
   EXPECT_EQ(AssignWithLoads({200, 200, 200, 200}), (ReactorIds{0, 0, 0, 0}));
   EXPECT_EQ(AssignWithLoads({5'000, 9, 300, 200}), (ReactorIds{0, 0, 1, 2}));
 }
 
-TEST_F(OffloadPolicyTest, OneSpaceGetsOutFromBehindABusyDefault) {
+TEST_F(OffloadPolicyTest, SingleSpaceIsOffloadedWhenDefaultSpaceIsBusy) {
   EXPECT_EQ(AssignWithLoads({2'000}), ReactorIds{0});
   EXPECT_EQ(AssignWithLoads({2'000}, 6'000), ReactorIds{1});
 }
 
-TEST_F(OffloadPolicyTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
+TEST_F(OffloadPolicyTest, OffloadedSpaceIsReclaimedOnlyFarPastThresholds) {
   EXPECT_EQ(AssignWithLoads({250}, 750), ReactorIds{1});
   EXPECT_EQ(AssignWithLoads({350}, 650), ReactorIds{1});
   EXPECT_EQ(AssignWithLoads({5}, 500), ReactorIds{1});
@@ -55,19 +55,19 @@ TEST_F(OffloadPolicyTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
   EXPECT_EQ(AssignWithLoads({100}, 300), ReactorIds{0});
 }
 
-TEST_F(OffloadPolicyTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
+TEST_F(OffloadPolicyTest, SpaceGoesToClientReactorWhileItHasCapacity) {
   assignments_.assign(6, {.client_reactor = 3});
   EXPECT_EQ(AssignWithLoads(std::vector<std::uint64_t>(6, 500)), (ReactorIds{3, 3, 1, 2, 1, 2}));
 }
 
 // Seven applications at 15 requests a second changed their reactors about once a second.
-TEST_F(OffloadPolicyTest, SmallLoadsThatWaverMoveNothing) {
+TEST_F(OffloadPolicyTest, SmallLoadFluctuationsMoveNoSpace) {
   assignments_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
   RebalanceReactors(Pointers(), kReactors, {});
   EXPECT_EQ(Reactors(), (ReactorIds{1, 1, 1, 2, 2, 3, 3}));
 }
 
-TEST_F(OffloadPolicyTest, EveningComesToRestAndLeavesNoMoveThatWouldHelpMuch) {
+TEST_F(OffloadPolicyTest, RebalancingConvergesToNearlyEqualLoads) {
   std::mt19937 random(1);
   for (int round = 0; round < 200; ++round) {
     assignments_.resize(4 + random() % 60);

@@ -35,7 +35,7 @@ std::string NodeTags(const std::vector<ReplicaId>& replicas) {
   return tags;
 }
 
-TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
+TEST(Placement, PrefersDistinctZonesAndFailsOnlyIfTheyAreRequired) {
   Nodes nodes = NodesInZones("aaab");
   nodes[0].replica_count = 5;
   nodes[3].replica_count = 9;
@@ -46,7 +46,7 @@ TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
   EXPECT_FALSE(CheckCapacity(space, nodes).ok());
 }
 
-TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
+TEST(Placement, ReplicaOnDeadNodeIsRemovedOnlyWithAReplacement) {
   Nodes nodes = NodesInZones("abcb");
   nodes[0].dead = true;
   nodes[0].reachable = false;
@@ -72,7 +72,7 @@ TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
   EXPECT_TRUE(FixPlacement(space, nodes));
 }
 
-TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
+TEST(Placement, NodeGetsNoReplicaWhileItsOldReplicaIsLeaving) {
   Nodes nodes = NodesInZones("aaa");
   coord::Space space = SpaceOnNodes("123");
   nodes[1].reachable = false;
@@ -87,7 +87,7 @@ TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
   EXPECT_EQ(space.desired.back(), coord::MakeReplicaId(ReplicaId(2), 3));
 }
 
-TEST(Balance, FillsNewNodesAndComesToRest) {
+TEST(Balance, FillsNewNodesAndConverges) {
   const Nodes nodes = NodesInZones("aaaaa");
   std::map<GroupId, coord::Space> spaces;
   Reports reports;
@@ -118,7 +118,7 @@ TEST(Balance, FillsNewNodesAndComesToRest) {
   }
 }
 
-TEST(Balance, PartsTwoBusySpaces) {
+TEST(Balance, SeparatesTwoBusySpacesOnOneNode) {
   std::map<GroupId, coord::Space> spaces;
   Reports reports;
   for (GroupId group(2); group.value < 6; group = group.Next()) {
@@ -132,7 +132,7 @@ TEST(Balance, PartsTwoBusySpaces) {
   EXPECT_EQ(moves[1].from, ReplicaId(2));
 }
 
-TEST(FleetBytes, NeverChange) {
+TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
   const std::string replica = "\x81\x80\x80\x80\x80\x20", replica_list = "\1" + replica;
   coord::Space space = SpaceOnNodes("1");
   space.version = 3;

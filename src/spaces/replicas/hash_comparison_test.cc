@@ -31,7 +31,7 @@ HashComparison CompareWith(std::vector<replica::HashPoint> local_points, std::ui
   return CompareHashes(local, peers);
 }
 
-TEST(HashComparisonTest, ReplicasAtDifferentIndexesShareARecentOne) {
+TEST(HashComparisonTest, ReplicasAtDifferentIndexesAgreeAtARecentIndex) {
   for (std::uint64_t ahead = 1; ahead < 700; ahead += 13) {
     const HashComparison result = CompareWith(PointsOf(5'000), 2, {PointsOf(5'000 + ahead)});
     EXPECT_GE(result.agreed_index.value, 5'000 - 4 * ahead) << ahead;
@@ -51,7 +51,7 @@ TEST(HashComparisonTest, ReplicaOfTheMajorityOnlyReportsTheDifference) {
   EXPECT_EQ(result.differing_nodes, std::vector{ReplicaId(3)});
 }
 
-TEST(HashComparisonTest, WithoutAMajorityOfAllVotersOnOneBuildNobodyIsOutvoted) {
+TEST(HashComparisonTest, NoReplicaIsOutvotedWithoutVoterMajorityOnSameBuild) {
   const std::vector<replica::HashPoint> diverged = PointsOf(900, 100), correct = PointsOf(900);
   const auto only_reported = [](const HashComparison& result) { return !result.outvoted && !result.differing_nodes.empty(); };
   EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {correct}))) << "two voters";

@@ -34,7 +34,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
   std::vector<ReplicaId> heartbeat_targets_;
 };
 
-TEST_F(PeerRouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
+TEST_F(PeerRouterTest, PeerWithSystemGroupTrafficGetsNoHeartbeat) {
   ReceiveFrame(kActivePeer, coord::kSystemGroup);
   ReceiveFrame(kIdlePeer, GroupId());  // vitals, which nobody answers
   EXPECT_EQ(TickHeartbeats(), std::vector{kIdlePeer});
@@ -52,7 +52,7 @@ TEST_F(PeerRouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
   EXPECT_EQ(router_.BusyNoticesOf(kActivePeer), 0u);
 }
 
-TEST_F(PeerRouterTest, SilenceIsCountedAlsoForWhoTalked) {
+TEST_F(PeerRouterTest, ActivePeerBecomesUnreachableAfterMissedHeartbeats) {
   ReceiveFrame(kActivePeer, coord::kSystemGroup);
   TickHeartbeats();
   TickHeartbeats();
@@ -61,7 +61,7 @@ TEST_F(PeerRouterTest, SilenceIsCountedAlsoForWhoTalked) {
   EXPECT_FALSE(router_.IsReachable(kActivePeer));
 }
 
-TEST_F(PeerRouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
+TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
   PeerRouter slow_router(*this, 5);
   slow_router.Start(system_group_);
   slow_router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
@@ -70,7 +70,7 @@ TEST_F(PeerRouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
 }
 
 // Spaces on other reactors read this without a lock.
-TEST_F(PeerRouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
+TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
   std::vector<std::pair<LinkId, bool>> observed;
   router_.SetBeforeChangeHook([&] { observed.emplace_back(router_.LinkOf(kIdlePeer), router_.IsReachable(kIdlePeer)); });
   for (int tick = 0; tick < 5; ++tick) {

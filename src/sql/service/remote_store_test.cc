@@ -103,7 +103,7 @@ struct RemoteStoreTest : testing::Test {
   RemoteStore store{reactor, loop, {{"127.0.0.1", servers[0].port(), {}}, {"127.0.0.1", servers[1].port(), {}}}};
 };
 
-TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
+TEST_F(RemoteStoreTest, ResponsesAndErrorsAreForwardedUnchanged) {
   TestCall good(store, "Echo", "hello"), bad(store, "Fail", "no");
   ASSERT_TRUE(RunUntil([&] { return good.final_status && bad.final_status; }));
   EXPECT_TRUE(good.final_status->ok());
@@ -113,7 +113,7 @@ TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
   EXPECT_THAT(servers[0].Run([&] { return members[0].tokens; }), ElementsAre("secret", "secret"));
 }
 
-TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheRequest) {
+TEST_F(RemoteStoreTest, MemberFailureFailsInFlightRequestAndLaterRequestsFailOver) {
   TestCall write(store, "Keep", "write");
   ASSERT_TRUE(RunUntil([&] { return !ReceivedBy(0).empty(); }));
   servers[0].Run([&] { servers[0].listener().Close(); });
@@ -125,7 +125,7 @@ TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheReque
   EXPECT_THAT(ReceivedBy(1), ElementsAre("next"));
 }
 
-TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
+TEST_F(RemoteStoreTest, CancelledCallReceivesNoResponse) {
   TestCall cancelled_call(store, "Keep", "first");
   ASSERT_TRUE(RunUntil([&] { return !ReceivedBy(0).empty(); }));
   cancelled_call.Cancel();

@@ -97,7 +97,7 @@ std::string ErrorMessage(int error) {
   return std::generic_category().message(error);
 }
 
-TEST_F(DiskFaultsTest, AStartOpensWithEverythingOrEndsWithTheErrorAndTheNextOneOpens) {
+TEST_F(DiskFaultsTest, PersistentFaultDuringOpenIsReportedAndLosesNoData) {
   MakeKeyspace(keyspace_);
   for (const auto& [call, name] : env::kDiskCalls) {
     for (const int error : {EACCES, EDQUOT, ESTALE}) {  // what is treated apart
@@ -116,7 +116,7 @@ TEST_F(DiskFaultsTest, AStartOpensWithEverythingOrEndsWithTheErrorAndTheNextOneO
   }
 }
 
-TEST_F(DiskFaultsTest, EachSingleCallOfAStartMayFail) {
+TEST_F(DiskFaultsTest, AnySingleFaultDuringOpenLosesNoData) {
   MakeKeyspace(keyspace_);
   std::size_t error_index = 0;
   for (const auto& [call, name] : env::kDiskCalls) {
@@ -136,7 +136,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAStartMayFail) {
 
 // The write is tried again until it succeeds, as WriteBuffer does; a process that ends after a failure leaves a
 // keyspace that opens.
-TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
+TEST_F(DiskFaultsTest, WriteSucceedsOnRetryAfterAnyTransientFault) {
   constexpr int kAttemptsMax = 8;
   MakeKeyspace(keyspace_);
   std::uint64_t n = kBatches;
@@ -175,7 +175,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
   EXPECT_THAT(failures_, testing::IsEmpty());
 }
 
-TEST_F(DiskFaultsTest, AFullDiskIsWaitedForAndAnyOtherFailureEndsTheMemberInTheEnd) {
+TEST_F(DiskFaultsTest, FullDiskIsRetriedAndOtherPersistentFaultsAreFatal) {
   timeout_ns_ = 0;
   for (const int error : env::kDiskErrors) {
     const std::string directory = keyspace_ + std::to_string(error);
@@ -202,7 +202,7 @@ TEST_F(DiskFaultsTest, AFullDiskIsWaitedForAndAnyOtherFailureEndsTheMemberInTheE
   }
 }
 
-TEST_F(DiskFaultsTest, AManifestThatCannotBeWrittenIsWaitedForOrGivenUpAndTheKeyspaceOpens) {
+TEST_F(DiskFaultsTest, FailedManifestWriteIsRetriedAndKeyspaceStillOpens) {
   for (const DiskCall call : {DiskCall::kWrite, DiskCall::kSync}) {
     for (const int error : {ENOSPC, EIO}) {
       const std::string directory = keyspace_ + std::to_string(static_cast<int>(call)) + "-" + std::to_string(error);
@@ -233,7 +233,7 @@ TEST_F(DiskFaultsTest, AManifestThatCannotBeWrittenIsWaitedForOrGivenUpAndTheKey
   }
 }
 
-TEST_F(DiskFaultsTest, ARowThatCannotBeReadIsNotTakenForOneThatIsMissingOrDamaged) {
+TEST_F(DiskFaultsTest, UnreadableRowIsUnavailableNotMissingOrCorrupt) {
   MakeKeyspace(keyspace_);
   RocksOptions options;
   options.directory = keyspace_;
@@ -248,7 +248,7 @@ TEST_F(DiskFaultsTest, ARowThatCannotBeReadIsNotTakenForOneThatIsMissingOrDamage
 }
 
 // RocksDB's iterators pass over a table that they cannot read where ranges were removed (its issue 11782).
-TEST_F(DiskFaultsTest, AScanWithAReadThatFailedSaysSoOrHasEveryRow) {
+TEST_F(DiskFaultsTest, ScanWithFailedReadReturnsErrorOrAllRows) {
   MakeKeyspace(keyspace_);
   int failures = 0;
   for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
@@ -268,7 +268,7 @@ TEST_F(DiskFaultsTest, AScanWithAReadThatFailedSaysSoOrHasEveryRow) {
   EXPECT_GT(failures, 1);
 }
 
-TEST_F(DiskFaultsTest, ACompactionWithAReadThatFailedLosesNothing) {
+TEST_F(DiskFaultsTest, CompactionWithFailedReadLosesNoData) {
   MakeKeyspace(keyspace_);
   rocksdb::CompactRangeOptions everything;
   everything.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
@@ -288,7 +288,7 @@ TEST_F(DiskFaultsTest, ACompactionWithAReadThatFailedLosesNothing) {
 }
 
 // What a build without GuardedFiles left after a failed sync of the manifest: it names a table that was removed.
-TEST_F(DiskFaultsTest, AManifestThatNamesTheTablesOfAFailedBatchOpensWithoutItIfTheLogHasIt) {
+TEST_F(DiskFaultsTest, ManifestWithMissingTablesOpensOnlyIfLogCoversTheBatch) {
   constexpr std::uint64_t kBefore = 1;
   MakeKeyspace(keyspace_, kBefore);
   std::vector<fs::path> before;

@@ -37,7 +37,7 @@ class GuardedFileSystemTest : public testing::Test {
   GuardedFileSystem files_{disk_};
 };
 
-TEST_F(GuardedFileSystemTest, AManifestThatAStartMayReadStays) {
+TEST_F(GuardedFileSystemTest, ManifestThatMayBeCurrentIsNotDeleted) {
   for (const char* name : {"MANIFEST-000003", "MANIFEST-000004", "MANIFEST-000005"}) CreateFile(name, "");
   CreateFile("CURRENT", "MANIFEST-000004\n");
   EXPECT_TRUE(SurvivesDelete("MANIFEST-000004"));
@@ -48,7 +48,7 @@ TEST_F(GuardedFileSystemTest, AManifestThatAStartMayReadStays) {
   EXPECT_FALSE(SurvivesDelete("MANIFEST-000004")) << "no database was made here yet";
 }
 
-TEST_F(GuardedFileSystemTest, AWriteAndASyncThatHadToWaitTellOfTheirSuccess) {
+TEST_F(GuardedFileSystemTest, RetriedWriteAndSyncReportSuccess) {
   const std::string path = Path("file");
   std::unique_ptr<rocksdb::FSWritableFile> file;
   ASSERT_TRUE(disk_->NewWritableFile(path, {}, &file, nullptr).ok());

@@ -40,7 +40,7 @@ class RocksStoreTest : public testing::Test {
   int pending_ = 0;
 };
 
-TEST_F(RocksStoreTest, AThousandBatchesThatWaitTogetherGoInTogether) {
+TEST_F(RocksStoreTest, QueuedBatchesOfManyGroupsAreIngestedTogether) {
   constexpr std::uint64_t kIdMultiplier = 0x9e37'79b9'7f4a'7c15;
   std::vector<std::unique_ptr<Engine>> engines;
   for (std::uint64_t i = 1; i <= 1000; ++i) engines.push_back(Open(i * kIdMultiplier));
@@ -60,7 +60,7 @@ TEST_F(RocksStoreTest, AThousandBatchesThatWaitTogetherGoInTogether) {
   for (const GroupId group : store_->groups()) ExpectStateAfterBatch(*Open(group.value)->Pin(), 1);
 }
 
-TEST_F(RocksStoreTest, ADroppedGroupBeginsEmptyAndItsNeighboursStay) {
+TEST_F(RocksStoreTest, DroppedGroupReopensEmptyAndOtherGroupsAreUnchanged) {
   for (std::uint64_t n = 1; n <= 5; ++n) {
     const std::unique_ptr<Engine> engines[] = {Open(1), Open(2), Open(3), Open(UINT64_MAX)};
     for (const auto& engine : engines) engine->Write([n] { return NumberedBatch(n); }, ExpectSuccess());
@@ -89,7 +89,7 @@ TEST_F(RocksStoreTest, ADroppedGroupBeginsEmptyAndItsNeighboursStay) {
 }
 
 // As when a young node teaches a copy, or is backed up.
-TEST_F(RocksStoreTest, AViewOfTheFirstBatchOutlivesItsCompaction) {
+TEST_F(RocksStoreTest, ViewOfFirstBatchStaysValidAfterCompaction) {
   const std::unique_ptr<Engine> engine = Open(2);
   engine->Write([] { return NumberedBatch(1); }, ExpectSuccess());
   AwaitPending();
@@ -106,7 +106,7 @@ TEST_F(RocksStoreTest, AViewOfTheFirstBatchOutlivesItsCompaction) {
   ExpectStateAfterBatch(*engine->Pin(), 1);
 }
 
-TEST_F(RocksStoreTest, AnEngineMayGoWhileItsWorkIsInThePool) {
+TEST_F(RocksStoreTest, EngineCanBeDestroyedWithPendingBackgroundWork) {
   const auto fail_if_called = [](const Status&) { ADD_FAILURE(); };
   std::shared_ptr<const EngineView> view;
   for (std::uint64_t n = 1; n <= 20; ++n) {

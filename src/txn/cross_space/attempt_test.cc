@@ -219,26 +219,26 @@ void ExpectNoViolation(const ModelBounds& bounds) {
               bounds.lost_replies, explorer.states());
 }
 
-TEST(AttemptStates, OfTwoSpaces) {
+TEST(AttemptStates, TwoSpacesAlwaysAgree) {
   ExpectNoViolation({.resolvers = 2, .lost_replies = 2});
   ExpectNoViolation({.lost_replies = 3, .in_order = true});
 }
 
-TEST(AttemptStates, OfTheClassicWay) {
+TEST(AttemptStates, ClassicCommitAlwaysAgrees) {
   ExpectNoViolation({.resolvers = 2, .lost_replies = 2, .classic = true});
   ExpectNoViolation({.participants = 3, .classic = true});
 }
 
-TEST(AttemptStates, OfThreeSpaces) {
+TEST(AttemptStates, ThreeSpacesAlwaysAgree) {
   ExpectNoViolation({.participants = 3});
 }
 
-TEST(AttemptStates, WithPlaceZeroPreparedLast) {
+TEST(AttemptStates, SpacesAgreeIfParticipantZeroIsPreparedLast) {
   for (const bool classic : {false, true})
     ExpectNoViolation({.lost_replies = 2, .classic = classic, .in_order = true, .first = 1});
 }
 
-TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
+TEST(Attempt, ClassicDecisionGoesToParticipantZeroEvenIfPreparedLast) {
   Attempt attempt = Attempt::ForCoordinator(32, /*classic=*/true, /*in_order=*/true, /*first=*/1);
   for (std::size_t step = 1; step <= 32; ++step) {
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
@@ -252,11 +252,11 @@ TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
   EXPECT_EQ(decisions[0].action.type, Attempt::Action::Type::kFinish);
 }
 
-TEST(AttemptStates, WithASpaceDeletedByForce) {
+TEST(AttemptStates, RemainingSpacesAgreeIfOneIsForceDeleted) {
   for (const bool classic : {false, true}) ExpectNoViolation({.participants = 3, .lost_replies = 0, .classic = classic, .deleted = 1});
 }
 
-TEST(Attempt, IsCommittedByItsVotesAloneAndTheClassicOneARoundLater) {
+TEST(Attempt, VotesCommitInOneRoundAndClassicCommitNeedsTwo) {
   for (const bool classic : {false, true}) {
     Attempt attempt = Attempt::ForCoordinator(32, classic, false);
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();

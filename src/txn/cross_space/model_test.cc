@@ -409,26 +409,26 @@ class Model {
   std::string violation_;
 };
 
-TEST(TwoPhaseModel, WithoutFaultsItCommitsEverywhere) {
+TEST(TwoPhaseModel, CommitsEverywhereWithoutFaults) {
   const Model model(0, 0, 0, true);
   EXPECT_EQ(model.violation(), "");
   EXPECT_THAT(model.ends(), testing::Contains("committed committed commit"));
 }
 
-TEST(TwoPhaseModel, ComparesThatDoNotHoldAbortEverywhere) {
+TEST(TwoPhaseModel, FailedCompareAbortsEverywhere) {
   const Model model(1, 0, 1, false);
   EXPECT_EQ(model.violation(), "");
   EXPECT_THAT(model.ends(), testing::Each(testing::StartsWith("nothing nothing ")));
 }
 
-TEST(TwoPhaseModel, LostAnswersAndLateRequestsLeaveNoHalves) {
+TEST(TwoPhaseModel, StaysAtomicWithLostRepliesAndLateRequests) {
   const Model model(2, 0, 1, true);
   EXPECT_EQ(model.violation(), "") << model.states();
   std::printf("%zu states, %zu ends\n", model.states(), model.final_states());
   EXPECT_GT(model.final_states(), 0);
 }
 
-TEST(TwoPhaseModel, DatabasesThatWorkBeforeTheLedgerHasAnsweredLeaveNoHalves) {
+TEST(TwoPhaseModel, StaysAtomicIfDatabasesStartBeforeLedgerReplies) {
   const Model lost(2, 0, 1, true, true);
   EXPECT_EQ(lost.violation(), "") << lost.states();
   EXPECT_THAT(lost.ends(), testing::Contains("committed committed commit"));
@@ -436,7 +436,7 @@ TEST(TwoPhaseModel, DatabasesThatWorkBeforeTheLedgerHasAnsweredLeaveNoHalves) {
   EXPECT_EQ(dies.violation(), "") << dies.states();
 }
 
-TEST(TwoPhaseModel, OneThatTheFormerDecisionHasBegunLeavesNoHalves) {
+TEST(TwoPhaseModel, StaysAtomicIfBegunByPreviousDecision) {
   const Model lost(2, 0, 1, true, false, true);
   EXPECT_EQ(lost.violation(), "") << lost.states();
   EXPECT_THAT(lost.ends(), testing::Contains("committed committed commit"));
@@ -445,7 +445,7 @@ TEST(TwoPhaseModel, OneThatTheFormerDecisionHasBegunLeavesNoHalves) {
   EXPECT_THAT(dies.ends(), testing::IsSupersetOf({"committed committed open", "nothing nothing open"}));
 }
 
-TEST(TwoPhase, WhatTheLedgerRefusesToWriteIsAborted) {
+TEST(TwoPhase, RefusedDecisionLeadsToAbort) {
   TwoPhaseCommit client({"a"});
   for (const Step step : {Step::kBegin, Step::kWork, Step::kPrepare}) {
     const std::vector<StepRequest> step_requests = client.TakeRequests();
@@ -459,7 +459,7 @@ TEST(TwoPhase, WhatTheLedgerRefusesToWriteIsAborted) {
   EXPECT_EQ(client.TakeRequests(), (std::vector<StepRequest>{{Step::kRollBack, "a"}}));
 }
 
-TEST(TwoPhaseModel, AProgramThatDiesAtAnyMomentLeavesNothingInDoubt) {
+TEST(TwoPhaseModel, ClientCrashAtAnyPointLeavesNoBranchInDoubt) {
   const Model model(1, 1, 2, true);
   EXPECT_EQ(model.violation(), "") << model.states();
   std::printf("%zu states, %zu ends\n", model.states(), model.final_states());

@@ -37,7 +37,7 @@ struct LedgerTest : testing::Test {
   ModelStore store;
 };
 
-TEST_F(LedgerTest, TheOutcomeStandsWithThePrograms) {
+TEST_F(LedgerTest, CommitWritesOutcomeAndClientKeysTogether) {
   EXPECT_EQ(Start(kId).result()->outcome, Outcome::kOpen);
   EXPECT_FALSE(store.Has(kClientKey));
   const DecideCall decided = Commit();
@@ -51,7 +51,7 @@ TEST_F(LedgerTest, TheOutcomeStandsWithThePrograms) {
   EXPECT_EQ(entry.digest, "d1");
 }
 
-TEST_F(LedgerTest, ADecisionBeginsTheNextOne) {
+TEST_F(LedgerTest, DecisionCanBeginNextTransaction) {
   const std::string next = "1766327211124-b";
   const std::string another = "1766327211125-c";
   const auto decide = [&](const std::string& id, const std::string& next_id, bool compares_hold = true) {
@@ -80,7 +80,7 @@ TEST_F(LedgerTest, ADecisionBeginsTheNextOne) {
   EXPECT_EQ(Read().begin_ms, 100);
 }
 
-TEST_F(LedgerTest, OneThatWasNeverUsedGoesWithoutATrace) {
+TEST_F(LedgerTest, UnusedEntryIsDeletedUnlessDecided) {
   const std::string before = (identity(), store.Describe());
   ASSERT_TRUE(Start(kId).result().ok());
   store.Run(DeleteUnusedEntry(kId));
@@ -104,14 +104,14 @@ TEST_F(LedgerTest, RepeatingACallChangesNothing) {
   EXPECT_EQ(store.Describe(), before);
 }
 
-TEST_F(LedgerTest, AnIdIsForOneThing) {
+TEST_F(LedgerTest, ReusingIdWithDifferentContentFails) {
   ASSERT_TRUE(Start(kId).result().ok());
   EXPECT_EQ(Start(kId, {"a"}).result().status().code(), StatusCode::kAlreadyExists);
   ASSERT_TRUE(Commit("d1").result().ok());
   EXPECT_EQ(Commit("d2").result().status().code(), StatusCode::kAlreadyExists);
 }
 
-TEST_F(LedgerTest, ComparesThatDoNotHoldAbortForGood) {
+TEST_F(LedgerTest, FailedCompareAbortsPermanently) {
   ASSERT_TRUE(Start(kId).result().ok());
   const DecideCall decided = Commit("d1", false);
   EXPECT_EQ(*decided.result(), Outcome::kAbort);
@@ -120,13 +120,13 @@ TEST_F(LedgerTest, ComparesThatDoNotHoldAbortForGood) {
   EXPECT_FALSE(store.Has(kClientKey));
 }
 
-TEST_F(LedgerTest, WhatIsNotThereIsExpiredAndStaysSo) {
+TEST_F(LedgerTest, DecidingUnknownTransactionReturnsExpired) {
   EXPECT_EQ(*Commit().result(), Outcome::kExpired);
   EXPECT_EQ(*Abort().result(), Outcome::kExpired);
   EXPECT_FALSE(store.Has(kClientKey));
 }
 
-TEST_F(LedgerTest, APersonDecidesAlsoWhatTheStoreDoesNotKnow) {
+TEST_F(LedgerTest, OperatorCanDecideUnknownTransaction) {
   DecideArguments arguments{.id = kId, .requested = Outcome::kCommit, .reason = "ann: as the books say", .now_ms = 300};
   EXPECT_EQ(*::quorate::txn::Run(&store, DecideCall(identity(), arguments)).result(), Outcome::kExpired);
   arguments.by_operator = true;
@@ -142,7 +142,7 @@ TEST_F(LedgerTest, APersonDecidesAlsoWhatTheStoreDoesNotKnow) {
   EXPECT_FALSE(again.adopted());
 }
 
-TEST_F(LedgerTest, WhoBeginsAnewGoesOnAloneUnlessItHasCommitted) {
+TEST_F(LedgerTest, RetryAbortsOpenAttemptAndStartsNewOneUnlessCommitted) {
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->attempt, 1);
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->attempt, 2);
   EXPECT_EQ(*Commit("d1", true, 1).result(), Outcome::kAbort) << "whoever was at it before";
@@ -156,7 +156,7 @@ TEST_F(LedgerTest, WhoBeginsAnewGoesOnAloneUnlessItHasCommitted) {
   EXPECT_EQ(Start(other, {"a", "b"}, true).result().status().code(), StatusCode::kFailedPrecondition);
 }
 
-TEST_F(LedgerTest, AnotherAttemptFollowsAnAbortOnRequest) {
+TEST_F(LedgerTest, BeginAfterAbortStartsNewAttemptOnlyWithRetry) {
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Abort().result().ok());
   EXPECT_EQ(Start(kId).result()->outcome, Outcome::kAbort);
@@ -166,7 +166,7 @@ TEST_F(LedgerTest, AnotherAttemptFollowsAnAbortOnRequest) {
   EXPECT_EQ(Read().attempt, 2);
 }
 
-TEST_F(LedgerTest, OpenOnesAreListedUntilTheyAreDecided) {
+TEST_F(LedgerTest, OpenTransactionIsListedUntilDecided) {
   const auto open = [this] {
     std::vector<StoredValue> found;
     store.Read(OpenEntriesRange(""), &found);
@@ -178,7 +178,7 @@ TEST_F(LedgerTest, OpenOnesAreListedUntilTheyAreDecided) {
   EXPECT_THAT(open(), testing::IsEmpty());
 }
 
-TEST_F(LedgerTest, AStoreThatWasRestoredDecidesNothingOfItsFormerLife) {
+TEST_F(LedgerTest, TransactionBegunBeforeRestoreIsNotDecidedUntilAccepted) {
   ASSERT_TRUE(Start(kId).result().ok());
   const LedgerIdentity before = identity();
   store.cluster = 8;
@@ -195,7 +195,7 @@ TEST_F(LedgerTest, AStoreThatWasRestoredDecidesNothingOfItsFormerLife) {
   EXPECT_EQ(*Commit().result(), Outcome::kCommit);
 }
 
-TEST_F(LedgerTest, WhoHasAnOldIdentityIsTold) {
+TEST_F(LedgerTest, CallWithOldIdentityReportsStale) {
   const LedgerIdentity old = identity();
   store.cluster = 8;
   identity();
@@ -255,13 +255,13 @@ struct RecoveryTest : LedgerTest {
   std::vector<std::string> expired;  // ids that recovery has asked to abort
 };
 
-TEST_F(RecoveryTest, ABranchThatTheLedgerDoesNotKnowIsShownAndLeftAlone) {
+TEST_F(RecoveryTest, UnknownBranchIsReportedAndNotEnded) {
   Recovery recovery(identity().service, 0, {"a"}, {});
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 10'000), testing::IsEmpty());
   EXPECT_THAT(recovery.reports().at("a").unknown_branches, testing::ElementsAre(Branch(kId)));
 }
 
-TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted) {
+TEST_F(RecoveryTest, AfterRestoreCommitsAreFinishedAndRollbacksAreDeferred) {
   const std::string aborted = "1766327211124-b";
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Commit().result().ok());
@@ -276,7 +276,7 @@ TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted
   EXPECT_THAT(recovery.reports().at("a").awaiting_operator, testing::ElementsAre(Branch(aborted)));
 }
 
-TEST_F(RecoveryTest, WhatAPersonDecidesAndADatabaseDoesNotHoldIsReported) {
+TEST_F(RecoveryTest, MissingBranchOfOperatorDecisionIsReported) {
   const auto resolve = [this](const std::string& id) {
     return *::quorate::txn::Run(
                 &store,
@@ -320,7 +320,7 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   EXPECT_FALSE(ends[1].commit);
 }
 
-TEST_F(RecoveryTest, UntilItsLimitATransactionIsItsPrograms) {
+TEST_F(RecoveryTest, BranchIsNotEndedBeforeTimeLimit) {
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(identity().service, 0, {"a"}, {});
@@ -374,7 +374,7 @@ TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
   EXPECT_THAT(recovery.reports(), testing::ElementsAre(testing::Key("a")));
 }
 
-TEST_F(RecoveryTest, OperatorsOutcomeForAnUnknownTransactionIsKeptUntilEveryDatabaseAnswers) {
+TEST_F(RecoveryTest, OperatorOutcomeOfUnknownIdIsKeptUntilEveryDatabaseAnswers) {
   ASSERT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {.id = kId, .reason = "ann: x", .by_operator = true})).adopted());
   Recovery recovery(identity().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
@@ -385,7 +385,7 @@ TEST_F(RecoveryTest, OperatorsOutcomeForAnUnknownTransactionIsKeptUntilEveryData
   EXPECT_THAT(EntriesAfter(""), testing::IsEmpty());
 }
 
-TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
+TEST_F(RecoveryTest, ForgettingKeepsUpWithNewOutcomes) {
   constexpr std::size_t kDecisionsPerPoll = 5 * kPage;
   Recovery recovery(identity().service, 0, {"a"}, {.interval_ms = 1'000, .retention_ms = 4'000, .page_size = kPage});
   for (std::uint64_t poll = 0; poll < 20; ++poll) {
@@ -401,7 +401,7 @@ TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
   EXPECT_LE(EntriesAfter("").size(), 6 * kDecisionsPerPoll);
 }
 
-TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
+TEST_F(RecoveryTest, OutcomeIsKeptWhileDatabaseIsDownForDays) {
   ASSERT_TRUE(Start(kId, {"a"}).result().ok());
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(identity().service, 0, {"a"}, {});
@@ -411,7 +411,7 @@ TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
   EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&EndBranchRequest::commit, true)));
 }
 
-TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
+TEST_F(RecoveryTest, UnresponsiveDatabaseDoesNotBlockOthers) {
   Recovery recovery(identity().service, 0, {"a", "b"}, {});
   std::uint64_t request_id_of_a = 0;
   for (const RecoveryRequest& request : recovery.TakeRequests(0)) {
@@ -432,7 +432,7 @@ TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
 
 // ---- Names
 
-TEST(Report, IsReadAsItIsWritten) {
+TEST(Report, EncodeAndParseRoundTrip) {
   const auto branch = [](const std::string& id) { return PreparedBranch{"x", "", BranchName{"s", id, 1, "orders"}}; };
   std::map<std::string, DatabaseReport> reports;
   reports["orders"].in_doubt = {branch("1766327211123-b"), branch("1766327211100-a")};
@@ -449,7 +449,7 @@ TEST(Report, IsReadAsItIsWritten) {
   EXPECT_EQ(ParseReport(""), RecoveryReport());
 }
 
-TEST(Names, AreReadAsTheyAreWritten) {
+TEST(Names, FormatAndParseRoundTrip) {
   const BranchName branch{"0123456789abcdef", kId, 12, "orders.eu"};
   EXPECT_EQ(ParseXaName(kXaFormat, XaGlobalId(branch), branch.database), branch);
   EXPECT_EQ(ParsePostgresName(PostgresName(branch)), branch);
@@ -462,7 +462,7 @@ TEST(Names, AreReadAsTheyAreWritten) {
   EXPECT_EQ(IdTimeMs(MakeTransactionId(5, 0)), 5);
 }
 
-TEST(Names, OfOthersAreNotTakenForOurs) {
+TEST(Names, ForeignAndMalformedNamesAreRejected) {
   const std::string global = XaGlobalId({"0123456789abcdef", kId, 1, "a"});
   EXPECT_FALSE(ParseXaName(1, global, "a"));
   EXPECT_FALSE(ParseXaName(kXaFormat, global + "1234", "a"));

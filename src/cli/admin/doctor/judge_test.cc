@@ -20,14 +20,14 @@ struct DoctorTest : ::testing::Test {
   Facts facts;
 };
 
-TEST_F(DoctorTest, NothingWrongIsOneLineAlsoThroughATunnel) {
+TEST_F(DoctorTest, UnreachableUrlIsReportedOnlyIfUserSpecifiedIt) {
   facts.probes.push_back({"http://n2:2379"});
   EXPECT_EQ(FormatAsText(DiagnoseFacts(facts, {})), "well: n1 leads, 3 of 3 members are up\n");
   facts.probes[1].user_specified = true;
   EXPECT_EQ(FindingHeadings(), "warning unreachable");
 }
 
-TEST_F(DoctorTest, AMemberThatIsDownIsToldOfOnce) {
+TEST_F(DoctorTest, DownMemberIsReportedOnce) {
   KeepFirstMembers(2);
   facts.probes.push_back({"http://n3:2379", true});
   EXPECT_EQ(FindingHeadings(), "warning member-down n3");
@@ -38,21 +38,21 @@ TEST_F(DoctorTest, AMemberThatIsDownIsToldOfOnce) {
   EXPECT_EQ(AdvisedCommands(1), "chown -R --reference /data/n3 /data/n3;");
 }
 
-TEST_F(DoctorTest, WhoFailsInTlsIsNotLost) {
+TEST_F(DoctorTest, TlsErrorFromMemberSuppressesRecoverAdvice) {
   KeepFirstMembers(1);
   EXPECT_EQ(AdvisedCommands(), "quorate recover --data-dir /data/n1;");
   facts.probes.push_back({Reports()[0].members[1].client_url, false, ProbeResult::Kind::kTlsError});
   EXPECT_EQ(AdvisedCommands(), "");
 }
 
-TEST_F(DoctorTest, WhoWasLeftBehindByARecoveryIsNotRecoveredToo) {
+TEST_F(DoctorTest, MemberOfPreRecoveryClusterIsReportedAsMismatchOnly) {
   KeepFirstMembers(1);
   facts.probes.push_back({"http://n2:2379", true, ProbeResult::Kind::kHealthReport, "", health::HealthyMembers(1)});
   facts.probes[1].reports[0].cluster = ClusterId(8);
   EXPECT_EQ(FindingHeadings(), "critical clusters n1");
 }
 
-TEST_F(DoctorTest, WithoutAnAnswerThePeerPortsSayWhoIsThere) {
+TEST_F(DoctorTest, PeerPortsDecideQuorumWhenNoMemberResponds) {
   facts.local.emplace().report = Reports()[0];
   facts.probes = {{"http://n1:2379"}};
   facts.local->report.members[1].reachable = false;
@@ -61,12 +61,12 @@ TEST_F(DoctorTest, WithoutAnAnswerThePeerPortsSayWhoIsThere) {
   EXPECT_EQ(AdvisedCommands(1), "quorate recover --data-dir /data/n1;");
 }
 
-TEST_F(DoctorTest, WhatIsCriticalCannotBeIgnored) {
+TEST_F(DoctorTest, CriticalFindingCannotBeIgnored) {
   KeepFirstMembers(1);
   EXPECT_EQ(FindingHeadings({.ignored_checks = {"quorum", "member-down"}}), "critical quorum");
 }
 
-TEST_F(DoctorTest, WhatAMemberSaysStaysText) {
+TEST_F(DoctorTest, ControlCharactersFromMemberAreEscaped) {
   Reports()[0].name = "\x1b[2J\xff";
   Reports()[0].sync_in_flight_ms = 9'000;
   const Diagnosis diagnosis = DiagnoseFacts(facts, {});

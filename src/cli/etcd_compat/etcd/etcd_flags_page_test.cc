@@ -17,7 +17,7 @@ namespace {
 
 constexpr const char* kEtcdFlagsPage = "docs/compat/etcd-flags.md";
 
-TEST(EtcdFlagsPageTest, ThePageHasEveryFlagAsItIs) {
+TEST(EtcdFlagsPageTest, PageMatchesCurrentEtcdFlags) {
   if (std::getenv("QUORATE_WRITE_DOCS") != nullptr) std::ofstream(kEtcdFlagsPage) << EtcdFlagsPage();
   std::ifstream file(kEtcdFlagsPage);
   ASSERT_TRUE(file.is_open()) << "run it in the root of the tree";
@@ -26,7 +26,7 @@ TEST(EtcdFlagsPageTest, ThePageHasEveryFlagAsItIs) {
       << kEtcdFlagsPage << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=EtcdFlagsPageTest.* writes it.";
 }
 
-TEST(EtcdFlagsPageTest, WhatIsTheSameIsAFlagOfServe) {
+TEST(EtcdFlagsPageTest, EveryEtcdFlagMapsToServeFlagOrHasExplanation) {
   std::set<std::string_view> serve_flags, seen;
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) serve_flags.insert(spec.name);
   for (const EtcdOption& option : EtcdOptions()) {

@@ -37,7 +37,7 @@ FlagValues WithOverrides(FlagValues flags, const FlagValues& overrides) {
   return flags;
 }
 
-TEST(EtcdMemberTest, WithoutFlagsItIsEtcdsDefaultMember) {
+TEST(EtcdMemberTest, NoFlagsGiveEtcdDefaults) {
   const Result<EtcdMember> member = Configure({});
   ASSERT_TRUE(member.ok()) << member.status().message();
   const server::ServeConfig& config = member->config;
@@ -54,7 +54,7 @@ TEST(EtcdMemberTest, WithoutFlagsItIsEtcdsDefaultMember) {
   EXPECT_TRUE(member->warnings.empty());
 }
 
-TEST(EtcdMemberTest, TheOrderOfTheListDoesNotMatter) {
+TEST(EtcdMemberTest, InitialClusterOrderDoesNotAffectIds) {
   const Result<EtcdMember> first = Configure(kThreeMemberFlags);
   const Result<EtcdMember> reordered =
       Configure(WithOverrides(kThreeMemberFlags, {{"initial-cluster", "c=http://c:2380, b=http://b:2380,\na=http://a:2380,"}}));
@@ -68,7 +68,7 @@ TEST(EtcdMemberTest, TheOrderOfTheListDoesNotMatter) {
   EXPECT_FALSE(first->config.join);
 }
 
-TEST(EtcdMemberTest, AnAddedMemberAsksTheOthers) {
+TEST(EtcdMemberTest, ExistingClusterStateJoinsThroughOtherMembers) {
   const Result<EtcdMember> member = Configure(WithOverrides(kThreeMemberFlags, {{"initial-cluster-state", "existing"}}));
   ASSERT_TRUE(member.ok()) << member.status().message();
   ASSERT_TRUE(member->config.join);
@@ -76,7 +76,7 @@ TEST(EtcdMemberTest, AnAddedMemberAsksTheOthers) {
   EXPECT_EQ(member->config.advertise_peer, (server::HostPort{"b", 2380}));
 }
 
-TEST(EtcdMemberTest, WithDataTheClusterFlagsDoNotCount) {
+TEST(EtcdMemberTest, InitialClusterIsIgnoredWhenDataExists) {
   const std::string directory = testing::TempDir() + "etcd-member-" + std::to_string(::getpid());
   std::filesystem::create_directories(directory);
   const FlagValues unlisted_name = WithOverrides(kThreeMemberFlags, {{"initial-cluster", "x=http://x:2380"}});
@@ -86,7 +86,7 @@ TEST(EtcdMemberTest, WithDataTheClusterFlagsDoNotCount) {
   std::filesystem::remove_all(directory);
 }
 
-TEST(EtcdMemberTest, WildcardsAreToldAsGiven) {
+TEST(EtcdMemberTest, WildcardAddressIsAdvertisedUnchanged) {
   const FlagValues single_member{{"listen-client-urls", "http://0.0.0.0:2379"},
                     {"advertise-client-urls", "http://0.0.0.0:2379"},
                     {"listen-peer-urls", "http://0.0.0.0:2380"},
@@ -97,7 +97,7 @@ TEST(EtcdMemberTest, WildcardsAreToldAsGiven) {
   EXPECT_EQ(member->config.advertise_etcd, Words{"http://0.0.0.0:2379"});
 }
 
-TEST(EtcdMemberTest, TheSchemeOfAUrlDecidesAboutTls) {
+TEST(EtcdMemberTest, UrlSchemeDeterminesWhetherPortUsesTls) {
   const FlagValues with_certificates = WithOverrides(kThreeMemberFlags, {{"cert-file", "/c"}, {"key-file", "/k"}, {"trusted-ca-file", "/ca"}});
   const Result<EtcdMember> plaintext = Configure(with_certificates);
   ASSERT_TRUE(plaintext.ok()) << plaintext.status().message();
@@ -115,7 +115,7 @@ TEST(EtcdMemberTest, TheSchemeOfAUrlDecidesAboutTls) {
                   .starts_with("--initial-cluster: http://a:2380 and --listen-peer-urls must have the same scheme"));
 }
 
-TEST(EtcdMemberTest, WhatHasNoEffectIsNamedUnlessItIsEtcdsDefault) {
+TEST(EtcdMemberTest, IgnoredFlagWarnsUnlessSetToEtcdDefault) {
   EXPECT_TRUE(Configure({{"snapshot-count", "100000"}, {"pre-vote", "1"}, {"proxy", "off"}})->warnings.empty());
   const Result<EtcdMember> member = Configure({{"snapshot-count", "10000"}, {"max-request-bytes", "33554432"}});
   ASSERT_TRUE(member.ok()) << member.status().message();
@@ -124,7 +124,7 @@ TEST(EtcdMemberTest, WhatHasNoEffectIsNamedUnlessItIsEtcdsDefault) {
   EXPECT_EQ(member->config.max_request_bytes, std::size_t{16} << 20);
 }
 
-TEST(EtcdMemberTest, WhatPeopleRelyOnIsRefusedByName) {
+TEST(EtcdMemberTest, UnsupportedFlagIsRejectedByName) {
   for (const auto& [name, value] : FlagValues{{"discovery", "http://d/x"},
                                          {"discovery-srv", "example.com"},
                                          {"enable-v2", "true"},
@@ -134,7 +134,7 @@ TEST(EtcdMemberTest, WhatPeopleRelyOnIsRefusedByName) {
   }
 }
 
-TEST(EtcdMemberTest, RefusalsAreEtcds) {
+TEST(EtcdMemberTest, InvalidFlagsFailWithEtcdErrorMessages) {
   EXPECT_EQ(RefusalMessage({{"listen-client-urls", "http://127.0.0.1:1"}}),
             "--advertise-client-urls is required when --listen-client-urls is set explicitly");
   EXPECT_TRUE(Configure({{"listen-client-urls", "http://127.0.0.1:1"}}, true).ok());

@@ -33,7 +33,7 @@ class EtcdConfigFileTest : public testing::Test {
   const std::string path_ = testing::TempDir() + "etcd-" + std::to_string(::getpid()) + ".yaml";
 };
 
-TEST(EtcdArgumentsTest, GosWaysOfWritingAFlag) {
+TEST(EtcdArgumentsTest, AcceptsAllGoFlagSyntaxes) {
   const Result<EtcdArguments> parsed = ReadEtcdArguments(
       {"-name", "a", "--data-dir=/d=1", "--auto-tls", "-pre-vote=F", "--name", "b", "--", "--name=c"});
   ASSERT_TRUE(parsed.ok()) << parsed.status().message();
@@ -44,7 +44,7 @@ TEST(EtcdArgumentsTest, GosWaysOfWritingAFlag) {
   EXPECT_TRUE(ReadEtcdArguments({"-h", "--nonsense"})->help);
 }
 
-TEST(EtcdArgumentsTest, RefusalsAreGos) {
+TEST(EtcdArgumentsTest, InvalidFlagsFailWithGoErrorMessages) {
   EXPECT_EQ(ParseErrorMessage({"--peers", "x"}), "flag provided but not defined: -peers");
   EXPECT_EQ(ParseErrorMessage({"--name"}), "flag needs an argument: -name");
   EXPECT_EQ(ParseErrorMessage({"---name=x"}), "bad flag syntax: ---name=x");
@@ -57,7 +57,7 @@ TEST(EtcdArgumentsTest, RefusalsAreGos) {
             "unixs: 127.0.0.1:2379");
 }
 
-TEST(EtcdSettingsTest, VariablesFillWhatFlagsLeaveOpen) {
+TEST(EtcdSettingsTest, EnvVariablesSupplyUnsetFlags) {
   const Result<EtcdSettings> parsed = Gather(
       {"--name=a"}, {"ETCD_DATA_DIR=/d", "ETCD_WAL_DIR=", "ETCD_ENABLE_V2=true", "ETCD_SERVICE_HOST=x", "HOME=/root"});
   ASSERT_TRUE(parsed.ok()) << parsed.status().message();
@@ -67,19 +67,19 @@ TEST(EtcdSettingsTest, VariablesFillWhatFlagsLeaveOpen) {
   EXPECT_EQ(parsed->Get("initial-cluster-token"), "etcd-cluster");
 }
 
-TEST(EtcdSettingsTest, AFlagAndItsVariableMustNotDiffer) {
+TEST(EtcdSettingsTest, ConflictingFlagAndEnvVariableAreRejected) {
   const Status conflict = Gather({"--name=a"}, {"ETCD_NAME=b"}).status();
   EXPECT_TRUE(conflict.message().starts_with("conflicting environment variable is shadowed by corresponding command-line"));
   EXPECT_EQ(Gather({"--name=a"}, {"ETCD_NAME=a"})->Get("name"), "a");
   EXPECT_EQ(Gather({}, {"ETCD_MAX_WALS=x"}).status().message(), "invalid value \"x\" for ETCD_MAX_WALS: parse error");
 }
 
-TEST(EtcdSettingsTest, WhatOnlyQuorateHasComesFromItsVariables) {
+TEST(EtcdSettingsTest, QuorateOnlyFlagsAreReadFromQuorateEnvVariables) {
   EXPECT_EQ(Gather({}, {"QUORATE_MEMORY=1GiB", "QUORATE_NAME=x"})->quorate_flags,
             (decltype(EtcdSettings::quorate_flags){{"memory", "1GiB"}}));
 }
 
-TEST_F(EtcdConfigFileTest, AFileBeatsFlagsAndVariables) {
+TEST_F(EtcdConfigFileTest, ConfigFileOverridesFlagsAndEnvVariables) {
   ASSERT_TRUE(Read("name: from-file\n").ok());
   const Result<EtcdSettings> parsed = Gather({"--config-file", path_, "--name=a"}, {"ETCD_DATA_DIR=/d"});
   ASSERT_TRUE(parsed.ok()) << parsed.status().message();
@@ -87,7 +87,7 @@ TEST_F(EtcdConfigFileTest, AFileBeatsFlagsAndVariables) {
   EXPECT_EQ(Gather({}, {"ETCD_CONFIG_FILE=" + path_, "ETCD_DATA_DIR=/d"})->etcd_flags, parsed->etcd_flags);
 }
 
-TEST_F(EtcdConfigFileTest, EveryKindOfValue) {
+TEST_F(EtcdConfigFileTest, ParsesEveryValueType) {
   const Result<EtcdSettings> parsed = Read(
       "# a comment\n"
       "name: 'a'\ndata-dir:\nwal-dir: ~\nsnapshot-count: 10000\nstrict-reconfig-check: yes\n"
@@ -109,14 +109,14 @@ TEST_F(EtcdConfigFileTest, EveryKindOfValue) {
   EXPECT_EQ(parsed->warnings.size(), 2U);
 }
 
-TEST_F(EtcdConfigFileTest, HoweverItWasSaved) {
+TEST_F(EtcdConfigFileTest, AcceptsBomAndCrlfButRejectsUtf16) {
   EXPECT_EQ(Read("\xef\xbb\xbfname: a\r\ndata-dir: /d\r\n")->etcd_flags,
             (decltype(EtcdSettings::etcd_flags){{"data-dir", "/d"}, {"name", "a"}}));
   EXPECT_TRUE(Read("")->etcd_flags.empty());
   EXPECT_NE(Read(std::string("\xff\xfen\0a\0", 6)).status().message().find("UTF-8"), std::string::npos);
 }
 
-TEST_F(EtcdConfigFileTest, MistakesAreNamedWithTheirLine) {
+TEST_F(EtcdConfigFileTest, ErrorsIncludeFileAndLineNumber) {
   EXPECT_EQ(Read("name: a\n\tdata-dir: b\n").status().message(), path_ + ":2: a tab, where YAML indents with blanks");
   EXPECT_EQ(Read("name: a\n# \xe9t\xe9\n").status().message(),
             path_ + ":2: invalid trailing UTF-8 octet: save it as UTF-8");

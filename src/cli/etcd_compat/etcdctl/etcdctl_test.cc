@@ -28,7 +28,7 @@ std::string ParseErrorMessage(const Words& words) {
   return flags.Parse(words, &arguments).message();
 }
 
-TEST(EtcdctlFlagsTest, StandAnywhereBeforeTwoDashes) {
+TEST(EtcdctlFlagsTest, FlagsAreAcceptedAnywhereBeforeDoubleDash) {
   Flags flags(TestFlags());
   Words arguments;
   ASSERT_TRUE(flags
@@ -43,7 +43,7 @@ TEST(EtcdctlFlagsTest, StandAnywhereBeforeTwoDashes) {
   EXPECT_EQ(flags.GetString("endpoints"), "x,y");
 }
 
-TEST(EtcdctlFlagsTest, AreRefusedInPflagsWords) {
+TEST(EtcdctlFlagsTest, InvalidFlagsFailWithPflagErrorMessages) {
   EXPECT_EQ(ParseErrorMessage({"--no"}), "unknown flag: --no");
   EXPECT_EQ(ParseErrorMessage({"-lz"}), "unknown shorthand flag: 'z' in -z");
   EXPECT_EQ(ParseErrorMessage({"--rev"}), "flag needs an argument: --rev");
@@ -53,7 +53,7 @@ TEST(EtcdctlFlagsTest, AreRefusedInPflagsWords) {
   EXPECT_EQ(ParseErrorMessage({"--=x"}), "bad flag syntax: --=x");
 }
 
-TEST(EtcdctlTextTest, NumbersAndTimesAreGos) {
+TEST(EtcdctlTextTest, NumbersAndDurationsParseAndFormatAsInGo) {
   EXPECT_EQ(ParseInt("-7b", 16).value(), -0x7b);
   EXPECT_EQ(ParseUint("ffffffffffffffff", 16).value(), ~std::uint64_t{0});
   EXPECT_EQ(ParseInt("", 10).status().message(), R"(strconv.ParseInt: parsing "": invalid syntax)");
@@ -66,7 +66,7 @@ TEST(EtcdctlTextTest, NumbersAndTimesAreGos) {
   EXPECT_EQ(FormatGoDuration(std::chrono::hours(1)), "1h0m0s");
 }
 
-TEST(EtcdctlTextTest, LinesAreSplitIntoWords) {
+TEST(EtcdctlTextTest, LineSplittingHonorsQuotesAndEscapes) {
   EXPECT_EQ(SplitIntoWords(R"(put  'a b' "c\td\x41" e"f)"), (Words{"put", "a b", "c\tdA", R"(e"f)"}));
   EXPECT_EQ(SplitIntoWords(R"(get "a)"), (Words{"get", "a"}));
   EXPECT_EQ(SplitIntoWords(R"(get "\q")"), std::nullopt);

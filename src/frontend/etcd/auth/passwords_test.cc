@@ -33,7 +33,7 @@ class GatedExecutor final : public env::Executor {
   env::QueueExecutor queue_;
 };
 
-TEST(PasswordsTest, WhoComesWhileTooManyWaitIsAnsweredToo) {
+TEST(PasswordsTest, CheckIsRefusedWhenQueueIsFull) {
   constexpr std::size_t kRequests = Passwords::kWaitingMax + 2;  // one is being looked at
   GatedExecutor executor;
   env::OsRandom random;

@@ -62,7 +62,7 @@ class LocksServiceTest : public FrontendTest {
   }
 };
 
-TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
+TEST_F(LocksServiceTest, OpenCallsKeepHolderAndWaitersAliveBeyondTtl) {
   auto holder = StartCall("Hold", WithTtl());
   const auto plain = StartCall("Acquire", WithTtl()), stream = StartCall("Hold", WithTtl());
   AdvanceSeconds(20);
@@ -77,7 +77,7 @@ TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
   EXPECT_EQ(stream->last_ticket().state(), v1::Ticket::HELD);
 }
 
-TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
+TEST_F(LocksServiceTest, FailedRenewalsReportInDoubtThenLostBeforeTtlExpires) {
   const auto holder = StartCall("Hold", WithTtl());
   backend_.HoldAnswers();
   AdvanceSeconds(2);
@@ -96,7 +96,7 @@ TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
   EXPECT_EQ(TicketCount(), 0u);
 }
 
-TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
+TEST_F(LocksServiceTest, DisconnectWithdrawsTicketUnlessAcquireIsRetryable) {
   const auto holder = StartCall("Hold", WithLease(1));
   StartCall("Acquire", WithTtl());
   StartCall("Acquire", WithLease(0));
@@ -111,7 +111,7 @@ TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
   EXPECT_EQ(TicketCount(), 2u);
 }
 
-TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
+TEST_F(LocksServiceTest, LeaderLossFailsWaitersAndWithdrawsTheirTicketsLater) {
   StartCall("Acquire", WithLease(1));
   const auto waiter = StartCall("Acquire", WithLease(0));
   backend_.view()->leader = {};
@@ -123,7 +123,7 @@ TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
   EXPECT_EQ(TicketCount(), 1u);
 }
 
-TEST_F(LocksServiceTest, ABreakIsToldToTheHolderAndToWhoAwaitsItsEnd) {
+TEST_F(LocksServiceTest, BreakNotifiesHolderAndAwaitEndCallers) {
   const auto holder = StartCall("Hold", WithTtl());
   v1::TicketRequest ticket;
   ticket.set_name(WithTtl().name());
@@ -139,7 +139,7 @@ TEST_F(LocksServiceTest, ABreakIsToldToTheHolderAndToWhoAwaitsItsEnd) {
   EXPECT_THAT(observer->call.sent.at(0), testing::HasSubstr("it hangs"));
 }
 
-TEST_F(LocksServiceTest, WhatIsNoRequestDoesNotReachTheLog) {
+TEST_F(LocksServiceTest, InvalidAcquireRequestIsNotProposed) {
   std::vector<v1::AcquireRequest> bad(10, WithTtl());
   bad[0].set_name(std::string(1 << 20, 'n'));
   bad[1].clear_name();
@@ -158,7 +158,7 @@ TEST_F(LocksServiceTest, WhatIsNoRequestDoesNotReachTheLog) {
   EXPECT_EQ(backend_.proposals, before);
 }
 
-TEST_F(LocksServiceTest, AFenceIsReadOrRefused) {
+TEST_F(LocksServiceTest, FenceHeaderIsEnforcedAndMalformedOneIsRefused) {
   const std::string token = std::to_string(StartCall("Acquire", WithTtl())->last_ticket().token());
   const auto put = [this](const std::string& fence) {
     etcdserverpb::PutRequest request;

@@ -62,7 +62,7 @@ class Transactions : public Fixture {
 using TransactionsTest = Transactions<FrontendTest>;
 using TransactionsAuthTest = Transactions<AuthFixture>;
 
-TEST_F(TransactionsTest, CommitsKeysWithTheOutcomeOnce) {
+TEST_F(TransactionsTest, DecideCommitsKeysExactlyOnce) {
   Put("balance", "10");
   const Result<Transaction> started = Begin();
   ASSERT_TRUE(started.ok()) << started.status().message();
@@ -90,7 +90,7 @@ TEST_F(TransactionsTest, CommitsKeysWithTheOutcomeOnce) {
             StatusCode::kAlreadyExists);
 }
 
-TEST_F(TransactionsTest, ComparesThatDoNotHoldAbort) {
+TEST_F(TransactionsTest, FailedCompareAbortsTransaction) {
   Put("balance", "10");
   const std::string id = Begin()->id();
   const Result<DecideResponse> decided = CallMethod<DecideResponse>("Decide", Program(id, "balance", "11", "9"));
@@ -100,7 +100,7 @@ TEST_F(TransactionsTest, ComparesThatDoNotHoldAbort) {
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "balance", "10", "9"))->outcome(), quorate::v1::ABORT);
 }
 
-TEST_F(TransactionsTest, AnAbortIsForGoodAndOpenOnesAreListed) {
+TEST_F(TransactionsTest, AbortIsFinalAndOpenTransactionsAreListed) {
   const std::string id = Begin()->id();
   const std::string other = Begin()->id();
   quorate::v1::AbortRequest abort;
@@ -123,7 +123,7 @@ TEST_F(TransactionsTest, AnAbortIsForGoodAndOpenOnesAreListed) {
   EXPECT_EQ(CallMethod<quorate::v1::ListResponse>("List", list)->transactions(0).id(), all->transactions(1).id());
 }
 
-TEST_F(TransactionsTest, WhoBeginsAnewTakesOverWhatIsOpen) {
+TEST_F(TransactionsTest, BeginWithRetryAbortsOpenAttemptAndStartsNext) {
   quorate::v1::BeginRequest request;
   request.set_id(FreshId());
   request.add_databases("stock");
@@ -142,7 +142,7 @@ TEST_F(TransactionsTest, WhoBeginsAnewTakesOverWhatIsOpen) {
   EXPECT_EQ(CallMethod<Transaction>("Begin", request)->outcome(), quorate::v1::COMMIT) << "it has happened";
 }
 
-TEST_F(TransactionsTest, WhatIsWrongIsRefusedInWords) {
+TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   EXPECT_EQ(Begin("my-order").status().code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(Begin(FreshId(2 * txn::kIdAgeMaxMs)).status().code(), StatusCode::kFailedPrecondition);
   const std::string id = FreshId();
@@ -159,7 +159,7 @@ TEST_F(TransactionsTest, WhatIsWrongIsRefusedInWords) {
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(FreshId(5), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
 }
 
-TEST_F(TransactionsAuthTest, WhoMayWriteTheLedgerMayUseItForKeysThatAreTheirs) {
+TEST_F(TransactionsAuthTest, CallerNeedsPermissionForLedgerAndForItsOwnKeys) {
   const std::string ann = Token("ann");
   EXPECT_EQ(Begin().status().code(), StatusCode::kInvalidArgument) << "nobody";
   EXPECT_EQ(Begin("", ann).status().code(), StatusCode::kPermissionDenied);
