@@ -8,7 +8,7 @@
 
 #include "base/version.h"
 #include "cli/commands.h"
-#include "cli/flag_facts.h"
+#include "cli/flag_info.h"
 #include "cli/flag_kinds.h"
 
 namespace quorate::cli {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/quantities.h"
-#include "cli/flag_facts.h"
+#include "cli/flag_info.h"
 
 namespace quorate::cli {
 namespace {

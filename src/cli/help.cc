@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/common/typed.h"
-#include "cli/flag_facts.h"
+#include "cli/common/program_name.h"
+#include "cli/flag_info.h"
 
 namespace quorate::cli {
 namespace {

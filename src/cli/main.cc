@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/nearest.h"
+#include "base/closest_match.h"
 #include "cli/commands.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 #include "cli/etcd_compat/etcd/etcd_main.h"
 #include "cli/etcd_compat/etcdctl/etcdctl_main.h"
-#include "cli/flag_facts.h"
+#include "cli/flag_info.h"
 #include "cli/help.h"
 #include "cli/words.h"
 #include "node/config/config.h"

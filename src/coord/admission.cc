@@ -9,7 +9,7 @@
 #include "coord/cluster/feature_level.h"
 #include "coord/errors.h"
 #include "coord/session/sessions.h"
-#include "coord/space/texts.h"
+#include "coord/space/errors.h"
 #include "coord/space/types.h"
 #include "coord/txn/participant.h"
 

@@ -1,7 +1,7 @@
 // What a state is in the tables, row by row, and a command with its leader, byte by byte: both are on people's disks.
 #include <gtest/gtest.h>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "coord/machine_test_util.h"
 
 namespace quorate::coord {

@@ -4,7 +4,7 @@
 // Made by frontends (through coord::Backend) and the leader's timers, executed by coord::Machine. Plain values, no
 // thread rule. The encoding changes only in a commit of its own; an unknown version or kind halts apply, it is never
 // skipped. A damaged one of a known kind is refused when it is executed, by every member alike. Which kinds there are,
-// and how to add one: coord/families.h.
+// and how to add one: coord/command_families.h.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "coord/families.h"
+#include "coord/command_families.h"
 #include "replica/state_machine.h"
 
 namespace quorate::coord {

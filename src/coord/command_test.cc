@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 
 namespace quorate::coord {
 namespace {

@@ -74,18 +74,18 @@ enum class Reason : std::uint16_t {
   kNotLeader,
   kBadTransferee,
   kTransferTimedOut,
-  // coord/lock/texts.h
+  // coord/lock/errors.h
   kLockBusy,
   kDeadlock,
   kTicketEnded,
   kTicketOfAnother,
   kLockLimit,
   kFenced,
-  // coord/space/texts.h
+  // coord/space/errors.h
   kSpaceUnknown,
   kSpaceDeleted,
   kFleetChanged,
-  // coord/txn/texts.h
+  // coord/txn/errors.h
   kHeld,
 };
 inline Reason ReasonOf(const Status& status) {

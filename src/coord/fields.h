@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "base/codec.h"
 #include "base/ids.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 
 namespace quorate::coord {
 

@@ -8,19 +8,19 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "coord/consul/feed.h"
+#include "coord/consul/change_feed.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
 #include "coord/kv/kv_executor.h"
 #include "coord/kv/range.h"
-#include "coord/lock/chores.h"
+#include "coord/lock/periodic_tasks.h"
 #include "coord/plan.h"
 #include "coord/session/expiry.h"
 #include "coord/snapshot.h"
 #include "coord/state.h"
 #include "coord/txn/participant.h"
 #include "coord/watch_hub.h"
-#include "coord/znode/chores.h"
+#include "coord/znode/periodic_tasks.h"
 #include "store/timeline.h"
 
 namespace quorate::coord {

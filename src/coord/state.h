@@ -17,7 +17,7 @@
 #include "coord/lock/fencing.h"
 #include "coord/machine.h"
 #include "coord/session/sessions.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 #include "coord/tables.h"
 #include "coord/time/cluster_time.h"
 #include "coord/znode/tree.h"

@@ -9,8 +9,8 @@
 #include "consensus/quorum/quorum.h"
 #include "coord/errors.h"
 #include "coord/txn/participant.h"
-#include "coord/txn/texts.h"
-#include "host/waiting.h"
+#include "coord/txn/errors.h"
+#include "host/blocked_requests.h"
 
 namespace quorate::host {
 namespace {

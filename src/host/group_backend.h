@@ -16,7 +16,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/pacer.h"
-#include "host/membership/present.h"
+#include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "host/quorum_guards.h"
 #include "host/snapshot_downloads.h"

@@ -15,7 +15,7 @@
 #include "coord/machine.h"
 #include "host/feature_level.h"
 #include "host/group_backend.h"
-#include "host/membership/present.h"
+#include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "replica/group.h"
 

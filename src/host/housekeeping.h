@@ -11,7 +11,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "host/group_backend.h"
-#include "host/membership/present.h"
+#include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "host/session_grace.h"
 

@@ -14,7 +14,7 @@
 #include "env/clock.h"
 #include "env/disk_testing.h"
 #include "host/group_backend.h"
-#include "host/membership/present.h"
+#include "host/membership/catch_up_state.h"
 #include "replica/idle_group_testing.h"
 #include "store/engine_memory/memory_engine.h"
 

@@ -44,7 +44,7 @@ struct HostOptions {
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
 
-  // It has no member table, and its feature level is not its own to choose: spaces/replicas/steering.h.
+  // It has no member table, and its feature level is not its own to choose: spaces/replicas/reconciler.h.
   bool is_space_group() const { return group.group != GroupId(1); }
 };
 
@@ -79,7 +79,7 @@ struct HostHooks {
   std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };  // before one is removed
   std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };  // status names them
   std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
-  std::function<void()> on_caught_up = [] {};  // the tables say what is so now (host/membership/present.h)
+  std::function<void()> on_caught_up = [] {};  // the tables say what is so now (host/membership/catch_up_state.h)
   std::function<void()> periodic_tasks = [] {};      // about every 100 ms, while the group is awake
   OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.

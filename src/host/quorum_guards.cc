@@ -6,7 +6,7 @@
 
 #include "coord/cluster/members.h"
 #include "coord/errors.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 
 namespace quorate::host {
 namespace {

@@ -1,7 +1,7 @@
 // What hosts say to each other, byte by byte: members of another build read it.
 #include <gtest/gtest.h>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
 

@@ -15,7 +15,7 @@
 #include "replica/peers.h"
 #include "replica/proposals.h"
 #include "replica/reads.h"
-#include "replica/sleep.h"
+#include "replica/quiescer.h"
 #include "replica/snapshots.h"
 #include "replica/ticker.h"
 

@@ -84,7 +84,7 @@ struct GroupOptions {
   std::uint64_t log_release_step_bytes = 8 << 20;  // less than this is not worth a record in the log
   std::uint64_t liveness_ns = 60'000'000'000;      // a peer without a link for this long pins nothing
 
-  // ---- replica/sleep.h
+  // ---- replica/quiescer.h
   std::uint64_t sleep_after_ticks = 0;  // without work; 0: it never sleeps
   std::function<bool()> may_sleep;      // may be empty
   std::function<void()> on_wake;        // the same

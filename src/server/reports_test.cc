@@ -17,7 +17,7 @@
 #include "env/posix/os_random.h"
 #include "host/member_testing.h"
 #include "monitor/report/metrics.h"
-#include "monitor/status/leader_report.h"
+#include "monitor/status/leader_reporter.h"
 #include "server/reactors/reactors.h"
 
 namespace quorate::server {

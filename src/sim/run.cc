@@ -21,7 +21,7 @@
 #include "sim/workloads/consul/clients.h"
 #include "sim/workloads/lock_clients.h"
 #include "sim/workloads/session_clients.h"
-#include "sim/workloads/spaces/tenants.h"
+#include "sim/workloads/spaces/space_workload.h"
 #include "sim/workloads/txn/clients.h"
 #include "sim/workloads/workload.h"
 #include "sim/workloads/zookeeper/clients.h"

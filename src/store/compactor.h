@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "store/timeline_parts.h"
+#include "store/timeline_state.h"
 
 namespace quorate::store {
 

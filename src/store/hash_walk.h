@@ -14,7 +14,7 @@
 
 #include "store/image_reader.h"
 #include "store/keyspace.h"
-#include "store/timeline_parts.h"
+#include "store/timeline_state.h"
 
 namespace quorate::store {
 

@@ -6,7 +6,7 @@
 #include "store/compactor.h"
 #include "store/hash_walk.h"
 #include "store/keyspace.h"
-#include "store/timeline_parts.h"
+#include "store/timeline_state.h"
 
 namespace quorate::store {
 

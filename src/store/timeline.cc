@@ -10,7 +10,7 @@
 #include "base/codec.h"
 #include "store/model_keyspace.h"
 #include "store/state_hash.h"
-#include "store/timeline_parts.h"
+#include "store/timeline_state.h"
 
 namespace quorate::store {
 namespace {

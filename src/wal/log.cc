@@ -13,7 +13,7 @@
 #include "base/bug.h"
 #include "base/log.h"
 #include "wal/format.h"
-#include "wal/holders.h"
+#include "wal/segment_pins.h"
 #include "wal/recovery.h"
 #include "wal/rewriter.h"
 #include "wal/segments.h"

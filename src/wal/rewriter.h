@@ -16,7 +16,7 @@
 
 #include "env/disk.h"
 #include "wal/group_log.h"
-#include "wal/holders.h"
+#include "wal/segment_pins.h"
 #include "wal/segment_scan.h"
 
 namespace quorate::wal {

@@ -15,7 +15,7 @@
 
 #include "absl/container/btree_map.h"
 #include "coord/backend.h"
-#include "worker/crossing.h"
+#include "worker/thread_bridge.h"
 
 namespace quorate::edge {
 

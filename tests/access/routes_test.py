@@ -56,8 +56,8 @@ def every_route_has_a_row():
             ("Consul's paths", found(r'[{ ]"/v1/([^"]*)"[,}]', consul), {row[1] for row in routes.CONSUL} | set(routes.CONSUL_ABSENT)),
             ("ZooKeeper's operations", set(map(int, re.findall(r"= (-?\d+),", operations))),
              {request.code for request, _ in routes.ZOOKEEPER} | set(routes.ZOOKEEPER_NOT_REQUESTS)),
-            ("four-letter words", found(r'\n    \{"([a-z]{4})",', "src/server/zookeeper/words.cc"), set(routes.WORDS)),
-            ("AdminServer commands", found(r'\n    \{\{"(\w+)"', "src/server/zookeeper/commands.cc"), set(routes.COMMANDS))]:
+            ("four-letter words", found(r'\n    \{"([a-z]{4})",', "src/server/zookeeper/four_letter_words.cc"), set(routes.WORDS)),
+            ("AdminServer commands", found(r'\n    \{\{"(\w+)"', "src/server/zookeeper/admin_commands.cc"), set(routes.COMMANDS))]:
         assert in_sources == in_table, f"{what} without a row: {in_sources - in_table}; rows without a route: {in_table - in_sources}"
 
 

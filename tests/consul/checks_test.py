@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The checks that members run, against servers of the test's own on loopback. src/server/consul/checks/reach_test.cc judges other networks."""
+"""The checks that members run, against servers of the test's own on loopback. src/server/consul/checks/network_policy_test.cc judges other networks."""
 import concurrent.futures
 import os
 import signal

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
-#include "spaces/replicas/router.h"
+#include "spaces/replicas/peer_router.h"
 
 namespace quorate::crash_lab {
 namespace {

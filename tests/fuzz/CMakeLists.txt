@@ -6,15 +6,15 @@ set(decoders
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
-    env/past_starts.cc env/peer_memory.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
+    env/start_history.cc env/incarnation_tracker.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
     frontend/etcd/kv/convert.cc frontend/etcd/errors.cc frontend/etcd/http/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
-    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
+    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/closest_match.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
-    node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/log.cc backup/etcd/log_records.cc backup/etcd/pages.cc
-    backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
+    node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
+    backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
 
@@ -23,7 +23,7 @@ find_library(URING_LIBRARY NAMES liburing.a uring REQUIRED)
 add_library(fuzz_decoders STATIC ${decoders} main.cc)
 set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # a third of the time
 # Names of their own that others have, too.
-set(apart base/probe.cc base/quantities.cc env/past_starts.cc env/peer_memory.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/log.cc backup/etcd/log_records.cc backup/etcd/requests.cc backup/etcd/state.cc
+set(apart base/probe.cc base/quantities.cc env/start_history.cc env/incarnation_tracker.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc
           store/record.cc store/write_buffer.cc)
 list(TRANSFORM apart PREPEND ${CMAKE_SOURCE_DIR}/src/)
 set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -72,8 +72,8 @@ set(parsers
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     node/directory/data_directory.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
-    monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/vitals.cc
-    frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/subject.cc node/config/zookeeper/properties.cc
+    monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/health_report.cc
+    frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)

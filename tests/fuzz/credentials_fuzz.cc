@@ -19,7 +19,7 @@
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
 #include "node/config/zookeeper/jaas.h"
-#include "server/zookeeper/subject.h"
+#include "server/zookeeper/x509_subject.h"
 
 namespace quorate::fuzz {
 namespace {

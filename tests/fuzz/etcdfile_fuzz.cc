@@ -5,9 +5,9 @@
 #include <filesystem>
 
 #include "backup/etcd/buckets.h"
-#include "backup/etcd/log.h"
+#include "backup/etcd/etcd_log.h"
 #include "backup/etcd/plan.h"
-#include "backup/etcd/requests.h"
+#include "backup/etcd/etcd_requests.h"
 #include "backup/etcd/state.h"
 #include "base/codec.h"
 #include "etcd/kv.pb.h"

@@ -10,9 +10,9 @@
 #include "fuzz/parsers.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_testing.h"
-#include "spaces/backends.h"
-#include "spaces/forwarding/wire.h"
-#include "spaces/manager/fleet.h"
+#include "spaces/space_backends.h"
+#include "spaces/forwarding/wire_codec.h"
+#include "spaces/manager/space_manager.h"
 #include "store/engine_memory/memory_store.h"
 #include "wal/log.h"
 

@@ -11,14 +11,14 @@
 #include <system_error>
 #include <utility>
 
-#include "backup/restore/part.h"
+#include "backup/restore/scratch_directory.h"
 #include "backup/restore/restore_source.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
-#include "node/directory/set_aside.h"
+#include "node/directory/data_archive.h"
 #include "node/membership/join.h"
 #include "replica/snapshot_directory.h"
 #include "wal/archive.h"

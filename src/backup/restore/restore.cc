@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "backup/etcd/database_lock.h"
-#include "backup/etcd/log_beside.h"
+#include "backup/etcd/etcd_database_lock.h"
+#include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
-#include "backup/restore/part.h"
+#include "backup/restore/scratch_directory.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_rows.h"
@@ -29,7 +29,7 @@
 #include "node/directory/lineage.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
-#include "spaces/replicas/copy_spec.h"
+#include "spaces/replicas/replica_spec.h"
 #include "wal/archive.h"
 
 namespace quorate::server {

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "backup/etcd/directory.h"
-#include "backup/etcd/requests.h"
+#include "backup/etcd/etcd_directory.h"
+#include "backup/etcd/etcd_requests.h"
 #include "backup/etcd/state.h"
 #include "base/codec.h"
 #include "base/quantities.h"

@@ -9,7 +9,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "coord/space/rows.h"
-#include "spaces/placement/admin.h"
+#include "spaces/placement/space_admin.h"
 
 namespace quorate::server {
 namespace {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "cli/admin/commands.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 
 namespace quorate::cli {
 namespace {

@@ -17,7 +17,7 @@
 #include "cli/common/output.h"
 #include "cli/common/start_command.h"
 #include "cli/common/table.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 
 namespace quorate::cli {
 namespace {

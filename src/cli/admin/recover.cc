@@ -12,7 +12,7 @@
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/start_command.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 
 namespace quorate::cli {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cli/admin/commands.h"
 #include "cli/common/settings.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 #include "node/config/config.h"
 #include "server/node.h"
 

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cli/agent/own_node.h"
-#include "cli/agent/presence.h"
+#include "cli/agent/local_node.h"
+#include "cli/agent/node_heartbeat.h"
 #include "cli/agent/proxy.h"
 #include "cli/agent/registrar.h"
 #include "cli/common/output.h"

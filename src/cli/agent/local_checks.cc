@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::cli::consul {

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "cli/agent/memory.h"
+#include "cli/agent/agent_state.h"
 #include "cli/common/consul/definitions.h"
-#include "cli/common/consul/servers.h"
-#include "server/consul/checks/schedule.h"
+#include "cli/common/consul/server_pool.h"
+#include "server/consul/checks/probe_scheduler.h"
 
 namespace quorate::cli::consul {
 

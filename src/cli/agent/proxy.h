@@ -9,7 +9,7 @@
 #include <string>
 
 #include "cli/agent/local_checks.h"
-#include "cli/common/consul/servers.h"
+#include "cli/common/consul/server_pool.h"
 #include "net/http/http_server.h"
 
 namespace quorate::cli::consul {

@@ -15,7 +15,7 @@
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/load.h"
-#include "dtx/host.h"
+#include "dtx/system_util.h"
 #include "quorate/transactions.pb.h"
 #include "txn/sql/names.h"
 

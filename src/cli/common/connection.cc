@@ -10,7 +10,7 @@
 #include "cli/common/connection_report.h"
 #include "cli/common/json.h"
 #include "cli/common/password.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 
 namespace quorate::cli {
 namespace {

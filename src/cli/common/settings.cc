@@ -10,8 +10,8 @@
 #include "cli/common/json.h"
 #include "node/config/config_file.h"
 #include "node/config/secrets.h"
-#include "node/config/zookeeper/access.h"
-#include "node/directory/advice.h"
+#include "node/config/zookeeper/auth_settings.h"
+#include "node/directory/etcd_migration_advice.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,7 +1,7 @@
 #include "cli/common/start_command.h"
 
 #include "cli/common/output.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 #include "monitor/health/finding.h"
 
 namespace quorate::cli {

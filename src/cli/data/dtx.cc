@@ -16,7 +16,7 @@
 #include "cli/data/dtx_spaces.h"
 #include "cli/data/endpoint_print.h"
 #include "client/ledger/ledger_client.h"
-#include "dtx/host.h"
+#include "dtx/system_util.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {

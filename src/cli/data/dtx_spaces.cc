@@ -7,9 +7,9 @@
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/data/endpoint_print.h"
-#include "client/ledger/space_steps.h"
-#include "dtx/host.h"
-#include "dtx/settings.h"
+#include "client/ledger/space_txn_client.h"
+#include "dtx/system_util.h"
+#include "dtx/config_files.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {

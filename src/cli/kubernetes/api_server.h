@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 #include "cli/kubernetes/pod_names.h"
-#include "cli/kubernetes/record.h"
+#include "cli/kubernetes/cluster_record.h"
 #include "client/endpoint.h"
 
 namespace quorate::cli::kubernetes {

@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "cli/common/connection.h"
 #include "cli/common/settings.h"
-#include "cli/kubernetes/arrival.h"
-#include "cli/kubernetes/steward.h"
+#include "cli/kubernetes/bootstrap.h"
+#include "cli/kubernetes/pod_controller.h"
 
 namespace quorate::cli {
 namespace kubernetes {

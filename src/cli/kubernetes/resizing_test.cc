@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "cli/kubernetes/record.h"
+#include "cli/kubernetes/cluster_record.h"
 
 namespace quorate::cli::kubernetes {
 namespace {

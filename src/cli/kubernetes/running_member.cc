@@ -6,7 +6,7 @@
 
 #include "coord/auth/types.h"
 #include "coord/command.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 #include "host/group_host.h"
 #include "node/membership/join.h"
 

@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "dtx/host.h"
-#include "dtx/wire.h"
+#include "dtx/system_util.h"
+#include "dtx/ledger_proto.h"
 
 namespace quorate::client {
 namespace {

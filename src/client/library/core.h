@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "client/library/ledger.h"
-#include "client/library/lock_sessions.h"
-#include "client/library/members.h"
+#include "client/library/lock_session_pool.h"
+#include "client/library/cluster_connection.h"
 #include "client/library/space_users.h"
 #include "net/reactor.h"
 

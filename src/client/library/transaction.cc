@@ -14,7 +14,7 @@
 #include "client/library/wire.h"
 #include "txn/sql/names.h"
 #include "txn/sql/retention.h"
-#include "txn/sql/two_phase.h"
+#include "txn/sql/two_phase_commit.h"
 
 namespace quorate {
 namespace {

@@ -2,7 +2,7 @@
 // left.
 #include <gtest/gtest.h>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "consensus/change.h"
 #include "consensus/paxos/messages.h"
 

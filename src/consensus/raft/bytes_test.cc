@@ -1,7 +1,7 @@
 // Raft's messages and hard state, byte by byte: members of another build read them, and a start what an older one left.
 #include <gtest/gtest.h>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "consensus/change.h"
 #include "consensus/raft/messages.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/codec.h"
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "consensus/change.h"
 #include "consensus/hash.h"
 

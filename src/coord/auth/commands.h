@@ -1,11 +1,11 @@
-// The commands of users, roles and tokens: their rules, encoding and execution (coord/families.h).
+// The commands of users, roles and tokens: their rules, encoding and execution (coord/command_families.h).
 #pragma once
 
 #include <tuple>
 
 #include "base/result.h"
 #include "coord/auth/types.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 
 namespace quorate::coord {
 

@@ -1,12 +1,12 @@
 // The commands about the cluster itself: members, feature level, alarms. Their rules, encoding and execution
-// (coord/families.h).
+// (coord/command_families.h).
 #pragma once
 
 #include <tuple>
 
 #include "base/result.h"
 #include "coord/cluster/types.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 
 namespace quorate::coord {
 

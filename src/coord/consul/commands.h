@@ -1,4 +1,4 @@
-// The one command of Consul's state (coord/families.h). Its operations and their outcome are encoded apart
+// The one command of Consul's state (coord/command_families.h). Its operations and their outcome are encoded apart
 // (operations.h), so that only who deals with them knows their types. etcd's users have no say here: that port has
 // tokens of its own.
 #pragma once
@@ -9,7 +9,7 @@
 
 #include "base/result.h"
 #include "coord/cluster/types.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 
 namespace quorate::coord {
 

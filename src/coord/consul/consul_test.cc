@@ -3,8 +3,8 @@
 #include <map>
 #include <random>
 
-#include "base/testing/pinned.h"
-#include "coord/consul/feed.h"
+#include "base/testing/golden_bytes.h"
+#include "coord/consul/change_feed.h"
 #include "coord/consul/indexes.h"
 #include "coord/consul/operations.h"
 #include "coord/consul/restore.h"

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coord/consul/text_list.h"
+#include "coord/consul/packed_strings.h"
 
 namespace quorate::coord::consul {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "coord/consul/indexes.h"
-#include "coord/consul/reads.h"
+#include "coord/consul/result_collector.h"
 
 namespace quorate::coord::consul {
 

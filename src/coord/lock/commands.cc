@@ -7,7 +7,7 @@
 #include "base/bug.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "coord/plan.h"
 #include "coord/session/ownership.h"
 

@@ -1,11 +1,11 @@
-// The commands of locks and guards: their rules, encoding, plans and execution (coord/families.h).
+// The commands of locks and guards: their rules, encoding, plans and execution (coord/command_families.h).
 #pragma once
 
 #include <cstdint>
 #include <tuple>
 
 #include "base/result.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 #include "coord/lock/types.h"
 
 namespace quorate::coord {

@@ -8,7 +8,7 @@
 
 #include "base/bug.h"
 #include "coord/consul/locks.h"
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {

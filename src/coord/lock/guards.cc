@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/bug.h"
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 
 namespace quorate::coord {
 

@@ -4,7 +4,7 @@
 
 #include "base/bug.h"
 #include "coord/errors.h"
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 
 namespace quorate::coord {
 namespace {

@@ -4,7 +4,7 @@
 #include <set>
 #include <vector>
 
-#include "base/testing/pinned.h"
+#include "base/testing/golden_bytes.h"
 #include "coord/lock/locks_testing.h"
 #include "coord/lock/used_calls.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/bug.h"
 #include "coord/consul/locks.h"
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "coord/state.h"
 
 namespace quorate::coord {

@@ -1,12 +1,12 @@
 // The commands of leases, native sessions, and the time that they live by: their rules, encoding, plans and execution
-// (coord/families.h).
+// (coord/command_families.h).
 #pragma once
 
 #include <cstdint>
 #include <tuple>
 
 #include "base/result.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 #include "coord/session/types.h"
 
 namespace quorate::coord {

@@ -1,7 +1,7 @@
 #include "coord/space/commands.h"
 
 #include "coord/execution.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 
 namespace quorate::coord {
 namespace {

@@ -1,4 +1,4 @@
-// The commands of spaces: their bodies, rules and execution (coord/families.h). The first three change the fleet's
+// The commands of spaces: their bodies, rules and execution (coord/command_families.h). The first three change the fleet's
 // table in group 1, the last is a space's own. Rows travel as they are stored (coord/space/rows.h).
 #pragma once
 
@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "coord/cluster/types.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 
 namespace quorate::coord {
 

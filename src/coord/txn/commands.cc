@@ -6,7 +6,7 @@
 #include "coord/fields.h"
 #include "coord/plan.h"
 #include "coord/txn/participant.h"
-#include "coord/txn/texts.h"
+#include "coord/txn/errors.h"
 
 namespace quorate::coord {
 namespace across {

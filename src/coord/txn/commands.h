@@ -1,5 +1,5 @@
 // The commands by which a space takes part in transactions across spaces: their bodies, rules and execution
-// (coord/families.h). What stands in their strings: coord/txn/messages.h.
+// (coord/command_families.h). What stands in their strings: coord/txn/messages.h.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 #include "coord/cluster/types.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 #include "coord/kv/commands.h"
 
 namespace quorate::coord {

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
-#include "coord/txn/hold_index.h"
+#include "coord/txn/intent_lock_index.h"
 
 namespace quorate::coord {
 class Tables;

@@ -13,7 +13,7 @@
 
 #include "base/ids.h"
 #include "coord/kv/types.h"
-#include "coord/txn/standing.h"
+#include "coord/txn/participant_state.h"
 
 namespace quorate::coord::across {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "coord/rows.h"
-#include "coord/txn/texts.h"
+#include "coord/txn/errors.h"
 
 namespace quorate::coord::across {
 namespace {

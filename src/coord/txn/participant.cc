@@ -4,8 +4,8 @@
 
 #include "base/crc32c.h"
 #include "coord/execution.h"
-#include "coord/txn/needs.h"
-#include "coord/txn/texts.h"
+#include "coord/txn/required_locks.h"
+#include "coord/txn/errors.h"
 
 namespace quorate::coord::across {
 namespace {

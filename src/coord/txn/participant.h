@@ -3,7 +3,7 @@
 // Owned by State; asked by Admission and Machine, looked at by host/ and fleet/txn. Thread rule: the owner's thread.
 //
 // Invariants:
-//  1. Between a part's vote and its end nothing changes that it holds (coord/txn/needs.h). So its end cannot fail.
+//  1. Between a part's vote and its end nothing changes that it holds (coord/txn/required_locks.h). So its end cannot fail.
 //  2. Apply never waits: who meets a hold is refused with Reason::kHeld, and leaves nothing but a claim.
 #pragma once
 
@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "coord/query.h"
-#include "coord/txn/claims.h"
+#include "coord/txn/reservations.h"
 #include "coord/txn/intents.h"
 #include "coord/txn/outcomes.h"
 

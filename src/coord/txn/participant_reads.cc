@@ -4,10 +4,10 @@
 #include "coord/fields.h"
 #include "coord/plan.h"
 #include "coord/state.h"
-#include "coord/txn/needs.h"
+#include "coord/txn/required_locks.h"
 #include "coord/txn/participant.h"
-#include "coord/txn/rehearsal.h"
-#include "coord/txn/texts.h"
+#include "coord/txn/dry_run.h"
+#include "coord/txn/errors.h"
 
 namespace quorate::coord::across {
 namespace {

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "coord/txn/hold_index.h"
+#include "coord/txn/intent_lock_index.h"
 
 namespace quorate::coord::across {
 

@@ -6,7 +6,7 @@
 
 #include "base/bug.h"
 #include "coord/errors.h"
-#include "coord/znode/chores.h"
+#include "coord/znode/periodic_tasks.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/transaction.h"
 

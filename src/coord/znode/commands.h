@@ -1,4 +1,4 @@
-// The commands of znodes and their sessions: their rules, encoding and execution (coord/families.h). etcd's users have
+// The commands of znodes and their sessions: their rules, encoding and execution (coord/command_families.h). etcd's users have
 // no say here but in imports: znodes have ACLs.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "base/result.h"
-#include "coord/kind.h"
+#include "coord/command_kind.h"
 #include "coord/znode/types.h"
 
 namespace quorate::coord {

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "coord/znode/commands.h"
 #include "coord/znode/digest.h"
 #include "coord/znode/paths.h"

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "base/ids.h"
-#include "env/peer_memory.h"
+#include "env/incarnation_tracker.h"
 
 namespace quorate::env {
 

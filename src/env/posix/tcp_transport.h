@@ -65,7 +65,7 @@ struct TcpTransportOptions {
   std::function<void()> on_superseded;  // a peer says that of this node's cluster: stop
   // Where peers may have moved to. Dialled in turn with the address of SetPeers, until that one changes.
   std::map<ReplicaId, HostPort> other_addresses;
-  // ---- who was set back (env/peer_memory.h)
+  // ---- who was set back (env/incarnation_tracker.h)
   std::optional<std::uint64_t> found;       // the last write in this node's log at its start; empty: nothing is said
   StartHistory starts;                        // with `found`
   std::function<std::uint64_t()> position;  // the last that is durable; with `found`

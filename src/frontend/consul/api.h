@@ -10,12 +10,12 @@
 #include <string_view>
 
 #include "env/pacer.h"
-#include "frontend/consul/group.h"
+#include "frontend/consul/group_client.h"
 #include "frontend/consul/long_reads.h"
-#include "frontend/consul/renewals.h"
+#include "frontend/consul/renewal_batcher.h"
 #include "frontend/consul/rights.h"
-#include "frontend/consul/roster.h"
-#include "frontend/consul/waits.h"
+#include "frontend/consul/builtin_registrar.h"
+#include "frontend/consul/blocking_queries.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {

@@ -16,7 +16,7 @@
 #include "frontend/consul/output.h"
 #include "frontend/consul/request.h"
 #include "frontend/consul/routes.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 

@@ -9,7 +9,7 @@
 #include "coord/consul/indexes.h"
 #include "frontend/consul/api_testing.h"
 #include "frontend/consul/routes.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 namespace {

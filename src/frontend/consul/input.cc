@@ -6,7 +6,7 @@
 #include <map>
 
 #include "base/base64.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 namespace {

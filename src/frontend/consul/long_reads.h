@@ -18,7 +18,7 @@
 #include <list>
 #include <memory>
 
-#include "frontend/consul/group.h"
+#include "frontend/consul/group_client.h"
 #include "frontend/consul/output.h"
 
 namespace quorate::frontend::consul {

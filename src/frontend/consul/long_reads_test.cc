@@ -6,7 +6,7 @@
 #include "coord/consul/check_tags.h"
 #include "coord/consul/indexes.h"
 #include "frontend/consul/api_testing.h"
-#include "frontend/consul/routes/prepared.h"
+#include "frontend/consul/routes/prepared_query.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -1,7 +1,7 @@
 #include "frontend/consul/output.h"
 
 #include "base/base64.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "frontend/json/utf8.h"
 
 namespace quorate::frontend::consul {

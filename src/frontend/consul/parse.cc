@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 namespace {

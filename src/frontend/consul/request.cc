@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "frontend/consul/parse.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "frontend/etcd/http/query.h"
 #include "frontend/json/scanner.h"
 

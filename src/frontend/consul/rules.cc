@@ -4,9 +4,9 @@
 #include <array>
 #include <utility>
 
-#include "frontend/consul/cursor.h"
+#include "frontend/consul/lexer.h"
 #include "frontend/consul/options.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "frontend/json/scanner.h"
 
 namespace quorate::frontend::consul {

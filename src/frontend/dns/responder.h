@@ -13,8 +13,8 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "frontend/dns/amplification.h"
-#include "frontend/dns/packing.h"
+#include "frontend/dns/amplification_limiter.h"
+#include "frontend/dns/record_packer.h"
 #include "frontend/dns/zone.h"
 
 namespace quorate::frontend::dns {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/nearest.h"
+#include "base/closest_match.h"
 #include "base/quantities.h"
 #include "env/posix/text_file.h"
 #include "frontend/dns/message.h"

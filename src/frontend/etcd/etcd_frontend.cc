@@ -19,7 +19,7 @@
 #include "frontend/etcd/services.h"
 #include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
-#include "frontend/etcd/transactions/across_calls.h"
+#include "frontend/etcd/transactions/cross_space_calls.h"
 
 namespace quorate::frontend::etcd {
 namespace {

@@ -15,7 +15,7 @@
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/auth/passwords.h"
-#include "worker/shortcuts.h"
+#include "worker/fast_path.h"
 
 namespace quorate::frontend::etcd {
 

@@ -22,7 +22,7 @@
 
 #include "coord/znode/feed.h"
 #include "frontend/zookeeper/identity.h"
-#include "frontend/zookeeper/traffic.h"
+#include "frontend/zookeeper/traffic_stats.h"
 #include "frontend/zookeeper/watches.h"
 
 namespace quorate::frontend::zookeeper {

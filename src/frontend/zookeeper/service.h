@@ -20,7 +20,7 @@
 #include "env/random.h"
 #include "frontend/zookeeper/connection.h"
 #include "frontend/zookeeper/read_scheduler.h"
-#include "frontend/zookeeper/renewals.h"
+#include "frontend/zookeeper/session_renewer.h"
 
 namespace quorate::frontend::zookeeper {
 

@@ -16,7 +16,7 @@
 
 #include "coord/machine.h"
 #include "env/executor.h"
-#include "host/membership/present.h"
+#include "host/membership/catch_up_state.h"
 #include "replica/group.h"
 
 namespace quorate::members {

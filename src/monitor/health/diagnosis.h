@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "monitor/health/finding.h"
-#include "monitor/health/vitals.h"
+#include "monitor/health/health_report.h"
 
 namespace quorate::server::health {
 

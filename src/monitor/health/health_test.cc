@@ -3,10 +3,10 @@
 #include <filesystem>
 
 #include "monitor/health/diagnosis.h"
-#include "monitor/health/exchange.h"
-#include "monitor/health/lag.h"
-#include "monitor/health/survey.h"
-#include "monitor/health/vitals_testing.h"
+#include "monitor/health/report_exchange.h"
+#include "monitor/health/lag_tracker.h"
+#include "monitor/health/host_probes.h"
+#include "monitor/health/health_report_testing.h"
 
 namespace quorate::server::health {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "dtx/host.h"
+#include "dtx/system_util.h"
 #include "txn/sql/ledger.h"
 
 namespace quorate::server {

@@ -10,7 +10,7 @@
 
 #include "monitor/metrics/exposition.h"
 #include "monitor/report/etcd_metrics.h"
-#include "monitor/report/vitals_metrics.h"
+#include "monitor/report/health_metrics.h"
 
 namespace quorate::server {
 namespace {

@@ -13,7 +13,7 @@
 #include "env/posix/tcp_transport.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "host/feature_level.h"
-#include "monitor/health/vitals.h"
+#include "monitor/health/health_report.h"
 #include "monitor/metrics/peer_times.h"
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"

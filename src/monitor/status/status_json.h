@@ -9,7 +9,7 @@
 
 #include "host/group_backend.h"
 #include "monitor/health/finding.h"
-#include "monitor/health/pulse.h"
+#include "monitor/health/health_reporter.h"
 #include "monitor/metrics/meter.h"
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"

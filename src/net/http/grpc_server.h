@@ -60,7 +60,7 @@ class ServerCall {
   virtual std::string peer() const = 0;           // for the log
   // The common name of the client's verified certificate; empty without one.
   virtual std::string certificate_name() const { return {}; }
-  virtual const ConnectionOrigin* entrance() const { return nullptr; }  // of its connection (net/entrance.h)
+  virtual const ConnectionOrigin* entrance() const { return nullptr; }  // of its connection (net/connection_origin.h)
   // From Open: which of the listeners that share the port serves such calls best, 1 for the first that was shared with.
   // A connection whose calls agree goes there when none is open, and back when they no longer say so.
   virtual void Prefer(std::size_t listener) { (void)listener; }

@@ -23,7 +23,7 @@
 #include "base/result.h"
 #include "base/time_histogram.h"
 #include "env/posix/tls_context.h"
-#include "net/entrance.h"
+#include "net/connection_origin.h"
 #include "net/http/grpc_server.h"
 #include "net/http/h2_transport.h"
 #include "net/http/http_filter.h"

@@ -179,7 +179,7 @@ struct ServeConfig {
   ClusterId cluster;                      // 0 while joining and not yet told
   std::vector<ReplicaId> initial_voters;  // what consensus begins with when the log says nothing; never changes
   std::optional<std::vector<HostPort>> join;  // whom a member without data asks for admission; nothing = it begins one
-  bool rejoining = false;               // it was set back, and asks until it is admitted (node/directory/set_aside.h)
+  bool rejoining = false;               // it was set back, and asks until it is admitted (node/directory/data_archive.h)
   HostPort advertise_peer;            // where the others reach this member; port 0 = nobody said
   HostPort listen_peer;               // port 0 = none: a lone server
   bool listen_peer_explicit = false;     // by --listen-peer: stays when the cluster file names another address

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "base/nearest.h"
+#include "base/closest_match.h"
 #include "node/config/config.h"
 
 namespace quorate::server {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "frontend/consul/parse.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "node/config/zookeeper/properties.h"
 
 namespace quorate::server::consul {

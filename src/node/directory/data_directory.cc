@@ -8,9 +8,9 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "node/directory/advice.h"
+#include "node/directory/etcd_migration_advice.h"
 #include "node/directory/lineage.h"
-#include "node/directory/set_aside.h"
+#include "node/directory/data_archive.h"
 
 namespace quorate::server {
 namespace {

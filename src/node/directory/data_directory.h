@@ -1,6 +1,6 @@
 // DataDirectory: the data directory's own files. The lock; "cluster", who this member and the others are, and its own
 // random id; "peers", the directory ids of the other members as this one first saw them; "lives", what it remembers of
-// their starts and of how far their logs were durable (env/peer_memory.h).
+// their starts and of how far their logs were durable (env/incarnation_tracker.h).
 //
 // Opened by Node before anything else. Thread rule: blocking; at start, and once per peer and life of a cluster.
 //
@@ -21,7 +21,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "env/disk.h"
-#include "env/peer_memory.h"
+#include "env/incarnation_tracker.h"
 #include "env/random.h"
 #include "node/config/config.h"
 

@@ -75,7 +75,7 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 // Asks config->join one after another until one says who this member is, and fills in the identities. Members that do
 // not answer are asked again and again; when all who answer refuse, it gives up with their reason
 // (FAILED_PRECONDITION), unless it was set back and waits for its replacement in the table
-// (node/directory/set_aside.h). INVALID_ARGUMENT: the flags named nobody to ask, or no address of this member.
+// (node/directory/data_archive.h). INVALID_ARGUMENT: the flags named nobody to ask, or no address of this member.
 //
 // Without config->join it is one of several first members. It asks the others once, and stays that unless one says that
 // the cluster has begun: then it joins, and waits if it has yet to be added.

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "coord/consul/feed.h"
+#include "coord/consul/change_feed.h"
 #include "coord/consul/indexes.h"
 #include "monitor/metrics/exposition.h"
 #include "server/consul/checks/alias.h"

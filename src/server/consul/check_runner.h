@@ -16,8 +16,8 @@
 
 #include "env/scoped_timer.h"
 #include "frontend/consul/options.h"
-#include "server/consul/checks/schedule.h"
-#include "server/consul/checks/sharing.h"
+#include "server/consul/checks/probe_scheduler.h"
+#include "server/consul/checks/check_assigner.h"
 #include "server/consul/port.h"
 
 namespace quorate::server::consul {

@@ -4,7 +4,7 @@
 #include "frontend/consul/api_testing.h"
 #include "frontend/dns/zone.h"
 #include "server/consul/checks/alias.h"
-#include "server/consul/dns/catalog.h"
+#include "server/consul/dns/catalog_directory.h"
 
 namespace quorate::server::consul {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 
 #include "frontend/dns/responder.h"
-#include "server/consul/dns/catalog.h"
-#include "server/consul/dns/datagrams.h"
-#include "server/consul/dns/streams.h"
+#include "server/consul/dns/catalog_directory.h"
+#include "server/consul/dns/udp_server.h"
+#include "server/consul/dns/tcp_server.h"
 #include "server/consul/port.h"
 
 namespace quorate::server::consul {

@@ -11,7 +11,7 @@
 #include "monitor/report/metrics.h"
 #include "monitor/status/status_json.h"
 #include "net/http/grpc_server.h"
-#include "server/services/overview.h"
+#include "server/services/space_overview.h"
 
 namespace quorate::server {
 

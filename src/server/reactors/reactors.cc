@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "server/reactors/edge.h"
+#include "server/reactors/worker_thread.h"
 #include "server/reactors/stall_monitor.h"
 
 namespace quorate::server {

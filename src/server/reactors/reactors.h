@@ -15,7 +15,7 @@
 #include "frontend/etcd/wiring.h"
 #include "monitor/metrics/thread_counters.h"
 #include "net/server/listener.h"
-#include "worker/home.h"
+#include "worker/main_thread_hub.h"
 
 namespace quorate::server {
 
@@ -39,7 +39,7 @@ class Reactors final : public ThreadCounters {
   std::uint64_t stalled_ns() const override;
   std::vector<env::Executor*> WorkerExecutors() const;
   void Stop();  // while the group is there, and no space is lent
-  // The group may have changed (worker/home.h).
+  // The group may have changed (worker/main_thread_hub.h).
   void Publish() {
     if (!workers_.empty()) hub_.Publish();
   }

@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "quorate/backups.pb.h"
-#include "server/services/part_stream.h"
-#include "spaces/manager/fleet.h"
+#include "server/services/backup_part_stream.h"
+#include "spaces/manager/space_manager.h"
 
 namespace quorate::server::spaces {
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "spaces/manager/fleet.h"
+#include "spaces/manager/space_manager.h"
 
 namespace quorate::server::spaces {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "quorate/spaces.pb.h"
-#include "server/services/overview.h"
+#include "server/services/space_overview.h"
 
 namespace quorate::server::spaces {
 namespace {

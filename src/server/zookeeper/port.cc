@@ -10,12 +10,12 @@
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 #include "node/config/zookeeper/settings.h"
-#include "server/zookeeper/figures.h"
-#include "server/zookeeper/http_ports.h"
-#include "server/zookeeper/opening.h"
-#include "server/zookeeper/reconfig.h"
+#include "server/zookeeper/monitor_metrics.h"
+#include "server/zookeeper/admin_http_ports.h"
+#include "server/zookeeper/deferred_binder.h"
+#include "server/zookeeper/reconfig_handler.h"
 #include "server/zookeeper/socket.h"
-#include "server/zookeeper/words.h"
+#include "server/zookeeper/four_letter_words.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/zookeeper/subject.h"
+#include "server/zookeeper/x509_subject.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "consensus/quorum/quorum.h"
-#include "coord/space/table.h"
+#include "coord/space/space_table.h"
 #include "replica/peer_message.h"
-#include "spaces/replicas/copy_links.h"
+#include "spaces/replicas/replica_links.h"
 
 namespace quorate::sim {
 

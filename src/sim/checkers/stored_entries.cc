@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "sim/checkers/space_monitors.h"
-#include "spaces/replicas/copy_spec.h"
+#include "spaces/replicas/replica_spec.h"
 
 namespace quorate::sim {
 namespace {

@@ -6,7 +6,7 @@
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
 #include "sim/trace/describe_parts.h"
-#include "spaces/replicas/router.h"
+#include "spaces/replicas/peer_router.h"
 
 namespace quorate::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sim/checkers/monitor.h"
-#include "sim/core/lives.h"
+#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
 #include "sim/core/trace_hash.h"
 #include "sim/world/member.h"

@@ -10,7 +10,7 @@
 #include "replica/snapshot_directory.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"
-#include "sim/world/fleet_life.h"
+#include "sim/world/space_runtime.h"
 #include "sim/world/observed_machine.h"
 #include "wal/log.h"
 

@@ -23,11 +23,11 @@
 #include "replica/snapshot_sender.h"
 #include "sim/checkers/monitor.h"
 #include "sim/checkers/watch_probe.h"
-#include "sim/core/lives.h"
+#include "sim/core/rollback_detector.h"
 #include "sim/core/random.h"
 #include "sim/core/scheduler.h"
 #include "sim/world/network.h"
-#include "sim/world/peer_book.h"
+#include "sim/world/address_book.h"
 #include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "env/transport.h"
-#include "sim/core/lives.h"
+#include "sim/core/rollback_detector.h"
 #include "sim/core/random.h"
 #include "sim/core/scheduler.h"
 #include "sim/core/trace_hash.h"

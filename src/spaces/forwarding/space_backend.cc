@@ -3,8 +3,8 @@
 #include <variant>
 
 #include "base/bug.h"
-#include "coord/space/texts.h"
-#include "spaces/forwarding/download.h"
+#include "coord/space/errors.h"
+#include "spaces/forwarding/forwarded_download.h"
 
 namespace quorate::fleet::remote {
 namespace {

@@ -12,9 +12,9 @@
 #include <optional>
 #include <utility>
 
-#include "spaces/forwarding/watches.h"
-#include "worker/home.h"
-#include "worker/shortcuts.h"
+#include "spaces/forwarding/space_watches.h"
+#include "worker/main_thread_hub.h"
+#include "worker/fast_path.h"
 
 namespace quorate::fleet::remote {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "spaces/placement/placement.h"
-#include "spaces/replicas/report.h"
+#include "spaces/replicas/replica_report.h"
 
 namespace quorate::fleet {
 

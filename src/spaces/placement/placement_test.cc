@@ -4,7 +4,7 @@
 
 #include "coord/space/rows.h"
 #include "spaces/placement/balance.h"
-#include "spaces/replicas/copy_spec.h"
+#include "spaces/replicas/replica_spec.h"
 
 namespace quorate::fleet {
 namespace {

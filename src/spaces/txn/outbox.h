@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "spaces/txn/desk.h"
+#include "spaces/txn/transaction_context.h"
 
 namespace quorate::fleet::across {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "coord/txn/precheck.h"
-#include "spaces/txn/order.h"
+#include "spaces/txn/pending_transaction.h"
 
 namespace quorate::fleet::across {
 namespace {

@@ -4,7 +4,7 @@
 // counts only if the replica repeats it after a read barrier. Thread rule: the main thread.
 #pragma once
 
-#include "spaces/txn/desk.h"
+#include "spaces/txn/transaction_context.h"
 
 namespace quorate::fleet::across {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "dtx/database_values.h"
+#include "dtx/database_types.h"
 #include "txn/sql/names.h"
 #include "txn/sql/recovery.h"
 

@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "client/etcd_client.h"
-#include "dtx/settings.h"
+#include "dtx/config_files.h"
 #include "env/posix/tls_context.h"
-#include "sql/drivers/recoverer.h"
-#include "sql/drivers/run.h"
+#include "sql/drivers/recovery_runner.h"
+#include "sql/drivers/step_runner.h"
 
 namespace quorate::drivers {
 namespace {

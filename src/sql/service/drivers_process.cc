@@ -17,7 +17,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "dtx/host.h"
+#include "dtx/system_util.h"
 
 namespace quorate::server {
 namespace {

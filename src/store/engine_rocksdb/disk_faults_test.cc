@@ -14,7 +14,7 @@
 #include "env/disk_testing.h"
 #include "store/engine_rocksdb/failing_files_testing.h"
 #include "store/engine_rocksdb/group_rows.h"
-#include "store/engine_rocksdb/guarded_files.h"
+#include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine_testing.h"
 #include "store/engine_rocksdb/rocks_files.h"
 

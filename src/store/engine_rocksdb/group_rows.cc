@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "store/engine_rocksdb/guarded_files.h"
+#include "store/engine_rocksdb/guarded_file_system.h"
 
 namespace quorate::store {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "base/log.h"
 #include "store/engine_rocksdb/batch_writer.h"
-#include "store/engine_rocksdb/disk_trouble.h"
+#include "store/engine_rocksdb/disk_failure_tracker.h"
 #include "store/engine_rocksdb/rocks_files.h"
 #include "store/engine_rocksdb/work_pool.h"
 

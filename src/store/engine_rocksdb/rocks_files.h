@@ -14,7 +14,7 @@
 
 #include "store/engine.h"
 #include "store/engine_rocksdb/group_rows.h"
-#include "store/engine_rocksdb/guarded_files.h"
+#include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 
 namespace quorate::store {

@@ -15,7 +15,7 @@
 #include "txn/sql/names.h"
 #include "txn/sql/recovery.h"
 #include "txn/sql/testing/model_store.h"
-#include "txn/sql/two_phase.h"
+#include "txn/sql/two_phase_commit.h"
 
 namespace quorate::txn {
 namespace {

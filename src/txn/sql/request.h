@@ -1,6 +1,6 @@
 // What the ledger asks (txn/sql/ledger.h) in the shape of etcd's transactions, whichever library's values hold them.
 //
-// Used by dtx/wire.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read` know
+// Used by dtx/ledger_proto.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read` know
 // those. Pure functions.
 #pragma once
 

@@ -13,7 +13,7 @@
 #include "cli/admin/doctor/print.h"
 #include "cli/common/settings.h"
 #include "env/posix/posix_clock.h"
-#include "monitor/health/survey.h"
+#include "monitor/health/host_probes.h"
 
 namespace quorate::cli {
 namespace doctor {

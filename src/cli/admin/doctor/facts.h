@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "monitor/health/finding.h"
-#include "monitor/health/vitals.h"
+#include "monitor/health/health_report.h"
 
 namespace quorate::cli::doctor {
 

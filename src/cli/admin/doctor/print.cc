@@ -4,7 +4,7 @@
 
 #include "cli/common/json.h"
 #include "cli/common/output.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 
 namespace quorate::cli::doctor {
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "cli/admin/doctor/judge.h"
+#include "cli/admin/doctor/diagnose.h"
 
 namespace quorate::cli::doctor {
 

@@ -6,7 +6,7 @@
 #include <system_error>
 #include <vector>
 
-#include "backup/restore/verify.h"
+#include "backup/restore/verify_snapshot.h"
 #include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/common/connection.h"

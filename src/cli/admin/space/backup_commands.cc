@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "backup/restore/part.h"
+#include "backup/restore/scratch_directory.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_spaces.h"
@@ -21,8 +21,8 @@
 #include "cli/common/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "server/services/messages.h"
-#include "spaces/manager/nursery.h"
+#include "server/services/space_messages.h"
+#include "spaces/manager/space_restorer.h"
 
 namespace quorate::cli::space {
 namespace {

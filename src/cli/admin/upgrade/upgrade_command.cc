@@ -16,7 +16,7 @@
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
 #include "cli/common/table.h"
-#include "cli/common/typed.h"
+#include "cli/common/program_name.h"
 #include "env/posix/posix_clock.h"
 
 namespace quorate::cli {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "cli/common/connection.h"
-#include "cli/common/zookeeper/link.h"
+#include "cli/common/zookeeper/connection.h"
 #include "frontend/zookeeper/jute.h"
 
 namespace quorate::cli::zookeeper {

@@ -14,7 +14,7 @@
 
 #include "cli/common/output.h"
 #include "cli/data/locks/lock_print.h"
-#include "cli/data/locks/warden.h"
+#include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
 
 namespace quorate::cli {

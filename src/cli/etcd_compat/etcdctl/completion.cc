@@ -4,7 +4,7 @@
 
 #include "cli/common/output.h"
 #include "cli/etcd_compat/etcdctl/program.h"
-#include "cli/etcd_compat/etcdctl/refuse.h"
+#include "cli/etcd_compat/etcdctl/errors.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -9,7 +9,7 @@
 #include "cli/common/connection.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
-#include "cli/etcd_compat/etcdctl/refuse.h"
+#include "cli/etcd_compat/etcdctl/errors.h"
 
 namespace quorate::cli {
 namespace etcdctl {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cli/common/fields.h"
-#include "cli/etcd_compat/etcdctl/refuse.h"
+#include "cli/etcd_compat/etcdctl/errors.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "cli/common/consul/servers.h"
+#include "cli/common/consul/server_pool.h"
 #include "cli/import/consul/rows.h"
 #include "coord/consul/operations.h"
 

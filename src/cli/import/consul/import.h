@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/common/consul/servers.h"
+#include "cli/common/consul/server_pool.h"
 
 namespace quorate::cli::consul {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "frontend/consul/parse.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::cli::consul {
 namespace {

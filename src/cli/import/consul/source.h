@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/common/consul/servers.h"
+#include "cli/common/consul/server_pool.h"
 #include "cli/import/consul/rows.h"
 #include "frontend/consul/input.h"
 

@@ -9,7 +9,7 @@
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/import/zookeeper/election.h"
-#include "cli/import/zookeeper/follower.h"
+#include "cli/import/zookeeper/ensemble_mirror.h"
 
 namespace quorate::cli::zookeeper {
 namespace {

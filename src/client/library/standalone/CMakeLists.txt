@@ -31,7 +31,7 @@ foreach(file base/check base/codec base/quantities client/endpoint env/posix/hos
   list(APPEND sources ${root}/src/${file}.cc)
 endforeach()
 # Quick to compile, with names of their own.
-foreach(file base/base64 env/posix/key_store txn/sql/ledger txn/sql/names txn/sql/two_phase)
+foreach(file base/base64 env/posix/key_store txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
   list(APPEND sources ${root}/src/${file}.cc)
   set_source_files_properties(${root}/src/${file}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endforeach()

@@ -6,7 +6,7 @@
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/filter.h"
-#include "frontend/consul/show.h"
+#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

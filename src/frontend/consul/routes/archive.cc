@@ -7,7 +7,7 @@
 #include <charconv>
 
 #include "frontend/consul/options.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 namespace {

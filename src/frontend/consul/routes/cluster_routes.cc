@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "frontend/consul/call.h"
-#include "frontend/consul/routes/nearness.h"
+#include "frontend/consul/routes/coordinates.h"
 
 namespace quorate::frontend::consul {
 namespace {

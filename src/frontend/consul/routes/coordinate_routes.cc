@@ -4,7 +4,7 @@
 
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/routes/nearness.h"
+#include "frontend/consul/routes/coordinates.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -5,11 +5,11 @@
 #include <span>
 #include <vector>
 
-#include "frontend/consul/cursor.h"
+#include "frontend/consul/lexer.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/pattern.h"
-#include "frontend/consul/show.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/format.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
 

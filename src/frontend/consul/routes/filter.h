@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 #include "coord/consul/instances.h"
-#include "frontend/consul/group.h"
+#include "frontend/consul/group_client.h"
 #include "frontend/consul/output.h"
 
 namespace quorate::frontend::consul {

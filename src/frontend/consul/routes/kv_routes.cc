@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "frontend/consul/call.h"
-#include "frontend/consul/show.h"
+#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

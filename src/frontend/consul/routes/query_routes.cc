@@ -1,9 +1,9 @@
 // /v1/query.
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/routes/nearness.h"
-#include "frontend/consul/routes/prepared.h"
-#include "frontend/consul/show.h"
+#include "frontend/consul/routes/coordinates.h"
+#include "frontend/consul/routes/prepared_query.h"
+#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -1,7 +1,7 @@
 // /v1/session.
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/show.h"
+#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

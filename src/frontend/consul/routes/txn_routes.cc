@@ -3,10 +3,10 @@
 #include <map>
 
 #include "coord/consul/check_tags.h"
-#include "coord/consul/reads.h"
+#include "coord/consul/result_collector.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/show.h"
+#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "frontend/json/utf8.h"
 #include "net/http/grpc.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coord/lock/texts.h"
+#include "coord/lock/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/locks/messages.h"
 

@@ -20,9 +20,9 @@
 #include "etcd/rpc.pb.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/testing/fake_backend.h"
-#include "frontend/etcd/testing/home_thread_testing.h"
+#include "frontend/etcd/testing/main_thread_testing.h"
 #include "net/http/grpc_server.h"
-#include "worker/edge_backend.h"
+#include "worker/worker_backend.h"
 
 namespace quorate::frontend::etcd {
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "dtx/wire.h"
+#include "dtx/ledger_proto.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/errors.h"
 #include "quorate/transactions.pb.h"

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string_view>
 
-#include "dtx/host.h"
+#include "dtx/system_util.h"
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/calls/local_call.h"

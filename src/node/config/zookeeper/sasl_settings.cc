@@ -1,7 +1,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/config/zookeeper/access.h"
+#include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/jaas.h"
 
 namespace quorate::server::zookeeper {

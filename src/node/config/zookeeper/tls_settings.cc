@@ -3,7 +3,7 @@
 
 #include "base/quantities.h"
 #include "net/http/header_fields.h"
-#include "node/config/zookeeper/access.h"
+#include "node/config/zookeeper/auth_settings.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "coord/consul/instances.h"
-#include "server/consul/checks/probe.h"
+#include "server/consul/checks/prober.h"
 
 namespace quorate::server::consul {
 

@@ -4,7 +4,7 @@
 
 #include "base/base64.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/texts.h"
+#include "frontend/consul/text_util.h"
 #include "net/http/grpc.h"
 #include "net/http/header_fields.h"
 

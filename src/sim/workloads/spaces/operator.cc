@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "sim/world/fleet_life.h"
+#include "sim/world/space_runtime.h"
 
 namespace quorate::sim {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "coord/txn/participant.h"
 #include "sim/workloads/spaces/operator.h"
-#include "sim/workloads/txn/appenders.h"
-#include "sim/workloads/txn/bank.h"
-#include "sim/world/fleet_life.h"
+#include "sim/workloads/txn/list_append_workload.h"
+#include "sim/workloads/txn/bank_workload.h"
+#include "sim/world/space_runtime.h"
 #include "txn/sql/names.h"
 
 namespace quorate::sim::across {

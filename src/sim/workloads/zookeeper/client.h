@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "sim/workloads/zookeeper/ports.h"
+#include "sim/workloads/zookeeper/frontends.h"
 #include "sim/workloads/zookeeper/session_checker.h"
 
 namespace quorate::sim::zookeeper {

@@ -1,0 +1,96 @@
+#include "backup/etcd/etcd_directory.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
+#include "backup/etcd/buckets.h"
+#include "backup/etcd/reader.h"
+#include "base/codec.h"
+#include "etcd/rpc.pb.h"
+
+namespace quorate::server::etcd_file {
+namespace {
+
+constexpr std::string_view kAlarmBucket = "alarm";
+constexpr std::string_view kMemberBucket = "members";  // id -> JSON
+
+bool Exists(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored);
+}
+
+// The state that a leader sent to this member, until it has taken the database's place.
+std::string ReceivedSnapshotName(std::uint64_t index) {
+  char name[32];
+  std::snprintf(name, sizeof name, "%016llx.snap.db", static_cast<unsigned long long>(index));
+  return name;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& path, const std::string& log_directory) {
+  const std::string snapshots = path + "/member/snap/";
+  const std::string log = log_directory.empty() ? path + "/member/wal" : log_directory;
+  if (!Exists(path + "/member")) {
+    return Status::NotFound(path + " is no data directory of an etcd: there is no " + path + "/member");
+  }
+  if (!Exists(log)) {
+    return Status::NotFound(
+        "there is no log " + log +
+        (log_directory.empty() ? ": if that etcd had a --wal-dir, name it with --etcd-wal-dir" : ""));
+  }
+  Result<DatabaseLock> lock = DatabaseLock::Acquire(snapshots + "db");
+  if (!lock.ok()) return lock.status();
+  std::unique_ptr<EtcdDirectory> directory(new EtcdDirectory(path, *std::move(lock)));
+  Result<std::unique_ptr<EtcdLog>> opened = EtcdLog::Open(log);
+  if (!opened.ok()) return opened.status();
+  directory->log_ = *std::move(opened);
+  const std::uint64_t begin = directory->log_->begin();
+  if (Exists(snapshots + "db")) RETURN_IF_ERROR(directory->ReadDatabase(snapshots + "db"));
+  const std::string received_path = snapshots + ReceivedSnapshotName(begin);
+  if (directory->applied_ < begin && Exists(received_path)) RETURN_IF_ERROR(directory->ReadDatabase(received_path));
+  if (directory->database_.empty()) return Status::NotFound("there is no database " + snapshots + "db");
+  if (directory->applied_ < begin) {
+    return Status::DataLoss(directory->database_ + " ends at entry " + std::to_string(directory->applied_) +
+                            ", and the log in " + log + " begins behind entry " + std::to_string(begin) +
+                            ": what is between them is missing");
+  }
+  return directory;
+}
+
+Status EtcdDirectory::ReadDatabase(const std::string& file) {
+  Result<std::unique_ptr<EtcdFileReader>> reader = EtcdFileReader::Open(file);
+  if (!reader.ok()) return reader.status();
+  database_ = file;
+  applied_ = 0;
+  voters_ = 0;
+  alarms_.clear();
+  RETURN_IF_ERROR((*reader)->Walk(kMetaBucket, [this](std::string_view key, std::string_view value) {
+    if (key == kConsistentIndex) applied_ = Reader(value).GetOrdered64();
+    return Status::Ok();
+  }));
+  RETURN_IF_ERROR((*reader)->Walk(kMemberBucket, [this](std::string_view, std::string_view value) {
+    if (value.find("\"isLearner\":true") == std::string_view::npos) ++voters_;
+    return Status::Ok();
+  }));
+  return (*reader)->Walk(kAlarmBucket, [&](std::string_view key, std::string_view) {
+    etcdserverpb::AlarmMember alarm;
+    if (!alarm.ParseFromArray(key.data(), static_cast<int>(key.size()))) {
+      return Status::DataLoss(file + ": an alarm is damaged");
+    }
+    alarms_.push_back({ReplicaId(alarm.memberid()), static_cast<coord::AlarmType>(alarm.alarm())});
+    return Status::Ok();
+  });
+}
+
+// The database may have what the log lost in a crash: other members had it.
+LogEnd EtcdDirectory::end() const {
+  LogEnd end = log_->end();
+  end.index = std::max(end.index, applied_);
+  return end;
+}
+
+}  // namespace quorate::server::etcd_file

@@ -1,0 +1,150 @@
+#include "backup/etcd/etcd_log.h"
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+namespace quorate::server::etcd_file {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t kNumberDigits = 16;  // of a name like 0000000000000002-00000000000186a1.wal
+
+struct WalFile {
+  std::uint64_t number = 0;
+  std::string path;
+};
+
+// The files of the log in their order.
+std::vector<WalFile> ListWalFiles(const fs::path& directory) {
+  std::vector<WalFile> files;
+  std::error_code error;
+  for (fs::directory_iterator at(directory, error); !error && at != fs::directory_iterator(); at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    WalFile file{0, at->path().string()};
+    const auto [end, parse_error] = std::from_chars(name.data(), name.data() + name.size(), file.number, 16);
+    if (parse_error != std::errc() || end != name.data() + kNumberDigits || !name.ends_with(".wal")) continue;
+    files.push_back(std::move(file));
+  }
+  std::sort(files.begin(), files.end(), [](const WalFile& a, const WalFile& b) { return a.number < b.number; });
+  return files;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<EtcdLog>> EtcdLog::Open(const std::string& directory) {
+  const std::vector<WalFile> files = ListWalFiles(directory);
+  if (files.empty()) return Status::NotFound(directory + " has no log of an etcd");
+  auto log = std::make_unique<EtcdLog>();
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (i > 0 && files[i].number != files[i - 1].number + 1) {
+      return Status::DataLoss(directory + ": the file before " + files[i].path + " is missing");
+    }
+    log->files_.push_back(std::make_unique<LogFileReader>(files[i].path, i + 1 == files.size()));
+  }
+  std::uint32_t crc = 0;
+  for (std::size_t i = 0; i < files.size(); ++i) RETURN_IF_ERROR(log->ReadFile(i, &crc));
+  if (!log->has_metadata_) return Status::DataLoss(files.front().path + ": it does not say of which cluster it is");
+  return log;
+}
+
+Status EtcdLog::ReadFile(std::size_t number, std::uint32_t* crc) {
+  LogFileReader& file = *files_[number];
+  for (walpb::Record record;;) {
+    const Result<bool> more = file.Next(crc, &record);
+    if (!more.ok()) return more.status();
+    if (!*more) break;
+    RETURN_IF_ERROR(Add(record, number));
+  }
+  if (file.torn()) torn_location_ = file.path() + ", offset " + std::to_string(file.offset());
+  return Status::Ok();
+}
+
+Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
+  switch (record.type()) {
+    case kMetadataRecord: {
+      walpb::Metadata metadata;
+      if (!metadata.ParseFromString(record.data())) return files_[file]->CorruptionError("the cluster's id");
+      if (has_metadata_ && metadata.cluster_id() != metadata_.cluster_id()) {
+        return files_[file]->CorruptionError("it is of another cluster than the file before it");
+      }
+      has_metadata_ = true;
+      metadata_ = std::move(metadata);
+      return Status::Ok();
+    }
+    case kEntryRecord: {
+      walpb::Entry entry;
+      if (!entry.ParseFromString(record.data())) return files_[file]->CorruptionError("this is no entry");
+      return AddEntry(entry, file);
+    }
+    case kSnapshotRecord: {
+      walpb::Snapshot snapshot;
+      if (!snapshot.ParseFromString(record.data())) return files_[file]->CorruptionError("this names no snapshot");
+      AddSnapshot(snapshot);
+      return Status::Ok();
+    }
+    case kStateRecord:
+    case kCrcRecord:
+      return Status::Ok();
+    default:
+      return files_[file]->CorruptionError("a record of kind " + std::to_string(record.type()) + ", which is unknown");
+  }
+}
+
+// A new leader's entries replace the tail that it does not have.
+Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
+  if (entry.index() == 0) return files_[file]->CorruptionError("an entry without a number");
+  const std::uint64_t previous_index = entry.index() - 1;
+  if (previous_index < begin_ || !has_entries_) {  // etcd deletes its oldest files in time
+    begin_term_ = previous_index == begin_ ? begin_term_ : 0;
+    begin_ = previous_index;
+    has_entries_ = true;
+    entries_.clear();
+  }
+  if (previous_index > begin_ + entries_.size()) {
+    return files_[file]->CorruptionError("entry " + std::to_string(entry.index()) + " follows entry " +
+                                 std::to_string(begin_ + entries_.size()));
+  }
+  entries_.resize(previous_index - begin_);
+  entries_.push_back({entry.term(), files_[file]->offset(), file});
+  return Status::Ok();
+}
+
+// A member that was far behind was sent a state by the leader: nothing that it had before counts. Its own snapshots are
+// of entries that it has.
+void EtcdLog::AddSnapshot(const walpb::Snapshot& snapshot) {
+  const std::uint64_t index = snapshot.index();
+  if (index < begin_) return;
+  if (index == begin_) {
+    begin_term_ = snapshot.term();
+    return;
+  }
+  if (index <= begin_ + entries_.size() && entries_[index - begin_ - 1].term == snapshot.term()) return;
+  begin_ = index;
+  begin_term_ = snapshot.term();
+  entries_.clear();
+}
+
+LogEnd EtcdLog::end() const {
+  return {entries_.empty() ? begin_term_ : entries_.back().term, begin_ + entries_.size()};
+}
+
+Status EtcdLog::Read(std::uint64_t index, const Visit& visit) {
+  for (std::uint64_t i = index - begin_; i < entries_.size(); ++i) {
+    LogFileReader& file = *files_[entries_[i].file];
+    const Result<walpb::Record> record = file.ReadAt(entries_[i].offset);
+    if (!record.ok()) return record.status();
+    walpb::Entry entry;
+    if (!entry.ParseFromString(record->data()) || entry.index() != begin_ + i + 1) {
+      return file.CorruptionError("the entry is another than a moment ago");
+    }
+    const bool is_request = entry.type() == walpb::Entry::NORMAL;
+    RETURN_IF_ERROR(visit(entry.index(), is_request ? std::string_view(entry.data()) : std::string_view()));
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::server::etcd_file

@@ -1,0 +1,53 @@
+// See gather.h.
+#include "cli/admin/doctor/gather.h"
+#include "cli/admin/space/spaces_client.h"
+#include "coord/space/errors.h"
+#include "coord/space/types.h"
+#include "server/services/space_overview.h"
+
+namespace quorate::cli::doctor {
+namespace {
+
+Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connection) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
+  if (!client.ok()) return client.status();
+  v1::ListSpacesRequest request;
+  request.set_serializable(true);
+  v1::ListSpacesResponse list;
+  RETURN_IF_ERROR(space::SpacesClient(**client, false).Read("List", request, &list));
+  return list;
+}
+
+}  // namespace
+
+Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection) {
+  const std::string selected_space = std::exchange(connection.space, {});
+  // Who hears the most knows the most.
+  const ProbeResult* best = nullptr;
+  for (const ProbeResult& probe : facts.probes) {
+    if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
+  }
+  if (best == nullptr || selected_space == coord::kDefaultSpace || (best->reports.front().spaces == 0 && selected_space.empty()))
+    return health::Findings();
+  connection.endpoints = best->url;
+  for (const health::MemberStatus& member : best->reports.front().members) {  // that may be the admin port
+    if (member.id == best->reports.front().id && !best->user_specified) connection.endpoints = member.client_url;
+  }
+  Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
+  if (!list.ok()) {
+    return health::Findings{{health::Severity::kNote,
+                             health::Check::kSpaces,
+                             "",
+                             "the spaces were not looked at: " + list.status().message(),
+                             {{"Ask a client port, as root", "quorate doctor --user root"}}}};
+  }
+  if (selected_space.empty()) return server::spaces::CheckSpaces(*list, facts.wall_ms);
+  v1::ListSpacesResponse selected;
+  for (const v1::SpaceInfo& space : list->spaces()) {
+    if (space.settings().name() == selected_space) *selected.add_spaces() = space;
+  }
+  if (selected.spaces().empty()) return coord::errors::NoSuchSpace(selected_space);
+  return server::spaces::CheckSpaces(selected, facts.wall_ms);
+}
+
+}  // namespace quorate::cli::doctor

@@ -1,0 +1,122 @@
+// See gather.h.
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <system_error>
+
+#include "cli/admin/doctor/gather.h"
+#include "monitor/health/host_probes.h"
+#include "node/directory/data_directory.h"
+
+namespace quorate::cli::doctor {
+namespace {
+
+namespace fs = std::filesystem;
+
+// By the lock itself: the process id in the file may be stale, or a container's.
+bool IsFileLocked(const std::string& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const bool locked = ::flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  ::close(file);
+  return locked;
+}
+
+bool IsOwnedByRoot(const fs::path& path) {
+  struct stat file {};
+  return ::stat(path.c_str(), &file) == 0 && file.st_uid == 0;
+}
+
+// What a start as root leaves behind.
+std::string FindRootOwnedFile(const std::string& directory) {
+  if (IsOwnedByRoot(directory)) return "";
+  std::error_code error;
+  fs::recursive_directory_iterator entry(directory, fs::directory_options::skip_permission_denied, error);
+  for (; !error && entry != fs::recursive_directory_iterator(); entry.increment(error)) {
+    if (entry->path().filename() != "lost+found" && IsOwnedByRoot(entry->path())) return entry->path();
+  }
+  return "";
+}
+
+LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local) {
+  using State = LocalMember::State;
+  std::error_code error;
+  const bool has_log = !fs::is_empty(directory + "/wal", error) && !error;
+  const std::ifstream file(directory + "/cluster", std::ios::binary);
+  if (!file) {
+    const int reason = errno;
+    local->error = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
+    if (reason != ENOENT) return State::kUnreadable;
+    if (!health::FindArchiveFolder(directory).empty()) return State::kRolledBack;
+    return has_log ? State::kDamaged : State::kEmpty;
+  }
+  std::ostringstream content;
+  content << file.rdbuf();
+  const Result<server::ClusterFile> cluster = server::DecodeClusterFile(content.str());
+  if (!cluster.ok()) {
+    local->error = cluster.status().message();
+    return State::kDamaged;
+  }
+  health::HealthReport& report = local->report;
+  report.cluster = cluster->cluster;
+  report.id = cluster->self;
+  for (const server::Member& member : cluster->members) {
+    health::MemberStatus& entry = report.members.emplace_back();
+    entry.id = member.id;
+    entry.name = member.name;
+    entry.peer_url = member.peer.ToString();
+    if (member.id == cluster->self) report.name = member.name;
+  }
+  std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kIntact;
+  local->error = "its log, the folder \"wal\", is gone";
+  return State::kDamaged;
+}
+
+// By its name where that says it: a copy is as old as what it is a copy of.
+std::int64_t BackupUnixTime(const fs::path& snapshot, const struct stat& file) {
+  std::tm time{};
+  const std::string name = snapshot.filename();
+  return ::strptime(name.c_str(), "quorate-%Y%m%dT%H%M%S", &time) != nullptr ? ::timegm(&time) : file.st_mtime;
+}
+
+}  // namespace
+
+LocalMember ReadDataDirectory(const std::string& path) {
+  LocalMember local;
+  local.report.name = "this machine's member";
+  local.report.data_dir = path;
+  local.report.disk = health::DiskSpaceAt(path);
+  local.running = IsFileLocked(path + "/lock");
+  local.root_owned_file = FindRootOwnedFile(path);
+  local.state = ReadIdentity(path, &local);
+  return local;
+}
+
+BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms) {
+  BackupFolder folder;
+  folder.path = path;
+  std::error_code error;
+  for (fs::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) {
+    struct stat file {};
+    const bool snapshot = entry->path().extension() == ".snap" || entry->path().extension() == ".db";
+    if (!snapshot || ::stat(entry->path().c_str(), &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) continue;
+    const std::int64_t age = wall_ms / 1000 - BackupUnixTime(entry->path(), file);
+    if (!folder.newest.empty() && age >= folder.age_seconds) continue;
+    folder.newest = entry->path();
+    folder.age_seconds = age;
+  }
+  if (error) folder.error = error.message();
+  return folder;
+}
+
+}  // namespace quorate::cli::doctor

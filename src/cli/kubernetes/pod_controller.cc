@@ -1,0 +1,119 @@
+#include "cli/kubernetes/pod_controller.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "cli/common/json.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+constexpr std::chrono::seconds kReconcileInterval(1);
+constexpr int kFailedScaleReadsMax = 3;
+
+std::string DescribeMemberChange(const MemberChange& change, const PodNames& names) {
+  const std::string name = names.Name(change.ordinal);
+  if (!change.to_add) return name + " is scaled away: removing member " + Hex(change.to_remove.value);
+  if (!change.to_remove) return name + " is new: adding member " + Hex(change.to_add.value);
+  return name + " has no data: replacing member " + Hex(change.to_remove.value) + " by " + Hex(change.to_add.value);
+}
+
+}  // namespace
+
+void PodController::Run() {
+  StallLogger stall_logger;
+  while (const std::optional<MembershipState> state = member_.WaitForState()) {
+    const bool already_terminating = termination_.requested();
+    termination_.WaitFor({});
+    const auto now = std::chrono::steady_clock::now();
+    if (now < next_reconcile_ && termination_.requested() == already_terminating) continue;
+    next_reconcile_ = now + kReconcileInterval;
+    if (termination_.requested() && MayStop()) break;
+    // A follower in good standing leaves the API server alone.
+    if (state->is_leader || !state->has_leader || !recorded_) stall_logger.Report(Reconcile(*state));
+    if (superseded_) break;
+  }
+  member_.Stop();
+}
+
+// Who is scaled away ends by being removed: until then the others may need its vote.
+bool PodController::MayStop() {
+  const Result<StatefulSetScale> scale = pod_.api.ReadScale();
+  if (!scale.ok()) {
+    if (leaving_ || ++failed_scale_reads_ < kFailedScaleReadsMax) return false;
+    LogWarn(scale.status().message() + ". If this pod is scaled away, the leader removes its member later");
+  } else if (scale->desired_replicas > 0 && pod_.names.own_ordinal() >= scale->desired_replicas) {
+    if (!std::exchange(leaving_, true)) {
+      LogInfo("replicas is " + std::to_string(scale->desired_replicas) + ": " + pod_.config.name +
+              " leaves the cluster, and serves until the others can do without it");
+    }
+    return false;
+  }
+  LogInfo(pod_.config.name + " stops, and stays a member");
+  return true;
+}
+
+Status PodController::Reconcile(const MembershipState& state) {
+  const Result<ClusterRecord> record = pod_.api.ReadRecord();
+  if (!record.ok()) return record.status();
+  superseded_ = record->replaced_clusters.contains(identity_.cluster) || record->removed.contains(identity_.member);
+  if (superseded_) return Status::Ok();
+  if (record->cluster && record->cluster != identity_.cluster) {
+    return Status::FailedPrecondition("this member is of cluster " + Hex(identity_.cluster.value) +
+                                      ", and the ConfigMap " + pod_.names.stateful_set() + "-cluster names " +
+                                      Hex(record->cluster.value) +
+                                      ". If that is wrong, take all data out of it, and the pods write it anew");
+  }
+  ClusterRecord updated = *record;
+  updated.cluster = identity_.cluster;
+  updated.pods[pod_.names.own_ordinal()] = identity_.member;
+  if (state.is_leader && state.IsStable()) {
+    updated.members = state.members;
+    updated.removed.clear();
+    for (const auto& [ordinal, id] : updated.pods) {
+      if (state.removed.contains(id)) updated.removed.insert(id);
+    }
+  }
+  RETURN_IF_ERROR(pod_.api.UpdateRecord(*record, updated));
+  recorded_ = true;
+  const Result<StatefulSetScale> scale = pod_.api.ReadScale();
+  if (!scale.ok()) return scale.status();
+  return state.is_leader ? Resize(state, updated, scale->desired_replicas) : CheckMajority(state, updated, scale->desired_replicas);
+}
+
+Status PodController::Resize(const MembershipState& state, const ClusterRecord& record, int replicas) {
+  Status last_error;
+  for (const MemberChange& change : SafeMemberChanges(state, pod_.names, replicas, record.pods)) {
+    // The API server may have taken its time, and a change that timed out may have happened.
+    if (member_.WaitForState() != state) return Status::Ok();
+    const std::string description = DescribeMemberChange(change, pod_.names);
+    const Status outcome = member_.Propose(change);
+    if (outcome.ok()) {
+      LogInfo(description);
+      next_reconcile_ = {};  // a pod waits to read of it
+      return Status::Ok();
+    }
+    last_error = Status::Unavailable(description + " has to wait: " + outcome.message());
+  }
+  return last_error;
+}
+
+Status PodController::CheckMajority(const MembershipState& state, const ClusterRecord& record, int replicas) const {
+  // In the middle of a removal only the record still has all whose votes count.
+  const auto& members = state.IsStable() || record.members.empty() ? state.members : record.members;
+  std::size_t scaled_away = 0;
+  int replicas_needed = 0;
+  for (const auto& [id, peer] : members) {
+    const int ordinal = pod_.names.OrdinalOfAddress(peer).value_or(0);
+    if (ordinal >= replicas && !state.reachable.contains(id)) ++scaled_away;
+    replicas_needed = std::max(replicas_needed, ordinal + 1);
+  }
+  if (state.has_leader || replicas <= 0 || 2 * scaled_away < members.size()) return Status::Ok();
+  return Status::Unavailable(
+      "no majority: pods were scaled away before their members could leave. Bring them back with kubectl scale "
+      "statefulset " +
+      pod_.names.stateful_set() + " --replicas " + std::to_string(replicas_needed) + ", and scale down when all are ready");
+}
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,224 @@
+#include "client/library/cluster_connection.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "client/library/wire.h"
+#include "client/paths.h"
+
+namespace quorate::client {
+namespace {
+
+constexpr std::uint64_t kBackoffNs = 100'000'000;  // after the first round of members that did not help; then longer
+constexpr std::size_t kBackoffDoublingsMax = 4;
+constexpr std::uint64_t kIdleCheckFactor = 5;  // a watch alone can wait longer than a request
+
+std::string ProbeRequest() {
+  Get get{Keys::All()};
+  get.count_only = get.serializable = true;
+  get.limit = 1;
+  return Encode(get);
+}
+
+}  // namespace
+
+// A call of our own.
+struct ClusterConnection::InternalCall : net::ClientCallHandler {
+  explicit InternalCall(std::function<void(const Status&, std::string_view)> on_done) : then(std::move(on_done)) {}
+  void OnMessage(std::string_view message) override { response = message; }
+  void OnDone(const net::CallEnd& end) override {
+    const auto callback = std::move(then);  // which may end this
+    const std::string body = std::move(response);
+    if (callback) callback(end.status, body);
+  }
+  std::function<void(const Status&, std::string_view)> then;
+  std::string response;
+};
+
+ClusterConnection::ClusterConnection(net::Reactor& reactor, std::vector<Endpoint> endpoints, const quorate::ClientOptions& options)
+    : reactor_(reactor),
+      endpoints_(std::move(endpoints)),
+      user_(options.user),
+      password_(options.password),
+      timeout_ns_(static_cast<std::uint64_t>(std::max<std::int64_t>(options.connect_timeout.count(), 1))),
+      authenticated_(user_.empty()),
+      backoff_timer_(reactor.context()),
+      liveness_timer_(reactor.context()) {}
+
+ClusterConnection::~ClusterConnection() {
+  for (const auto& call : {auth_call_.get(), probe_.get()}) {
+    if (call != nullptr) call->then = nullptr;
+  }
+  draining_channels_.clear();
+  channel_ = nullptr;
+}
+
+net::ClientCall* ClusterConnection::Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
+                                std::uint64_t timeout_ns, bool streaming, net::CallMetadata extra_metadata) {
+  if (!connected() || !authenticated_) return nullptr;
+  net::ClientCall* call = nullptr;
+  if (streaming) extra_metadata.emplace_back("hasleader", "true");
+  if (!extra_metadata.empty()) extra_metadata.insert(extra_metadata.begin(), metadata_.begin(), metadata_.end());
+  const net::CallMetadata& metadata = extra_metadata.empty() ? metadata_ : extra_metadata;
+  if (streaming) {
+    call = channel_->Start(path, handler, timeout_ns, &metadata);
+    if (call != nullptr) call->Send(std::move(message));
+  } else {
+    call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata);
+    if (!std::exchange(recent_unary_call_, true)) ScheduleLivenessCheck(timeout_ns_);
+  }
+  if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_ * kIdleCheckFactor);
+  if (call == nullptr) FailOver(connection_id_);  // it takes no more calls
+  return call;
+}
+
+void ClusterConnection::AddWaiter(Waiter* waiter) {
+  if (!std::exchange(waiter->waiting_, true)) waiter->position_ = waiters_.insert(waiters_.end(), waiter);
+  Connect();
+}
+
+void ClusterConnection::RemoveWaiter(Waiter* waiter) {
+  if (std::exchange(waiter->waiting_, false)) waiters_.erase(waiter->position_);
+}
+
+void ClusterConnection::Connect() {
+  if (backing_off_ || waiters_.empty()) return;
+  if (channel_ != nullptr) {
+    if (!connected()) return;
+    return authenticated_ ? NotifyWaiters() : Authenticate();  // a call may come back from a connection that was left long ago
+  }
+  const Endpoint& endpoint = endpoints_[endpoint_index_];
+  const std::uint64_t connection_id = ++connection_id_;
+  net::ChannelOptions options;
+  options.connect_timeout_ns = timeout_ns_;
+  channel_ = std::make_unique<net::GrpcChannel>(
+      reactor_, options, [this, connection_id](net::ChannelState state, const Status& status) { OnState(connection_id, state, status); });
+  channel_->Connect(endpoint.host, endpoint.port, endpoint.tls, endpoint.space);
+}
+
+void ClusterConnection::OnState(std::uint64_t connection_id, net::ChannelState state, const Status& status) {
+  if (connection_id != connection_id_ || channel_ == nullptr) return;
+  switch (state) {
+    case net::ChannelState::kReady:
+      return authenticated_ ? NotifyWaiters() : Authenticate();
+    case net::ChannelState::kDraining:
+      return FailOver(connection_id);
+    case net::ChannelState::kClosed:
+      last_error_ = status;
+      return FailOver(connection_id);
+    default:
+      return;
+  }
+}
+
+void ClusterConnection::FailOver(std::uint64_t connection_id) {
+  if (connection_id != connection_id_ || channel_ == nullptr) return;
+  draining_channels_.push_back(std::move(channel_));  // not ended here: this may be one of its calls
+  if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_);
+  endpoint_index_ = (endpoint_index_ + 1) % endpoints_.size();
+  ++consecutive_failures_;
+  if (consecutive_failures_ % endpoints_.size() != 0) return Connect();
+  const std::size_t rounds = consecutive_failures_ / endpoints_.size();
+  backing_off_ = true;
+  backoff_timer_.expires_after(std::chrono::nanoseconds(kBackoffNs << std::min(rounds - 1, kBackoffDoublingsMax)));
+  backoff_timer_.async_wait([this](const boost::system::error_code& error) {
+    if (error) return;
+    backing_off_ = false;
+    Connect();
+  });
+}
+
+void ClusterConnection::ProbeAndFailOver(std::uint64_t connection_id) {
+  if (connection_id != connection_id_ || channel_ == nullptr) return;
+  const auto probe = suspect_probes_.emplace(suspect_probes_.end());
+  *probe = std::make_unique<InternalCall>([this, probe, channel = channel_.get()](const Status& end, std::string_view) {
+    if (end.code() == StatusCode::kDeadlineExceeded) channel->Close();
+    suspect_probes_.erase(probe);
+  });
+  if (channel_->Unary(path::kRange, ProbeRequest(), probe->get(), timeout_ns_, &metadata_) == nullptr) {
+    suspect_probes_.erase(probe);
+  }
+  FailOver(connection_id);
+}
+
+void ClusterConnection::Authenticate() {
+  if (auth_call_ != nullptr) return;
+  auth_call_ = std::make_unique<InternalCall>(
+      [this, connection_id = connection_id_](const Status& end, std::string_view response) { OnAuthenticated(connection_id, end, response); });
+  if (channel_->Unary(path::kAuthenticate, EncodeAuthenticateRequest(user_, password_), auth_call_.get(), timeout_ns_) == nullptr) {
+    auth_call_ = nullptr;  // the connection is about to end
+  }
+}
+
+void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response) {
+  auth_call_ = nullptr;
+  const bool auth_disabled = status.message() == "etcdserver: authentication is not enabled";
+  std::string token;
+  if (status.ok() && DecodeToken(response, &token)) metadata_ = {{"token", token}};
+  if (auth_disabled) metadata_.clear();
+  if (status.ok() || auth_disabled) {
+    authenticated_ = true;
+    return NotifyWaiters();
+  }
+  last_error_ = status;
+  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) return FailOver(connection_id);
+  for (Waiter* const waiter : std::vector<Waiter*>(waiters_.begin(), waiters_.end())) {
+    if (!waiter->waiting_) continue;
+    RemoveWaiter(waiter);
+    waiter->OnAuthFailed(status);
+  }
+}
+
+bool ClusterConnection::ReauthenticateIfExpired(const Status& refusal) {
+  const bool token_expired = refusal.message() == "etcdserver: invalid auth token" ||
+                   refusal.message() == "etcdserver: revision of auth store is old";
+  if (!token_expired || user_.empty()) return false;
+  authenticated_ = false;
+  return true;
+}
+
+void ClusterConnection::NotifyWaiters() {
+  last_error_ = Status::Ok();
+  // Each may wait anew at once, behind these.
+  for (std::size_t remaining = waiters_.size(); remaining > 0 && !waiters_.empty(); --remaining) {
+    Waiter* const waiter = waiters_.front();
+    RemoveWaiter(waiter);
+    waiter->OnConnected();
+  }
+}
+
+void ClusterConnection::ScheduleLivenessCheck(std::uint64_t delay_ns) {
+  liveness_check_scheduled_ = true;
+  last_bytes_received_ = channel_ == nullptr ? 0 : channel_->metrics().bytes.received;
+  liveness_timer_.expires_after(std::chrono::nanoseconds(delay_ns));
+  liveness_timer_.async_wait([this](const boost::system::error_code& error) {
+    if (!error) CheckLiveness();
+  });
+}
+
+void ClusterConnection::CheckLiveness() {
+  liveness_check_scheduled_ = false;
+  if (std::exchange(probe_timed_out_, false) && channel_ != nullptr) {
+    last_error_ = Status::Unavailable(endpoints_[endpoint_index_].ToString() + " does not answer");
+    FailOver(connection_id_);
+    const std::unique_ptr<net::GrpcChannel> unresponsive = std::move(draining_channels_.back());  // its calls end, and go elsewhere
+    draining_channels_.pop_back();
+  }
+  std::erase_if(draining_channels_, [](const auto& channel) { return channel->metrics().calls_open == 0; });
+  const bool busy = connected() && channel_->metrics().calls_open > 0;
+  if (busy && last_bytes_received_ == channel_->metrics().bytes.received && probe_ == nullptr) {
+    probe_ = std::make_unique<InternalCall>([this, connection_id = connection_id_](const Status& end, std::string_view) {
+      probe_ = nullptr;
+      probe_timed_out_ = end.code() == StatusCode::kDeadlineExceeded && connection_id == connection_id_;
+      if (probe_timed_out_) ScheduleLivenessCheck(0);
+    });
+    if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), timeout_ns_, &metadata_) == nullptr)
+      probe_ = nullptr;
+  }
+  const bool recent_unary_call = std::exchange(recent_unary_call_, false);
+  if (busy || !draining_channels_.empty()) ScheduleLivenessCheck(recent_unary_call ? timeout_ns_ : timeout_ns_ * kIdleCheckFactor);
+}
+
+}  // namespace quorate::client

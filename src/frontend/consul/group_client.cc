@@ -1,0 +1,80 @@
+#include "frontend/consul/group_client.h"
+
+#include "coord/backend.h"
+#include "coord/errors.h"
+#include "frontend/consul/text_util.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+Status ToConsulError(const Status& status) {
+  switch (coord::ReasonOf(status)) {
+    case coord::Reason::kNoLeader:
+    case coord::Reason::kNotReady:
+      return Error("No cluster leader");
+    case coord::Reason::kTimedOut:
+    case coord::Reason::kLeaderLost:
+      return Error("leadership lost while committing log");
+    case coord::Reason::kTooManyRequests:
+      return Status::ResourceExhausted("Rate limit reached, try again later");
+    case coord::Reason::kFenced:
+      return {StatusCode::kAborted, status.message()};
+    case coord::Reason::kNoSpace:
+      return Error("quorate: database space exceeded: delete something, then `quorate alarm disarm`");
+    case coord::Reason::kNotCapable:
+      return Error("quorate: not all members know Consul's API yet: see `quorate upgrade`");
+    default:
+      return status.ok() ? status : Error(status.message());
+  }
+}
+
+Status StatusOf(const Result<coord::CommandOutcome>& outcome) {
+  return ToConsulError(outcome.ok() ? outcome->status : outcome.status());
+}
+
+}  // namespace
+
+GroupClient::View GroupClient::view() const {
+  const coord::ClusterView cluster = backend.cluster();
+  return {cluster.self, cluster.leader, cluster.term, static_cast<Index>(cluster.revision)};
+}
+
+void GroupClient::Barrier(std::function<void(const Status&)> done) {
+  backend.ReadBarrier({}, [done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
+    if (!alive.expired()) done(ToConsulError(coord::MayHaveHappened(status) ? coord::errors::NoLeader() : status));
+  });
+}
+
+void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done) {
+  coord::ChangeConsul retry_change = retries > 0 ? change : coord::ChangeConsul();
+  coord::Command command{{}, std::move(change)};
+  for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
+  backend.Propose({}, std::move(command),
+                  [this, retry_change = std::move(retry_change), fences, retries, done = std::move(done),
+                   alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
+                    if (alive.expired()) return;
+                    if (retries > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
+                      return Write(retry_change, fences, retries - 1, done);
+                    if (const Status status = StatusOf(outcome); !status.ok()) return done(status);
+                    done(DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body)));
+                  });
+}
+
+// In nobody's name: where etcd's users are asked for, this port changes no members.
+void GroupClient::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
+  backend.Propose(
+      {}, {{}, coord::RemoveMember{member}},
+      [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
+        if (!alive.expired()) done(StatusOf(outcome));
+      });
+}
+
+void GroupClient::After(std::uint64_t delay_ns, std::function<void()> task) {
+  auto guarded = [task = std::move(task), alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) task();
+  };
+  if (delay_ns == 0) return executor.Post(std::move(guarded));
+  executor.After(delay_ns, std::move(guarded));
+}
+
+}  // namespace quorate::frontend::consul

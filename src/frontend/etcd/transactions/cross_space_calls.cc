@@ -1,0 +1,98 @@
+#include "frontend/etcd/transactions/cross_space_calls.h"
+
+#include <string>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/prefix.h"
+#include "coord/txn/precheck.h"
+#include "frontend/etcd/services.h"
+#include "txn/sql/ledger.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
+
+// `asked` lacks its last field.
+void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes, const Reply& reply) {
+  const auto size = reserved_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
+  reply.WhenRoom(size, [&node, method, request = std::move(request), reserved_bytes, reply]() mutable {
+    reply.Reserve(reserved_bytes);
+    Writer out(request.size() + sizeof reserved_bytes);
+    out.PutRaw(request);
+    out.Put64(reserved_bytes);
+    ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
+                          [&node, method, request = std::move(request), reply](std::string response, Revision) {
+                            if (!response.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(response));
+                            SendToNode(node, method, request, Reader(std::string_view(response).substr(1)).Get64(), reply);
+                          });
+  });
+}
+
+void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
+  const Options& options = wiring.options;
+  if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
+  coord::Envelope envelope;
+  if (!reply.ShowFences(&envelope)) return;
+  if (!envelope.fences.empty() || envelope.force) {
+    return reply.Fail(
+        Status::InvalidArgument("quorate: a lock is of one space: give its token as `fence` of that part"));
+  }
+  Writer out;
+  out.PutId(options.space);
+  out.PutBool(options.bound);
+  out.PutBytes(options.auth.certificate_names ? reply.certificate_name() : "");
+  out.PutBytes(message);
+  SendToNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
+}
+
+void RunCrossSpace(Services& services, std::string_view message, const Reply& reply) {
+  ForwardCrossSpaceCall("Transactions/Run", services.wiring, message, reply);
+}
+
+}  // namespace
+
+CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call) {
+  Reader in(node_call);
+  return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes(), in.Get64()};
+}
+
+std::string EncodeCapacityRequest(std::uint64_t bytes) {
+  Writer out;
+  out.Put8(kCapacityRequestTag);
+  out.Put64(bytes);
+  return std::move(out).Take();
+}
+
+std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
+  return std::make_unique<UnaryHandler>(services, RunCrossSpace, call, services.gate.Identify(call));
+}
+
+// Parts join a record only at the word of one who may decide it, or a stranger's could take the place of the program's.
+// Apply does not repeat this check, so it follows a read barrier.
+void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
+  const std::string ledger(txn::kLedgerPrefix);
+  coord::TxnRequest permission_probe;
+  permission_probe.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
+  auto prepare = [&services, request = std::string(message), reply](const coord::PartReply&, Revision) {
+    ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, request, reply);
+  };
+  coord::Backend& backend = services.wiring.backend;
+  WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
+               [&backend, query = coord::across::MakePrecheckQuery(permission_probe, {}), reply, prepare = std::move(prepare)] {
+                 ReadThen<coord::PartReply>(backend, query, reply, prepare);
+               });
+}
+
+void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {
+  ForwardCrossSpaceCall("Transactions/Finish", services.wiring, message, reply);
+}
+
+void ListIntentLocks(Services& services, std::string_view message, const Reply& reply) {
+  reply.WhenRoom(net::AnswerSize::kLarge, [&services, request = std::string(message), reply] {
+    ForwardCrossSpaceCall("Transactions/ListHeld", services.wiring, request, reply);
+  });
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,52 @@
+#include "frontend/zookeeper/session_renewer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+constexpr std::uint64_t kBatchDelayNs = 20'000'000;
+constexpr std::size_t kRenewalsMax = 5'000;  // in one command
+
+}  // namespace
+
+void SessionRenewer::Add(std::uint64_t not_before_ns, const Renewal& renewal) {
+  pending_.emplace(not_before_ns, renewal);
+  ArmTimer();
+}
+
+void SessionRenewer::ArmTimer() {
+  if (timer_ != 0 || pending_.empty()) return;
+  timer_ = executor_.After(kBatchDelayNs, [this] {
+    timer_ = 0;
+    ProposeDue();
+    ArmTimer();
+  });
+}
+
+void SessionRenewer::ProposeDue() {
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  std::vector<Renewal> due;
+  coord::RenewSessionsRequest renew;
+  while (!pending_.empty() && pending_.begin()->first <= now_ns && due.size() < kRenewalsMax) {
+    due.push_back(pending_.begin()->second);
+    renew.ids.push_back(due.back().session);
+    pending_.erase(pending_.begin());
+  }
+  if (due.empty()) return;
+  coord::RequestContext context;
+  context.deadline_ns = std::max(now_ns + kBatchDelayNs, std::ranges::min(due, {}, &Renewal::deadline_ns).deadline_ns);
+  backend_.Propose(
+      context, {{}, std::move(renew)},
+      [this, due = std::move(due), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
+        if (!alive.expired() && !(outcome.ok() && outcome->status.ok())) Retry(due);
+      });
+}
+
+void SessionRenewer::Retry(const std::vector<Renewal>& failed) {
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  for (const Renewal& renewal : failed) now_ns < renewal.deadline_ns ? Add(now_ns, renewal) : on_failure_(renewal.connection);
+}
+
+}  // namespace quorate::frontend::zookeeper

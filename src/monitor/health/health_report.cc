@@ -1,0 +1,215 @@
+#include "monitor/health/health_report.h"
+
+#include <algorithm>
+#include <boost/json.hpp>
+#include <charconv>
+#include <concepts>
+#include <type_traits>
+
+namespace quorate::server::health {
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::int64_t kNumberMax = std::int64_t{1} << 53;
+
+template <class T, class Record>
+concept Is = std::same_as<std::remove_const_t<T>, Record>;
+
+void ForEachField(Is<MemberStatus> auto& record, auto visit) {
+  visit("id", record.id);
+  visit("name", record.name);
+  visit("peer_url", record.peer_url);
+  visit("client_url", record.client_url);
+  visit("votes", record.is_voter);
+  visit("reached", record.reachable);
+  visit("set_back", record.rolled_back);
+  visit("trouble", record.problem);
+  visit("silent_ms", record.silent_ms);
+  visit("clock_ahead_ms", record.clock_ahead_ms);
+}
+
+void ForEachField(Is<Certificate> auto& record, auto visit) {
+  visit("flag", record.flag);
+  visit("file", record.file);
+  visit("ends", record.not_after);
+  visit("trouble", record.problem);
+}
+
+void ForEachField(Is<ListenerAccess> auto& record, auto visit) {
+  visit("protocol", record.protocol);
+  visit("protection", record.protection);
+  visit("address", record.address);
+}
+
+void ForEachField(Is<SpaceAccess> auto& record, auto visit) {
+  visit("is_default", record.is_default);
+  visit("users", record.has_users);
+  visit("znode_acls", record.znode_acls);
+  visit("listeners", record.listeners);
+  visit("names", record.names);
+  visit("more", record.has_more_names);
+}
+
+void ForEachField(Is<AccessReport> auto& record, auto visit) {
+  visit("listeners", record.listeners);
+  visit("spaces", record.spaces);
+}
+
+void ForEachField(Is<DiskSpace> auto& record, auto visit) {
+  visit("free_bytes", record.free_bytes);
+  visit("size_bytes", record.size_bytes);
+}
+
+void ForEachField(Is<Divergence> auto& record, auto visit) {
+  visit("space", record.space);
+  visit("quarantined", record.quarantined);
+  visit("what", record.description);
+}
+
+void ForEachField(Is<Integrity> auto& record, auto visit) {
+  visit("agreed_index", record.agreed_index);
+  visit("quarantined", record.quarantined);
+  visit("differing", record.differing);
+  visit("examples", record.examples);
+}
+
+void ForEachField(Is<HealthReport> auto& record, auto visit) {
+  visit("cluster", record.cluster);
+  visit("id", record.id);
+  visit("name", record.name);
+  visit("version", record.version);
+  visit("machine", record.machine);
+  visit("on_localhost", record.on_localhost);
+  visit("data_dir", record.data_dir);
+  visit("wall_ms", record.wall_ms);
+  visit("uptime_seconds", record.uptime_seconds);
+  visit("seats", record.members);
+  visit("leader", record.leader);
+  visit("leaderless_seconds", record.leaderless_seconds);
+  visit("term", record.term);
+  visit("commit", record.commit);
+  visit("lag_entries", record.lag_entries);
+  visit("lag_seconds", record.lag_seconds);
+  visit("installing", record.installing);
+  visit("feature_level", record.feature_level);
+  visit("feature_level_max", record.feature_level_max);
+  visit("mixed_seconds", record.mixed_versions_seconds);
+  visit("revision", record.revision);
+  visit("compact_revision", record.compact_revision);
+  visit("size_bytes", record.size_bytes);
+  visit("in_use_bytes", record.in_use_bytes);
+  visit("quota_bytes", record.quota_bytes);
+  visit("compacts", record.auto_compaction);
+  visit("alarm_no_space", record.alarm_no_space);
+  visit("alarm_corrupt", record.alarm_corrupt);
+  visit("in_doubt_seconds", record.in_doubt_seconds);
+  visit("recovery_problem", record.recovery_problem);
+  visit("database_problems", record.database_problems);
+  visit("backup_ms", record.backup_ms);
+  visit("disk", record.disk);
+  visit("disk_full", record.disk_full);
+  visit("syncs", record.syncs);
+  visit("sync_mean_us", record.sync_mean_us);
+  visit("sync_waits_ms", record.sync_in_flight_ms);
+  visit("set_aside", record.archive_folder);
+  visit("open_files_max", record.open_files_max);
+  visit("connections", record.connections);
+  visit("connections_max", record.connections_max);
+  visit("spaces", record.spaces);
+  visit("ports_failing", record.ports_failing);
+  visit("port_trouble", record.port_problem);
+  visit("certificates", record.certificates);
+  visit("integrity", record.integrity);
+  visit("access", record.access);
+}
+
+template <class T>
+json::value ToJson(const T& from) {
+  if constexpr (std::integral<T> || Is<T, std::string>) {
+    return json::value(from);
+  } else if constexpr (Is<T, ReplicaId> || Is<T, ClusterId>) {
+    return json::value(std::to_string(from.value));  // more digits than a browser's numbers have
+  } else if constexpr (requires { from.begin(); }) {
+    json::array items;
+    for (const auto& item : from) items.push_back(ToJson(item));
+    return items;
+  } else {
+    json::object fields;
+    ForEachField(from, [&](const char* name, const auto& field) { fields[name] = ToJson(field); });
+    return fields;
+  }
+}
+
+template <class T>
+void FromJson(const json::value& from, T& to) {
+  if constexpr (Is<T, bool>) {
+    if (from.is_bool()) to = from.get_bool();
+  } else if constexpr (Is<T, std::int64_t>) {
+    if (from.is_int64()) to = std::clamp<std::int64_t>(from.get_int64(), -1, kNumberMax);
+  } else if constexpr (Is<T, std::string>) {
+    if (const json::string* text = from.if_string()) to.assign(text->begin(), text->end());
+  } else if constexpr (Is<T, ReplicaId> || Is<T, ClusterId>) {
+    if (const json::string* text = from.if_string()) std::from_chars(text->begin(), text->end(), to.value);
+  } else if constexpr (requires { to.begin(); }) {
+    if (!from.is_array()) return;
+    for (const json::value& item : from.get_array()) FromJson(item, to.emplace_back());
+  } else if (from.is_object()) {
+    ForEachField(to, [&](const char* name, auto& field) {
+      if (const json::value* found = from.get_object().if_contains(name)) FromJson(*found, field);
+    });
+  }
+}
+
+}  // namespace
+
+const MemberStatus* HealthReport::FindMember(ReplicaId member) const {
+  const auto found = std::find_if(members.begin(), members.end(), [&](const MemberStatus& peer) { return peer.id == member; });
+  return found == members.end() ? nullptr : &*found;
+}
+
+bool HealthReport::CanReach(ReplicaId member) const {
+  const MemberStatus* peer = FindMember(member);
+  return peer != nullptr && peer->reachable;
+}
+
+std::int64_t HealthReport::VoterCount() const {
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.is_voter; });
+}
+
+std::int64_t HealthReport::ReachableVoterCount() const {
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.is_voter && peer.reachable; });
+}
+
+std::string EncodeHealthReports(const std::vector<HealthReport>& reports) {
+  return json::serialize(ToJson(reports));
+}
+
+std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text) {
+  json::parse_options options;
+  options.allow_invalid_utf8 = true;  // names and paths are bytes
+  json::error_code error;
+  std::vector<HealthReport> reports;
+  FromJson(json::parse(text, error, {}, options), reports);
+  if (reports.empty() || std::any_of(reports.begin(), reports.end(), [](const HealthReport& item) { return !item.id; }))
+    return std::nullopt;
+  return reports;
+}
+
+void RedactReport(HealthReport* report) {
+  report->data_dir.clear();
+  report->port_problem.clear();
+  for (Divergence& divergence : report->integrity.examples) {
+    if (divergence.space != "default") divergence.space.clear();
+  }
+  report->access.Redact();
+  for (MemberStatus& peer : report->members) peer.peer_url = peer.client_url = peer.problem = "";
+  for (Certificate& certificate : report->certificates) {
+    certificate.file.clear();
+    if (!certificate.problem.empty()) certificate.problem = "its status page says why";
+  }
+  for (std::string& problem : report->database_problems)
+    problem = problem.substr(0, problem.find(':')) + ": the status page has the reason";
+}
+
+}  // namespace quorate::server::health

@@ -1,0 +1,213 @@
+#include "monitor/health/health_reporter.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <numeric>
+#include <system_error>
+
+#include "base/quantities.h"
+#include "base/version.h"
+#include "coord/space/space_table.h"
+#include "env/posix/sync_times.h"
+#include "monitor/health/host_probes.h"
+
+namespace quorate::server::health {
+namespace {
+
+constexpr std::uint64_t kSilenceTimeoutNs = 5 * kNsPerSecond;
+constexpr std::size_t kSyncSecondsKept = 60;
+constexpr std::int64_t kNsPerMs = 1'000'000;
+
+// `since` is when `holds` last became true.
+void TrackSince(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
+  *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
+}
+
+void FillStoreFields(const coord::Machine& machine, HealthReport* report) {
+  report->feature_level = machine.feature_level();
+  report->revision = machine.revision();
+  report->compact_revision = machine.compact_revision();
+  report->size_bytes = machine.size_bytes();
+  report->in_use_bytes = machine.size_in_use_bytes();
+  for (const coord::Alarm& alarm : machine.alarms()) {
+    (alarm.type == coord::AlarmType::kNoSpace ? report->alarm_no_space : report->alarm_corrupt) = true;
+  }
+}
+
+}  // namespace
+
+// What never changes of the vitals, and what takes the disk to find out. While `busy`, the reactor has only `known`.
+struct HealthReporter::HostProbe {
+  explicit HostProbe(const ServeConfig& config) {
+    std::error_code error;
+    pending.cluster = config.cluster;
+    pending.id = config.self;
+    pending.name = config.name;
+    pending.version = Version();
+    pending.machine = MachineFingerprint();
+    const std::string& peer = config.advertise_peer.host;
+    pending.on_localhost = peer == "127.0.0.1" || peer == "localhost" || peer == "::1";
+    pending.data_dir = std::filesystem::absolute(config.data_dir, error);
+    pending.feature_level_max = config.feature_level_max;
+    pending.quota_bytes = config.quota_bytes;
+    pending.auto_compaction = config.auto_compaction.mode != host::CompactionPolicy::Mode::kOff;
+    pending.archive_folder = FindArchiveFolder(pending.data_dir);
+    if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) pending.open_files_max = limit.rlim_cur;
+    certificates.AddMember(config.etcd_tls, config.peer_tls);
+    Refresh();
+    latest = pending;
+  }
+  void Refresh() {
+    pending.disk = DiskSpaceAt(pending.data_dir);
+    pending.certificates = certificates.Scan();
+    if (!pending.archive_folder.empty()) pending.archive_folder = FindArchiveFolder(pending.data_dir);  // only a start makes one
+  }
+
+  CertificateScanner certificates;
+  HealthReport pending;
+  HealthReport latest;
+  bool busy = false;
+};
+
+HealthReporter::HealthReporter(Sources sources)
+    : sources_(std::move(sources)),
+      start_ns_(sources_.clock.MonotonicNs()),
+      probe_(std::make_shared<HostProbe>(sources_.config)),
+      exchange_(sources_.links, sources_.group, sources_.clock, [this] { return LocalReport(); }) {}
+
+void HealthReporter::Poll(std::uint64_t now_ns) {
+  const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
+  TrackSince(!state.first, now_ns, &leaderless_since_ns_);
+  sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
+  const bool due = now_ns >= next_sample_ns_;
+  if (due) SampleMetrics(now_ns);
+  if (std::exchange(last_broadcast_state_, state) != state || due) exchange_.Broadcast();
+}
+
+void HealthReporter::SampleMetrics(std::uint64_t now_ns) {
+  next_sample_ns_ = now_ns + kNsPerSecond;
+  const replica::GroupStatus status = sources_.group.status();
+  std::int64_t committed = status.commit.value;
+  bool mixed = false;
+  for (const auto& [peer, state] : exchange_.peers()) {
+    mixed = mixed || (state.linked && (!state.report || state.report->version != Version()));
+    if (!state.report) continue;
+    committed = std::max(committed, state.report->commit);
+    // So it outlives restarts in turn. One from a clock that ran ahead would stay the newest for ever.
+    const std::int64_t backup_ms = state.report->backup_ms;
+    if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
+  }
+  TrackSince(mixed, now_ns, &mixed_versions_since_ns_);
+  lag_.Update(now_ns, committed, status.applied.value);
+  const TimeHistogram times = env::ReadSyncTimes();
+  syncs_.push_back(
+      {static_cast<std::int64_t>(std::reduce(times.counts().begin(), times.counts().end())), times.sum_seconds()});
+  if (syncs_.size() > kSyncSecondsKept) syncs_.pop_front();
+  if (!status.installing) sources_.recovery.Refresh();
+  sources_.reactors.CollectMetrics([] {});
+  StartHostProbe();
+}
+
+void HealthReporter::StartHostProbe() {
+  if (std::exchange(probe_->busy, true)) return;
+  sources_.disk.InBackground(
+      [probe = probe_] {
+        probe->Refresh();
+        return Status::Ok();
+      },
+      [probe = probe_](const Status&) {
+        probe->latest = probe->pending;
+        probe->busy = false;
+      });
+}
+
+bool HealthReporter::IsSilent(const ReportExchange::PeerState& state) const {
+  return state.report && state.last_contact_ns + kSilenceTimeoutNs < sources_.clock.MonotonicNs();
+}
+
+std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> since_ns) const {
+  return since_ns ? (sources_.clock.MonotonicNs() - *since_ns) / kNsPerSecond : 0;
+}
+
+std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
+  const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
+  const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
+  const env::KnownPeers& known_peers = sources_.peer_memory.all();
+  std::vector<MemberStatus> statuses;
+  for (const coord::MemberInfo& member : sources_.backend.members()) {
+    MemberStatus& status = statuses.emplace_back();
+    status.id = member.id;
+    status.name = member.name;
+    if (!member.peer_urls.empty()) status.peer_url = member.peer_urls.front();
+    if (!member.client_urls.empty()) status.client_url = member.client_urls.front();
+    status.is_voter = std::find(voters.begin(), voters.end(), member.id) != voters.end();
+    status.reachable = member.id == sources_.config.self;
+    if (const auto known = known_peers.find(member.id); known != known_peers.end()) status.rolled_back = known->second.rolled_back;
+    if (const auto peer = peers.find(member.id); peer != peers.end()) status.problem = peer->second.trouble;
+    const auto found = exchange_.peers().find(member.id);
+    if (found == exchange_.peers().end()) continue;
+    const ReportExchange::PeerState& state = found->second;
+    status.reachable = state.linked && !IsSilent(state);
+    if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
+    status.silent_ms = state.linked && !state.report ? 0 : (sources_.clock.MonotonicNs() - state.last_contact_ns) / kNsPerMs;
+    status.clock_ahead_ms = state.clock_ahead_ms;
+  }
+  std::stable_sort(statuses.begin(), statuses.end(), [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
+  return statuses;
+}
+
+HealthReport HealthReporter::LocalReport() const {
+  const replica::GroupStatus status = sources_.group.status();
+  HealthReport report = probe_->latest;
+  report.wall_ms = sources_.clock.WallNs() / kNsPerMs;
+  report.uptime_seconds = SecondsSince(start_ns_);
+  report.members = MemberStatuses();
+  report.leader = status.leadership.leader.value_or(ReplicaId());
+  report.leaderless_seconds = SecondsSince(leaderless_since_ns_);
+  report.term = status.leadership.ballot.number;
+  report.commit = status.commit.value;
+  report.lag_entries = lag_.entries();
+  report.lag_seconds = lag_.seconds();
+  report.installing = status.installing;
+  report.mixed_versions_seconds = SecondsSince(mixed_versions_since_ns_);
+  FillStoreFields(sources_.backend.machine(), &report);
+  report.backup_ms = std::max(backup_ms_, sources_.meter.saved_wall_ns() / kNsPerMs);
+  report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
+  report.recovery_problem = sources_.recovery.RecoveryProblem();
+  report.database_problems = sources_.recovery.DatabaseProblems();
+  report.disk_full = sources_.is_disk_full();
+  report.syncs = syncs_.back().count - syncs_.front().count;
+  if (report.syncs > 0) {
+    report.sync_mean_us = static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
+  }
+  report.sync_in_flight_ms = env::SyncUnderWayNs() / kNsPerMs;
+  for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
+    report.connections += thread.metrics.connections_open;
+  report.access = sources_.access;
+  report.connections_max = sources_.connections_max;
+  report.spaces = std::ssize(sources_.backend.machine().spaces().all());
+  const std::vector<std::string> ports = sources_.port_problems();
+  report.ports_failing = std::ssize(ports);
+  if (!ports.empty()) report.port_problem = ports.front();
+  report.integrity = sources_.integrity();
+  return report;
+}
+
+std::vector<HealthReport> HealthReporter::AllReports() const {
+  std::vector<HealthReport> reports{LocalReport()};
+  for (const auto& [peer, state] : exchange_.peers()) {
+    if (state.report && !IsSilent(state)) reports.push_back(*state.report);
+  }
+  return reports;
+}
+
+std::vector<HealthReport> HealthReporter::AllReportsForClients() const {
+  std::vector<HealthReport> reports = AllReports();
+  if (!sources_.backend.cluster().auth_enabled) return reports;
+  for (HealthReport& report : reports) RedactReport(&report);
+  return reports;
+}
+
+}  // namespace quorate::server::health

@@ -1,0 +1,88 @@
+// Pulse: takes this member's vitals, tells them to the others every second, and keeps theirs.
+//
+// Made by Node, whose housekeeping calls Look; read for /vitals, /metrics and the status page. Thread rule: the
+// reactor's thread. Invariant: that thread never waits for the disk here, so a member can say that its disk hangs.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "env/clock.h"
+#include "env/disk.h"
+#include "env/incarnation_tracker.h"
+#include "env/posix/tcp_transport.h"
+#include "host/group_backend.h"
+#include "monitor/health/report_exchange.h"
+#include "monitor/health/lag_tracker.h"
+#include "monitor/metrics/meter.h"
+#include "monitor/metrics/recovery_report.h"
+#include "monitor/metrics/thread_counters.h"
+#include "node/config/config.h"
+#include "replica/group.h"
+
+namespace quorate::server::health {
+
+class HealthReporter {
+ public:
+  struct Sources {
+    const ServeConfig& config;
+    replica::Group& group;
+    host::GroupBackend& backend;
+    const env::TcpTransport& transport;
+    env::Transport& links;  // the group's way to it
+    const env::IncarnationTracker& peer_memory;
+    env::Disk& disk;
+    const env::Clock& clock;
+    ThreadCounters& reactors;
+    Meter& meter;
+    RecoveryReport& recovery;
+    std::size_t connections_max = 0;
+    std::function<bool()> is_disk_full;
+    std::function<std::vector<std::string>()> port_problems;
+    std::function<Integrity()> integrity;
+    const AccessReport& access;
+  };
+
+  explicit HealthReporter(Sources sources);
+  // For the transport, in the group's place.
+  env::TransportListener& listener() { return exchange_; }
+  void Poll(std::uint64_t now_ns);
+
+  HealthReport LocalReport() const;
+  // Its own, then those of whom it hears.
+  std::vector<HealthReport> AllReports() const;
+  // The same for the client port, where the list of members may be for users only.
+  std::vector<HealthReport> AllReportsForClients() const;
+
+ private:
+  struct HostProbe;
+  struct SyncTotals {
+    std::int64_t count = 0;
+    double seconds = 0;
+  };
+
+  void SampleMetrics(std::uint64_t now_ns);
+  void StartHostProbe();
+  std::vector<MemberStatus> MemberStatuses() const;
+  bool IsSilent(const ReportExchange::PeerState& state) const;
+  std::int64_t SecondsSince(std::optional<std::uint64_t> since_ns) const;
+
+  const Sources sources_;
+  const std::uint64_t start_ns_;
+  const std::shared_ptr<HostProbe> probe_;
+  ReportExchange exchange_;
+  LagTracker lag_;
+  std::deque<SyncTotals> syncs_{SyncTotals()};  // since the start, as of each second of the last minute
+  std::uint64_t next_sample_ns_ = 0;
+  std::pair<ReplicaId, std::uint64_t> last_broadcast_state_;  // leader and number of links
+  std::optional<std::uint64_t> leaderless_since_ns_;
+  std::optional<std::uint64_t> mixed_versions_since_ns_;
+  std::int64_t backup_ms_ = 0;  // the newest that others have told of
+};
+
+}  // namespace quorate::server::health

@@ -1,0 +1,48 @@
+#include "monitor/report/health_metrics.h"
+
+#include <algorithm>
+
+namespace quorate::server {
+
+void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
+  const auto gauge = [out](const char* name, const char* help, auto value) {
+    out->Gauge(name, help, static_cast<double>(value));
+  };
+  gauge("quorate_uptime_seconds", "since this member began to serve", report.uptime_seconds);
+  gauge("quorate_voters", "members that vote", report.VoterCount());
+  gauge("quorate_voters_reached", "voters that this member hears, itself included", report.ReachableVoterCount());
+  gauge("quorate_lag_seconds", "since this member heard of the oldest decided entry that it has not executed",
+        report.lag_seconds);
+  gauge("quorate_versions_mixed_seconds", "for so long another member has had another version", report.mixed_versions_seconds);
+  gauge("quorate_auto_compaction", "1 when old revisions are forgotten by themselves", report.auto_compaction);
+  gauge("quorate_connections_max", "client connections that this member takes", report.connections_max);
+  gauge("quorate_disk_full", "1 while writes are refused for want of room on the disk", report.disk_full);
+  gauge("quorate_disk_sync_waiting_seconds", "so long the sync that is under way has taken", report.sync_in_flight_ms / 1e3);
+  gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
+        report.integrity.quarantined);
+  gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",
+        report.integrity.differing);
+  if (report.disk.size_bytes > 0) {
+    gauge("quorate_disk_free_bytes", "on the data directory's file system", report.disk.free_bytes);
+    gauge("quorate_disk_size_bytes", "of the data directory's file system", report.disk.size_bytes);
+  }
+  gauge("quorate_backup_age_seconds",
+        "since a client took a whole snapshot from any member; if none was seen, since the start",
+        report.backup_ms == 0 ? report.uptime_seconds : (report.wall_ms - report.backup_ms) / 1000);
+  std::int64_t behind_ms = 0;
+  for (const health::MemberStatus& peer : report.members) behind_ms = std::max(behind_ms, peer.clock_ahead_ms);
+  gauge("quorate_clock_behind_seconds", "by so much at least another member's clock is ahead", behind_ms / 1e3);
+  out->Head("quorate_alarm", "1 while the alarm is raised", "gauge");
+  out->Sample("quorate_alarm", "type=\"NOSPACE\"", report.alarm_no_space ? 1 : 0);
+  out->Sample("quorate_alarm", "type=\"CORRUPT\"", report.alarm_corrupt ? 1 : 0);
+  if (report.certificates.empty()) return;
+  out->Head("quorate_certificate_remaining_seconds", "until the certificate ends; 0 if its file cannot be used",
+            "gauge");
+  for (const health::Certificate& certificate : report.certificates) {
+    const std::int64_t seconds_left = certificate.problem.empty() ? certificate.not_after - report.wall_ms / 1000 : 0;
+    out->Sample("quorate_certificate_remaining_seconds", "flag=\"" + certificate.flag + "\"",
+                static_cast<double>(seconds_left));
+  }
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,84 @@
+#include "monitor/status/leader_reporter.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+
+namespace quorate::server {
+namespace {
+
+// So much waits for a moment on every busy member.
+constexpr std::uint64_t kBacklogEntriesMax = 20'000;
+constexpr std::uint64_t kBacklogBytesMax = 32 << 20;
+constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // several elections
+
+}  // namespace
+
+LeaderReporter::LeaderReporter(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
+                           const env::TcpTransport& transport, ServiceManager& manager)
+    : self_(config.self),
+      group_(group),
+      backend_(backend),
+      transport_(transport),
+      manager_(manager),
+      ready_log_pending_(config.uses_etcd_flags),
+      log_(config.self, {[this](ReplicaId member) { return NameOf(member); }, [this] { return SilentVoters(); }}) {}
+
+void LeaderReporter::Poll(std::uint64_t now_ns) {
+  const LeaderLog::View view = CurrentView();
+  last_poll_ns_ = now_ns;
+  view.leader ? peer_activity_.clear() : UpdatePeerActivity(now_ns);
+  for (const LeaderLog::Line& line : log_.Update(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
+  if (ready_log_pending_ && view.leader && !view.awaiting_snapshot) {
+    LogInfo("ready to serve client requests");
+    ready_log_pending_ = false;
+  }
+  if (manager_.connected()) manager_.NotifyStatus(log_.Summary(view));
+}
+
+LeaderLog::View LeaderReporter::CurrentView() const {
+  const replica::GroupStatus status = group_.status();
+  const std::vector<ReplicaId>& learners = group_.membership().learners;
+  LeaderLog::View view;
+  if (status.leadership.established) view.leader = status.leadership.leader.value_or(ReplicaId());
+  view.ballot = status.leadership.ballot;
+  view.learner = std::find(learners.begin(), learners.end(), self_) != learners.end();
+  view.awaiting_snapshot = status.installing;
+  const bool backlogged = status.apply_queue_entries > kBacklogEntriesMax || status.apply_queue_bytes > kBacklogBytesMax;
+  view.apply_backlog = backlogged ? status.apply_queue_entries : 0;
+  return view;
+}
+
+std::string LeaderReporter::NameOf(ReplicaId member) const {
+  for (const coord::MemberInfo& info : backend_.members()) {
+    if (info.id == member && !info.name.empty()) return info.name;
+    if (info.id == member && !info.peer_urls.empty()) return info.peer_urls[0];  // it has not told its name yet
+  }
+  return "member " + std::to_string(member.value);
+}
+
+void LeaderReporter::UpdatePeerActivity(std::uint64_t now_ns) {
+  for (const auto& [id, peer] : transport_.peers()) {
+    PeerActivity& activity = peer_activity_.try_emplace(id, PeerActivity{peer.frames, now_ns}).first->second;
+    if (activity.frames != peer.frames) activity = {peer.frames, now_ns};
+  }
+}
+
+std::vector<LeaderLog::Hooks::SilentVoter> LeaderReporter::SilentVoters() const {
+  std::vector<LeaderLog::Hooks::SilentVoter> silent;
+  const std::map<ReplicaId, env::TcpPeerState> peers = transport_.peers();
+  for (const ReplicaId voter : group_.membership().voters) {
+    const auto peer = peers.find(voter);
+    if (voter == self_) continue;
+    if (peer == peers.end() || !peer->second.linked) {
+      silent.push_back({NameOf(voter), peer == peers.end() ? std::string() : peer->second.trouble});
+    } else if (const auto activity = peer_activity_.find(voter);
+               activity != peer_activity_.end() && activity->second.at_ns + kSilenceTimeoutNs < last_poll_ns_) {
+      silent.push_back({NameOf(voter), "connected, but says nothing"});
+    }
+  }
+  std::sort(silent.begin(), silent.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  return silent;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,67 @@
+#include "node/directory/etcd_migration_advice.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+namespace quorate::server::etcd_file {
+namespace {
+
+constexpr std::string_view kShellSafeBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./,:=@%+[]";
+constexpr std::uint16_t kPortOffset = 10'000;
+
+// As a shell takes it for one word.
+std::string ShellQuote(const std::string& text) {
+  if (!text.empty() && text.find_first_not_of(kShellSafeBytes) == std::string::npos) return text;
+  std::string quoted = "'";
+  for (const char byte : text) quoted += byte == '\'' ? std::string("'\\''") : std::string(1, byte);
+  return quoted + "'";
+}
+
+std::string FormatInitialCluster(const ServeConfig& config) {
+  std::string members;
+  for (const Member& member : config.members) {
+    members += (members.empty() ? "" : ",") + member.name + "=" + member.peer.ToString();
+  }
+  return members;
+}
+
+std::string RestoreCommand(const ServeConfig& config, const std::string& target) {
+  std::string command = "quorate snapshot restore " + ShellQuote(config.data_dir) + " --data-dir " + ShellQuote(target) +
+                        " --name " + ShellQuote(config.name);
+  const bool needs_initial_cluster = config.members.size() > 1 || (config.uses_etcd_flags && !config.members.empty());
+  if (needs_initial_cluster) command += " --initial-cluster " + ShellQuote(FormatInitialCluster(config));
+  if (config.token != ServeFlags().cluster_token) command += " --cluster-token " + ShellQuote(config.token);
+  if (config.protocol != consensus::Protocol::kRaft) {
+    command += " --protocol " + std::string(consensus::ProtocolName(config.protocol));
+  }
+  return command;
+}
+
+// Whoever replaces the program in a start of etcd's has that etcd at the address that this start was to serve.
+std::string ImportCommand(const ServeConfig& config) {
+  HostPort etcd_address = config.listen_etcd.empty() ? HostPort{"127.0.0.1", 2379} : config.listen_etcd.front().host_port;
+  if (etcd_address.host == "0.0.0.0" || etcd_address.host == "::") etcd_address.host = "127.0.0.1";
+  HostPort new_address = etcd_address;
+  new_address.port = static_cast<std::uint16_t>(etcd_address.port < UINT16_MAX - kPortOffset ? etcd_address.port + kPortOffset
+                                                                                : etcd_address.port - kPortOffset);
+  return "quorate import etcd " + ShellQuote(etcd_address.ToString()) + " --to " + ShellQuote(new_address.ToString());
+}
+
+}  // namespace
+
+std::string MigrationAdvice(const ServeConfig& config) {
+  std::string directory = config.data_dir;
+  while (directory.size() > 1 && directory.ends_with('/')) directory.pop_back();
+  const std::string target = directory + ".quorate";
+  const bool multi_member = config.members.size() > 1;
+  return "the data directory " + directory + " is etcd's, and was left as it is. To go on with what is in it:\n" +
+         "  from its files, when that etcd is stopped" +
+         (multi_member ? " (name the directories of all its members that you have; make each new member from the same ones)"
+                  : "") +
+         ":\n    " + RestoreCommand(config, target) + "\n    and start again with --data-dir " + ShellQuote(target) +
+         "\n  from the running etcd: start here with --data-dir " + ShellQuote(target) + " and ports of its own, then\n    " +
+         ImportCommand(config);
+}
+
+}  // namespace quorate::server::etcd_file

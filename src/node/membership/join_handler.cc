@@ -1,0 +1,74 @@
+#include "node/membership/join_handler.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/directory/lineage.h"
+
+namespace quorate::server {
+namespace {
+
+bool HasPeerAddress(const coord::MemberInfo& member, const HostPort& peer) {
+  const std::vector<Member> addresses = AddressesOf({member});
+  return !addresses.empty() && addresses.front().peer == peer;
+}
+
+}  // namespace
+
+JoinHandler::JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers)
+    : config_(config), host_(host), replacer_(replacer), peers_(std::move(peers)) {}
+
+std::string JoinHandler::HandleRequest(std::string_view encoded) {
+  if (const std::optional<Claim> claim = DecodeClaim(encoded)) {
+    if (!TokenDerivesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
+    return EncodeStanding(claim->founder ? HandleFounderClaim(*claim) : ReplaceLostMember(claim->who));
+  }
+  if (!host_.catch_up_state().caught_up()) return {};  // it would tell of a former time
+  if (const std::optional<JoinRequest> request = DecodeJoinRequest(encoded)) {
+    return EncodeJoinAnswer(AnswerJoin(*request, MakeJoinHost(*request)));
+  }
+  JoinAnswer answer;
+  answer.refusal = "the question is of a version that member " + config_.name + " does not understand";
+  return EncodeJoinAnswer(answer);
+}
+
+// A name says that a member has started. One that lost its disk before it could tell its name has started too.
+JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
+  JoinHost cluster{config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
+                 host_.machine().feature_level(), host_.backend().members()};
+  for (coord::MemberInfo& member : cluster.members) {
+    if (member.name.empty() && HasPeerAddress(member, request.peer) && peers_.was_ever_seen(member.id)) member.name = request.name;
+  }
+  return cluster;
+}
+
+// Needs no leader: two of three that come back empty must not begin a cluster beside the one that is left.
+Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
+  if (SupersededClusters(config_.token).contains(claim.cluster)) return Standing::kBegun;
+  const JoinHost cluster = MakeJoinHost(claim.who);
+  const auto any_member = [&](const auto& predicate) { return std::any_of(cluster.members.begin(), cluster.members.end(), predicate); };
+  if (claim.cluster == config_.cluster) {
+    const bool first_start = !peers_.was_ever_seen(claim.founder) && any_member([&](const auto& member) { return member.id == claim.founder; });
+    return first_start ? Standing::kNone : Standing::kBegun;
+  }
+  // Its list is not the first one: addresses have changed since, or the cluster was restored.
+  const bool is_member = any_member([&](const auto& member) { return HasPeerAddress(member, claim.who.peer); });
+  return is_member && cluster.feature_level >= coord::kMembersLevel ? Standing::kBegun : Standing::kNone;
+}
+
+Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
+  const JoinHost cluster = MakeJoinHost(request);
+  const bool compatible = !request.name.empty() && request.protocol == cluster.protocol && request.feature_level >= cluster.feature_level;
+  if (!compatible || !host_.catch_up_state().caught_up() || cluster.feature_level < coord::kMembersLevel) return Standing::kNone;
+  for (const coord::MemberInfo& member : cluster.members) {
+    if (member.name != request.name || !HasPeerAddress(member, request.peer)) continue;
+    if (member.id == config_.self || peers_.is_linked(member.id)) break;
+    replacer_.Replace(member, "has come back without its data");
+    return Standing::kReplacing;
+  }
+  return Standing::kNone;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,79 @@
+// A member that was set back is replaced once, by a new one at its address, as soon as the cluster can decide it.
+#include "node/membership/member_replacer.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "env/posix/os_random.h"
+#include "host/member_testing.h"
+
+namespace quorate::server {
+namespace {
+
+using host::kSecond;
+using host::TestMember;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+constexpr ReplicaId kRolledBackMember(3);
+
+struct ReplacerFixture {
+  explicit ReplacerFixture(TestMember& test_member) : member(test_member) {}
+  // The entries that a tick, and another before the first one's proposal is decided, have led to.
+  std::uint64_t Tick(std::uint64_t now_ns = kSecond) {
+    const LogIndex before = member.machine->applied();
+    replacer.Tick(now_ns);
+    replacer.Tick(now_ns);
+    member.executor.RunDue();
+    return member.machine->applied().value - before.value;
+  }
+  TestMember& member;
+  env::OsRandom random;
+  env::IncarnationTracker memory;
+  MemberReplacer replacer{memory, *member.machine, member.group, random};
+};
+
+TEST(MemberReplacerTest, RolledBackMemberIsReplacedOnceAtTheSameAddress) {
+  TestMember member;
+  ReplacerFixture fixture(member);
+  EXPECT_EQ(fixture.Tick(), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
+  fixture.memory.MarkRolledBack(kRolledBackMember);
+  EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("returns under a new one by itself")));
+  const std::vector<std::string> address = member.machine->members().back().peer_urls;
+  member.group.fate = replica::Fate::kTimedOut;
+  EXPECT_EQ(fixture.Tick(), 0u);
+  member.group.fate = replica::Fate::kApplied;
+  EXPECT_EQ(fixture.Tick(), 1u) << "what failed is tried again, and once is enough";
+  std::size_t at_address = 0;
+  for (const coord::MemberInfo& info : member.machine->members()) {
+    EXPECT_NE(info.id, kRolledBackMember);
+    at_address += info.peer_urls == address ? 1 : 0;
+  }
+  EXPECT_EQ(at_address, 1u);
+  EXPECT_EQ(member.machine->members().size(), 3u);
+  EXPECT_EQ(fixture.Tick(), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
+}
+
+TEST(MemberReplacerTest, WithoutALeaderOrMemberTableNothingIsProposed) {
+  TestMember member;
+  ReplacerFixture fixture(member);
+  fixture.memory.MarkRolledBack(kRolledBackMember);
+  member.group.current_status.leadership.leader.reset();
+  for (const std::uint64_t second : {1, 3, 7, 100}) EXPECT_EQ(fixture.Tick(second * kSecond), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("no majority without it")));
+
+  TestMember old_member(coord::kFeatureLevelMin);
+  old_member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kRolledBackMember, "n3", {"http://h3:2380"}, {}}}));
+  ReplacerFixture old_fixture(old_member);
+  old_fixture.memory.MarkRolledBack(kRolledBackMember);
+  EXPECT_EQ(old_fixture.Tick(), 0u);
+}
+
+}  // namespace
+}  // namespace quorate::server

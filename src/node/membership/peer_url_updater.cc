@@ -1,0 +1,51 @@
+#include "node/membership/peer_url_updater.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+
+namespace quorate::server {
+
+std::map<ReplicaId, HostPort> AlternatePeerAddresses(const ServeConfig& config) {
+  std::map<ReplicaId, HostPort> addresses;
+  for (const Member& member : config.members) {
+    for (const Member& listed : config.flag_members) {
+      if (listed.name == member.name && listed.peer != member.peer) addresses[member.id] = listed.peer;
+    }
+  }
+  return addresses;
+}
+
+void PeerUrlUpdater::Tick() {
+  if (done_ || proposing_ || !host_.catch_up_state().caught_up() || host_.machine().feature_level() < coord::kMembersLevel) return;
+  const std::vector<coord::MemberInfo> members = host_.machine().members();
+  if (std::none_of(members.begin(), members.end(), [this](const auto& info) { return info.id == config_.self; })) return;
+  const auto owner_of = [&members](const std::string& url) {
+    for (const coord::MemberInfo& member : members) {
+      if (std::find(member.peer_urls.begin(), member.peer_urls.end(), url) != member.peer_urls.end()) return member.id;
+    }
+    return ReplicaId();
+  };
+  std::string url = PeerUrl(config_, config_.advertise_peer);
+  done_ = owner_of(url) == config_.self;
+  if (done_) return;
+  // The table gives no URL to two, so members that have swapped addresses would wait for each other. Another spelling
+  // of the new one lets go of the old one.
+  if (owner_of(url)) url += '/';
+  if (owner_of(url)) return;
+  proposing_ = true;
+  coord::RequestContext context;
+  context.who = coord::ServerIdentity();
+  host_.backend().Propose(
+      context, coord::Command{{}, coord::UpdateMember{config_.self, {url}}},
+      [this, url, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>& outcome) {
+        if (alive.expired()) return;
+        proposing_ = false;
+        if (outcome.ok() && outcome->status.ok())
+          LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
+      });
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,44 @@
+#include "server/consul/checks/network_policy.h"
+
+#include <algorithm>
+
+#include "net/http/header_fields.h"
+
+namespace quorate::server::consul {
+namespace {
+
+// A connection to the unspecified address goes to loopback.
+const std::vector<net::IpNetwork>& LoopbackNetworks() {
+  static const auto networks = *net::ParseNetworks("127.0.0.0/8,::1,0.0.0.0/8,::");
+  return networks;
+}
+
+const std::vector<net::IpNetwork>& LinkLocalNetworks() {
+  static const auto networks = *net::ParseNetworks("169.254.0.0/16,fe80::/10");
+  return networks;
+}
+
+const net::IpNetwork* FindContainingNetwork(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
+  const auto found = std::ranges::find_if(networks, [&](const auto& network) { return network.Contains(address); });
+  return found == networks.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+Status CheckAddressAllowed(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
+  const net::IpNetwork* restricted = FindContainingNetwork(LoopbackNetworks(), address);
+  if (restricted == nullptr) restricted = FindContainingNetwork(LinkLocalNetworks(), address);
+  for (const net::IpNetwork& network : networks) {
+    if (network.Contains(address) && (restricted == nullptr || restricted->Contains(network))) return Status::Ok();
+  }
+  std::string reason = address.ToString() + " is not in --check-networks";
+  if (restricted != nullptr) reason += ", where loopback and link-local addresses must be named themselves";
+  return {StatusCode::kPermissionDenied, reason};
+}
+
+bool IsLoopbackHost(const std::string& host) {
+  const auto address = net::IpAddress::Parse(host);
+  return address ? FindContainingNetwork(LoopbackNetworks(), *address) != nullptr : net::LowerCase(host) == "localhost";
+}
+
+}  // namespace quorate::server::consul

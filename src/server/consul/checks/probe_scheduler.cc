@@ -1,0 +1,114 @@
+#include "server/consul/checks/probe_scheduler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/quantities.h"
+#include "base/stable_hash.h"
+#include "env/scoped_timer.h"
+
+namespace quorate::server::consul {
+namespace {
+
+constexpr std::uint64_t kDefaultIntervalNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kNsPerSecond;
+constexpr std::uint64_t kOutputRefreshNs = 300 * kNsPerSecond;
+constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
+
+}  // namespace
+
+struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
+  Entry(std::string check_key, const coord::consul::Check& check, env::Executor& executor)
+      : key(std::move(check_key)), definition(check.definition), create_index(check.create_index), timer(executor) {
+    if (!check.output.empty()) return;  // taken over. The very first probe of a check counts at once
+    successes = definition.successes_before_passing;
+    failures = definition.failures_before_critical;
+  }
+
+  bool Matches(const coord::consul::Check& check) const {
+    return check.create_index == create_index && check.definition == definition;
+  }
+  std::uint64_t interval_ns() const {
+    return definition.interval_ns == 0 ? kDefaultIntervalNs
+                                       : std::clamp(definition.interval_ns, kNsPerSecond, kIntervalNsMax);
+  }
+  // Whether there are enough of them in a row.
+  bool CountTowardsThreshold(bool failed) {
+    (failed ? successes : failures) = 0;
+    std::int64_t& consecutive = failed ? failures : successes;
+    const std::int64_t threshold = failed ? definition.failures_before_critical : definition.successes_before_passing;
+    return consecutive >= threshold || ++consecutive == threshold;
+  }
+
+  const std::string key;
+  const coord::consul::CheckDefinition definition;
+  const coord::consul::Index create_index;
+  env::ScopedTimer timer;
+  std::unique_ptr<Prober::Probe> probe;
+  std::int64_t successes = 0, failures = 0;
+  CheckResult reported;
+  std::uint64_t reported_at_ns = 0;
+};
+
+ProbeScheduler::ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
+                   std::size_t probes_max, ResultCallback on_result)
+    : executor_(executor), prober_(reactor, executor, std::move(networks)), on_result_(std::move(on_result)), free_slots_(probes_max) {}
+
+ProbeScheduler::~ProbeScheduler() = default;
+
+void ProbeScheduler::SetChecks(const Checks& checks) {
+  std::erase_if(entries_, [&](const auto& entry) {
+    const auto wanted = checks.find(entry.first);
+    const bool stale = wanted == checks.end() || !entry.second->Matches(*wanted->second);
+    if (stale && entry.second->probe != nullptr) ++free_slots_;
+    return stale;
+  });
+  // One that is new is probed at once, a dead member's thousands over their intervals.
+  const std::uint64_t spread_ns = (checks.size() - entries_.size()) * kSpreadPerCheckNs;
+  for (const auto& [key, check] : checks) {
+    std::shared_ptr<Entry>& entry = entries_[key];
+    if (entry != nullptr) continue;
+    entry = std::make_shared<Entry>(key, *check, executor_);
+    ScheduleProbe(*entry, StableHash(key) % std::min(spread_ns, entry->interval_ns()));
+  }
+  StartDueProbes();
+}
+
+const CheckResult* ProbeScheduler::LastResult(const std::string& key) const {
+  const auto found = entries_.find(key);
+  return found == entries_.end() || found->second->reported.status.empty() ? nullptr : &found->second->reported;
+}
+
+void ProbeScheduler::ScheduleProbe(Entry& entry, std::uint64_t delay_ns) {
+  entry.timer.Set(delay_ns, [this, &entry] {
+    due_.push_back(entry.weak_from_this());
+    StartDueProbes();
+  });
+}
+
+void ProbeScheduler::StartDueProbes() {
+  for (; free_slots_ > 0 && !due_.empty(); due_.pop_front()) {
+    Entry* const entry = due_.front().lock().get();
+    if (entry == nullptr) continue;
+    --free_slots_;
+    entry->probe =
+        prober_.Start(entry->definition, [this, entry](CheckResult result) { OnProbeDone(*entry, std::move(result)); });
+  }
+}
+
+void ProbeScheduler::OnProbeDone(Entry& entry, CheckResult result) {
+  entry.probe = nullptr;
+  ++free_slots_;
+  ++probes_completed_;
+  ScheduleProbe(entry, entry.interval_ns());
+  StartDueProbes();
+  if (!entry.CountTowardsThreshold(result.status == coord::consul::kCritical)) return;
+  const std::uint64_t now_ns = net::Reactor::NowNs();
+  if (result.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
+    entry.reported = std::move(result);
+    entry.reported_at_ns = now_ns;
+  }
+  on_result_(entry.key);
+}
+
+}  // namespace quorate::server::consul

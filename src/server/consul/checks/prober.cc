@@ -1,0 +1,178 @@
+#include "server/consul/checks/prober.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/quantities.h"
+#include "env/posix/tcp_dial.h"
+#include "env/scoped_timer.h"
+#include "frontend/consul/parse.h"
+#include "frontend/json/utf8.h"
+#include "net/client/http_client.h"
+#include "server/consul/checks/grpc_health.h"
+#include "server/consul/checks/network_policy.h"
+#include "server/consul/checks/target.h"
+
+namespace quorate::server::consul {
+namespace {
+
+using coord::consul::kCritical;
+using coord::consul::kPassing;
+
+constexpr std::uint64_t kProbeTimeoutNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kNsPerSecond;
+constexpr std::int64_t kProbeOutputBytes = 4096;
+constexpr int kTooManyRequests = 429;
+
+// An address is dialled; the certificate must be that of the name.
+class ServerNameTlsContext final : public env::TlsContext {
+ public:
+  ServerNameTlsContext(std::shared_ptr<env::TlsContext> context, std::string name)
+      : context_(std::move(context)), name_(std::move(name)) {}
+  const env::TlsOptions& options() const override { return context_->options(); }
+  std::unique_ptr<env::TlsSession> Accept(env::TlsWire& wire) override { return context_->Accept(wire); }
+  std::unique_ptr<env::TlsSession> Dial(env::TlsWire& wire, const std::string&) override {
+    return context_->Dial(wire, name_);
+  }
+
+ private:
+  const std::shared_ptr<env::TlsContext> context_;
+  const std::string name_;
+};
+
+const char* HealthFromHttpStatus(int status) {
+  if (status == kTooManyRequests) return coord::consul::kWarning;
+  return status / 100 == 2 ? kPassing : kCritical;
+}
+
+}  // namespace
+
+class Prober::ProbeImpl final : public Probe {
+ public:
+  ProbeImpl(Prober& prober, const coord::consul::CheckDefinition& definition, Done done)
+      : prober_(prober), done_(std::move(done)), timer_(prober.executor_) {
+    const Status prepared = Prepare(definition);
+    if (!prepared.ok()) {
+      timer_.Set(0, [this, prepared] { Finish(kCritical, prepared.message()); });
+      return;
+    }
+    ArmDeadline();
+    resolve_handle_ = prober.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
+  }
+  ~ProbeImpl() override {
+    if (dial_ != nullptr) dial_->Cancel();
+  }
+
+ private:
+  Status Prepare(const coord::consul::CheckDefinition& definition) {
+    if (definition.output_max > 0) body_bytes_ = std::min(definition.output_max, kProbeOutputBytes);
+    deadline_ns_ = net::Reactor::NowNs() +
+                   (definition.timeout_ns == 0 ? kProbeTimeoutNs : std::min(definition.timeout_ns, kProbeTimeoutNsMax));
+    Result<ProbeTarget> target = ParseTarget(definition);
+    RETURN_IF_ERROR(target.status());
+    target_ = *std::move(target);
+    if (!target_.tls) return Status::Ok();
+    const auto tls = prober_.GetTlsContext(definition.tls_skip_verify, target_.protocol == ProbeTarget::Protocol::kGrpc);
+    const std::string name = frontend::consul::ServerNameOf(definition);
+    if (tls.ok()) tls_ = std::make_shared<ServerNameTlsContext>(*tls, name.empty() ? target_.endpoint.host : name);
+    return tls.status();
+  }
+
+  std::uint64_t remaining_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
+  void ArmDeadline() {
+    timer_.Set(remaining_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
+  }
+
+  void OnResolved(const Result<Resolver::Addresses>& resolved) {
+    Status refusal = resolved.status();
+    for (const net::IpAddress& address : resolved.ok() ? *resolved : Resolver::Addresses()) {
+      refusal = CheckAddressAllowed(prober_.allowed_networks_, address);
+      if (refusal.ok()) addresses_.push_back(address);
+    }
+    TryNextAddress(refusal.message());
+  }
+
+  void TryNextAddress(const std::string& last_failure) {
+    if (next_address_ == addresses_.size()) return FinishWithTitle(kCritical, last_failure);
+    const std::uint64_t connect_ns = remaining_ns() / (addresses_.size() - next_address_);
+    const env::HostPort endpoint{addresses_[next_address_++].ToString(), target_.endpoint.port};
+    switch (target_.protocol) {
+      case ProbeTarget::Protocol::kTcp:
+        return ProbeTcp(endpoint, connect_ns);
+      case ProbeTarget::Protocol::kHttp:
+        return ProbeHttp(endpoint, connect_ns);
+      case ProbeTarget::Protocol::kGrpc:
+        return ProbeGrpc(endpoint);
+    }
+  }
+
+  void ProbeTcp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
+    dial_ =
+        env::TcpDial::Start(prober_.reactor_.context(), prober_.executor_, endpoint, connect_ns,
+                            [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
+                              outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : TryNextAddress(error);
+                            });
+  }
+
+  void ProbeHttp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
+    timer_.Cancel();  // the call keeps the time, and then still tells the status of a body that never ends
+    net::HttpClient client(prober_.reactor_, prober_.executor_, endpoint, tls_);
+    http_ =
+        client.Send(target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
+          if (!reply.ok()) return OnError(reply.status());
+          FinishWithTitle(HealthFromHttpStatus(reply->status), reply->status_text + " Output: " + reply->body);
+        });
+  }
+
+  void ProbeGrpc(const env::HostPort& endpoint) {
+    grpc_.emplace(prober_.reactor_, prober_.executor_, target_.grpc_service,
+                  [this](const Status& status) { status.ok() ? FinishWithTitle(kPassing, "success") : OnError(status); });
+    grpc_->Start(endpoint, tls_);
+  }
+
+  void OnError(const Status& error) {
+    error.code() == StatusCode::kFailedPrecondition ? TryNextAddress(error.message()) : FinishWithTitle(kCritical, error.message());
+  }
+  void FinishWithTitle(const char* status, const std::string& message) { Finish(status, target_.title + ": " + message); }
+  void Finish(const char* status, std::string_view output) {
+    CheckResult result{status, ""};
+    frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &result.output);
+    if (const Done done = std::exchange(done_, nullptr)) done(std::move(result));
+  }
+
+  Prober& prober_;
+  Done done_;
+  ProbeTarget target_;
+  std::shared_ptr<env::TlsContext> tls_;
+  std::size_t body_bytes_ = kProbeOutputBytes;
+  std::uint64_t deadline_ns_ = 0;
+  Resolver::Addresses addresses_;  // that may be called
+  std::size_t next_address_ = 0;
+  // What it waits for.
+  env::ScopedTimer timer_;
+  std::shared_ptr<Resolver::Done> resolve_handle_;
+  std::shared_ptr<env::TcpDial> dial_;
+  std::unique_ptr<net::HttpClient::Call> http_;
+  std::optional<GrpcHealthCheck> grpc_;
+};
+
+Prober::Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> allowed_networks)
+    : reactor_(reactor), executor_(executor), allowed_networks_(std::move(allowed_networks)), resolver_(executor) {}
+
+std::unique_ptr<Prober::Probe> Prober::Start(const coord::consul::CheckDefinition& definition, Done done) {
+  return std::make_unique<ProbeImpl>(*this, definition, std::move(done));
+}
+
+Result<std::shared_ptr<env::TlsContext>> Prober::GetTlsContext(bool skip_verify, bool http2) {
+  std::shared_ptr<env::TlsContext>& context = tls_[skip_verify][http2];
+  if (context != nullptr) return context;
+  env::TlsOptions options;
+  options.skip_verify = skip_verify;
+  options.http = http2;
+  auto opened = env::TlsContext::Open(options);
+  if (opened.ok()) context = *opened;
+  return opened;
+}
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,150 @@
+#include "server/consul/dns/udp_server.h"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/udp.hpp>
+#include <boost/asio/post.hpp>
+#include <cstddef>
+#include <cstring>
+
+namespace quorate::server::consul {
+
+class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
+ public:
+  Impl(net::Reactor& reactor, frontend::dns::Responder* responder, QueryHandler handler)
+      : responder_(responder), handler_(std::move(handler)), socket_(reactor.context()) {}
+
+  Status Listen(const env::HostPort& address) {
+    boost::system::error_code error;
+    const auto found = Udp::resolver(socket_.get_executor())
+                           .resolve(address.host, std::to_string(address.port), Udp::resolver::passive, error);
+    const Udp::endpoint endpoint = error ? Udp::endpoint() : found.begin()->endpoint();
+    if (!error) socket_.open(endpoint.protocol(), error);
+    if (!error) socket_.bind(endpoint, error);
+    if (error) return Status::Unavailable("cannot listen on " + address.ToString() + " (UDP): " + error.message());
+    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBufferBytes), error);  // as far as the system allows
+    socket_.set_option(Udp::socket::send_buffer_size(kSocketBufferBytes), error);
+    const bool v4 = endpoint.address().is_v4();
+    const int want_pktinfo = endpoint.address().is_unspecified() ? 1 : 0;
+    ::setsockopt(socket_.native_handle(), v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
+                 &want_pktinfo, sizeof want_pktinfo);
+    WaitForQueries();
+    return Status::Ok();
+  }
+
+ private:
+  using Udp = boost::asio::ip::udp;
+  static constexpr std::size_t kBatchSize = 32;
+  static constexpr int kSocketBufferBytes = 1 << 20;
+  static constexpr int kPendingRepliesMax = 1000;
+  static constexpr std::uint64_t kBatchNsMax = 50'000'000;
+
+  struct Slot {
+    sockaddr_in6 from;
+    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
+    char query[1500];
+    iovec iov;
+    std::string answer;
+  };
+
+  // Ends in the next turn if more is there.
+  void WaitForQueries() {
+    socket_.async_wait(Udp::socket::wait_read, [weak = weak_from_this()](const boost::system::error_code&) {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->received_ = self->Receive();
+      self->next_ = 0;
+      self->AnswerBatch();
+    });
+  }
+
+  // Slow questions leave the rest of their batch to later turns of the loop.
+  void AnswerBatch() {
+    Send(BuildResponses());
+    if (next_ >= received_) return WaitForQueries();
+    boost::asio::post(socket_.get_executor(), [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->AnswerBatch();
+    });
+  }
+
+  int Receive() {
+    for (std::size_t i = 0; i < kBatchSize; ++i) {
+      Slot& slot = slots_[i];
+      slot.iov = {slot.query, sizeof slot.query};
+      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.iov, 1, slot.control, sizeof slot.control, 0};
+    }
+    return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatchSize, MSG_DONTWAIT, nullptr);
+  }
+
+  // Turns the messages round, and says how many there are now.
+  int BuildResponses() {
+    const std::uint64_t now_ns = net::Reactor::CoarseNowNs();
+    int response_count = 0;
+    while (next_ < received_) {
+      const int i = next_++;
+      Slot& slot = slots_[i];
+      const auto from = net::IpAddress::FromSockaddr(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
+      const std::string_view query(slot.query, messages_[i].msg_len);
+      if (responder_ != nullptr) responder_->AnswerDatagram(query, from, now_ns, &slot.answer);
+      slot.iov = {slot.answer.data(), slot.answer.size()};
+      ClearInterfaceIndex(messages_[i].msg_hdr);
+      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax) handler_(query, from, MakeReplyCallback(slot, messages_[i].msg_hdr));
+      if (!slot.answer.empty()) messages_[response_count++] = messages_[i];
+      if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
+    }
+    return response_count;
+  }
+
+  Reply MakeReplyCallback(Slot slot, msghdr message) {
+    return [weak = weak_from_this(), token = pending_reply_token_, slot = std::move(slot), message](std::string_view answer) mutable {
+      const auto self = weak.lock();
+      if (self == nullptr || answer.empty()) return;
+      slot.answer = answer;
+      slot.iov = {slot.answer.data(), slot.answer.size()};
+      message = {&slot.from, message.msg_namelen, &slot.iov, 1, slot.control, message.msg_controllen, 0};
+      ::sendmsg(self->socket_.native_handle(), &message, MSG_DONTWAIT);
+    };
+  }
+
+  // The way back need not be the way in.
+  static void ClearInterfaceIndex(msghdr& message) {
+    cmsghdr* const control = CMSG_FIRSTHDR(&message);
+    if (control == nullptr) return;
+    const bool v4 = control->cmsg_level == IPPROTO_IP;
+    const std::size_t offset = v4 ? offsetof(in_pktinfo, ipi_ifindex) : offsetof(in6_pktinfo, ipi6_ifindex);
+    std::memset(CMSG_DATA(control) + offset, 0, sizeof(int));
+  }
+
+  // One that cannot be sent does not keep the others back.
+  void Send(int count) {
+    for (int sent = 0; sent < count;) {
+      sent += std::max(1, ::sendmmsg(socket_.native_handle(), &messages_[sent], count - sent, MSG_DONTWAIT));
+    }
+  }
+
+  frontend::dns::Responder* const responder_;  // or
+  const QueryHandler handler_;
+  const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
+  Udp::socket socket_;
+  std::array<Slot, kBatchSize> slots_{};
+  std::array<mmsghdr, kBatchSize> messages_{};
+  int received_ = 0;  // the size of the current batch; negative if the read failed
+  int next_ = 0;      // the first question of the batch that is not answered yet
+};
+
+DnsUdpServer::DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder)
+    : impl_(std::make_shared<Impl>(reactor, &responder, nullptr)) {}
+
+DnsUdpServer::DnsUdpServer(net::Reactor& reactor, QueryHandler handler)
+    : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(handler))) {}
+
+DnsUdpServer::~DnsUdpServer() = default;
+
+Status DnsUdpServer::Listen(const env::HostPort& address) {
+  return impl_->Listen(address);
+}
+
+}  // namespace quorate::server::consul

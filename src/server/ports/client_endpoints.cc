@@ -1,0 +1,247 @@
+#include "server/ports/client_endpoints.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "monitor/metrics/exposition.h"
+#include "node/config/secrets.h"
+#include "node/process/cores.h"
+#include "server/ports/http_policy.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
+
+// What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
+net::ServerLimits ServerLimitsFor(std::size_t bytes) {
+  net::ServerLimits limits;
+  limits.max_message_bytes = bytes + kEnvelopeBytes;
+  limits.max_unfinished_message_bytes = std::max(limits.max_unfinished_message_bytes, 2 * limits.max_message_bytes);
+  limits.http1_body_bytes = std::max(limits.http1_body_bytes, 2 * limits.max_message_bytes);
+  return limits;
+}
+
+Status PrefixWithFlag(const std::string& flag, const Status& status) {
+  return {status.code(), "--" + flag + ": " + status.message()};
+}
+
+}  // namespace
+
+Status ClientEndpoints::LoadFlagFiles() {
+  Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);
+  if (!keys.ok()) return keys.status();
+  jwt_keys_ = *std::move(keys);
+  return CheckDatabases(config_);
+}
+
+Status ClientEndpoints::Bind() {
+  net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes);
+  limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
+  limits.connections_kept = config_.main_thread_connections;
+  limits.max_streams_per_connection = config_.max_streams;
+  limits.http_filter = EtcdPortFilter(config_);
+  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
+  if (!tls.ok()) return tls.status();
+  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
+  if (!etcd_listener_) etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+  client_tls_ = *tls;
+  limits.max_connections = descriptors_.admin_connections;
+  limits.http_filter = AdminPortFilter(config_);
+  std::vector<ClientAddress> admin;
+  if (config_.listen_admin.port != 0) admin.push_back({config_.listen_admin});
+  RETURN_IF_ERROR(Bind(admin, "listen-admin", limits, &fronts_.admin, nullptr, &admin_listener_));
+  if (admin_listener_) admin_listener_->Accept();
+  limits.http_filter = nullptr;  // As in etcd, the metrics port answers probes under any host name.
+  RETURN_IF_ERROR(
+      Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, *tls));
+  if (probe_listener_) probe_listener_->Accept();
+  return Status::Ok();
+}
+
+Status ClientEndpoints::Open(Dependencies deps) {
+  deps_.emplace(std::move(deps));
+  StartFrontends();
+  if (quarantined()) return Status::Ok();
+  RETURN_IF_ERROR(OpenZooKeeper());
+  RETURN_IF_ERROR(OpenConsul());
+  return space_endpoints_->Open();
+}
+
+Status ClientEndpoints::StartDrivers() {
+  if (config_.databases.empty() || quarantined()) return Status::Ok();
+  drivers_.emplace(*frontend_, reactor_);
+  recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
+  return drivers_->Start(config_, executor_);
+}
+
+void ClientEndpoints::LogServing() const {
+  if (quarantined()) return;
+  LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
+  if (workers_ > 0) {
+    LogInfo("reactors for clients beside the home thread: " + std::to_string(workers_) +
+            "; usable cores: " + std::to_string(UsableCores()));
+  }
+  if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {
+    LogInfo("at most " + std::to_string(descriptors_.client_connections) +
+            " client connections: the limit of open files (ulimit -n) allows no more");
+  }
+}
+
+void ClientEndpoints::Poll(std::uint64_t now) {
+  reactors_->Poll(now);
+  access_->Poll(now);
+  health_reporter_->Poll(now);
+  leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
+  peer_times_.Look(now, deps_->transport);
+  if (!quarantined()) space_endpoints_->Tick();
+}
+
+void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
+  if (zookeeper_) zookeeper_->RecordJoinRequest(peer);
+}
+
+void ClientEndpoints::StopDrivers() {
+  if (drivers_) drivers_->Stop();
+}
+
+void ClientEndpoints::Close() {
+  etcd_listener_->Close();
+  if (admin_listener_) admin_listener_->Close();
+  if (probe_listener_) probe_listener_->Close();
+  zookeeper_.reset();
+  consul_.reset();
+  drivers_.reset();
+}
+
+// What the ports answer with.
+void ClientEndpoints::StartFrontends() {
+  frontend::etcd::Options frontend_options;
+  frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
+  frontend_options.quota_bytes = config_.quota_bytes;
+  frontend_options.max_request_bytes = config_.max_request_bytes;
+  frontend_options.max_txn_operations = config_.max_txn_operations;
+  frontend_options.progress_interval_ns = config_.watch_progress_interval_ns;
+  frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
+  frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
+  frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
+  frontend_options.auth.jwt = std::move(jwt_keys_);
+  cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
+                  frontend_options);
+  metered_.emplace(deps_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
+  deps_->spaces.backups().SetFullBackupCallback([this] { meter_.Saved(clock_.WallNs()); });
+  frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
+  space_endpoints_ = spaces::SpaceEndpoints::Make(
+      {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_});
+  space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
+                 space_endpoints_->registry(), nullptr, 0);
+  const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
+  reactors_.emplace(*metered_, executor_, has_port ? etcd_listener_.get() : nullptr);
+  deps_->host.backend().SetWatchBackpressure([this] { return reactors_->HasEventBacklog(); });
+  recovery_.emplace(RecoveryReport::MakeLocalReader(machine()));
+  recovery_->IncludeSpaces([this] { return deps_->spaces.ledgers().Problems(); });
+  access_.emplace(config_, deps_->host, deps_->spaces.manager());
+  StartHealthReporter();
+  admin_ = std::make_unique<Admin>(
+      MakeMetricsSources(),
+      StatusSources{config_, deps_->host.backend(), meter_, *health_reporter_, *recovery_,
+                    [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
+      deps_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
+  quarantine_notice_.Say("this member is quarantined because its state has diverged");
+  frontend_->ServeMetrics(
+      [this] { return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(!machine().auth().enabled()); });
+  const Front::Count count = [this](std::function<void()> done) { reactors_->CollectMetrics(std::move(done)); };
+  fronts_.etcd.Become(&*space_router_, *space_router_, count);
+  fronts_.admin.Become(nullptr, *admin_, count);
+  probes_.emplace(*frontend_);
+  fronts_.probes.Become(nullptr, *probes_, count);
+  reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
+  deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
+  quarantined() ? etcd_listener_->Close() : etcd_listener_->Accept();
+}
+
+// Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
+std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
+  return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0;
+}
+
+Status ClientEndpoints::OpenZooKeeper() {
+  if (!config_.zookeeper) return Status::Ok();
+  Result<std::unique_ptr<zookeeper::Port>> port =
+      zookeeper::Port::Open({config_, deps_->host, *metered_, reactor_, executor_, clock_, random_,
+                             ZooKeeperDescriptors(), deps_->linked});
+  if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
+  zookeeper_ = *std::move(port);
+  return Status::Ok();
+}
+
+// The same of what is left: each blocked query has a connection.
+std::size_t ClientEndpoints::ConsulDescriptors() const {
+  return consul::Port::IsEnabled(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
+}
+
+Status ClientEndpoints::OpenConsul() {
+  if (!consul::Port::IsEnabled(config_)) return Status::Ok();
+  Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(
+      {config_, deps_->host, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(), deps_->linked});
+  if (!port.ok()) return port.status();
+  consul_ = *std::move(port);
+  return Status::Ok();
+}
+
+void ClientEndpoints::StartHealthReporter() {
+  health_reporter_.emplace(health::HealthReporter::Sources{config_, deps_->host.group(), deps_->host.backend(), deps_->transport,
+                                        deps_->node.transport, deps_->peer_memory, deps_->node.disk, clock_,
+                                        *reactors_, meter_, *recovery_, descriptors_.client_connections,
+                                        deps_->is_disk_full, [this] { return Problems(); },
+                                        [this] { return deps_->spaces.integrity().Report(); }, access_->report()});
+  fronts_.admin.ServeVitals([this] {
+    access_->Refresh(clock_.MonotonicNs());
+    return health::EncodeHealthReports(health_reporter_->AllReports());
+  });
+  fronts_.etcd.ServeVitals([this] {
+    access_->Refresh(clock_.MonotonicNs());
+    return health::EncodeHealthReports(health_reporter_->AllReportsForClients());
+  });
+}
+
+MetricsSources ClientEndpoints::MakeMetricsSources() {
+  return {config_.self,
+          deps_->host.group(),
+          deps_->host.feature_level(),
+          deps_->transport,
+          deps_->node.log,
+          machine(),
+          config_.quota_bytes,
+          [this] { return leaders_.count(); },
+          peer_times_,
+          *frontend_,
+          *recovery_,
+          *reactors_,
+          [this] { return health_reporter_->LocalReport(); },
+          [this] {
+            Exposition cross_space;
+            cross_space_service_->AddMetrics(&cross_space);
+            cross_space.Gauge("quorate_access_warnings",
+                         "Groups of spaces in which one port of this member exposes what another protects.",
+                         access_->warnings());
+            return cross_space.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
+                   space_endpoints_->Metrics();
+          }};
+}
+
+// The addresses are taken; nobody is accepted yet.
+Status ClientEndpoints::Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
+                     net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
+                     const std::shared_ptr<env::TlsContext>& tls) {
+  if (addresses.empty()) return Status::Ok();
+  *out = std::make_unique<net::Listener>(reactor_, limits, grpc, http);
+  for (const ClientAddress& address : addresses) {
+    const Result<std::uint16_t> port = (*out)->Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr);
+    if (!port.ok()) return PrefixWithFlag(flag, port.status());
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::server

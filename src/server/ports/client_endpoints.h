@@ -1,0 +1,124 @@
+// Serving: all that a member shows to clients and operators: its ports, the frontends and edges behind them, its
+// metrics and its vitals.
+//
+// Owned by Node, which calls its methods in the order in which they stand. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "env/posix/asio_executor.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
+#include "frontend/etcd/auth/jwt.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "monitor/health/health_reporter.h"
+#include "monitor/metrics/leader_count.h"
+#include "monitor/metrics/metered_backend.h"
+#include "monitor/metrics/peer_times.h"
+#include "monitor/metrics/recovery_report.h"
+#include "net/server/listener.h"
+#include "node/process/descriptors.h"
+#include "server/consul/port.h"
+#include "server/ports/access_monitor.h"
+#include "server/ports/admin.h"
+#include "server/ports/front.h"
+#include "server/ports/probe_port.h"
+#include "server/reactors/reactors.h"
+#include "server/routing/space_router.h"
+#include "server/routing/space_endpoints.h"
+#include "server/services/cross_space_service.h"
+#include "server/services/space_node.h"
+#include "server/zookeeper/port.h"
+#include "sql/service/drivers_service.h"
+
+namespace quorate::server {
+
+class ClientEndpoints {
+ public:
+  struct Dependencies {  // the member; all of it outlives this
+    host::GroupHost& host;
+    spaces::SpaceNode& spaces;
+    env::TcpTransport& transport;
+    const env::IncarnationTracker& peer_memory;
+    host::NodeServices node;
+    std::function<std::set<ReplicaId>()> linked;
+    std::function<bool()> is_disk_full;
+  };
+
+  ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
+          net::Reactor& reactor)
+      : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
+
+  Status LoadFlagFiles();  // that its flags name
+  Status Bind();       // probes are answered from here on, with what Say has said
+  void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
+  Status Open(Dependencies deps);
+  env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1
+  Status StartDrivers();
+  void LogServing() const;
+
+  Reactors& reactors() { return *reactors_; }
+  void Poll(std::uint64_t now);  // about every 100 ms
+  void OnMemberJoining(const HostPort& peer);
+  std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
+
+  void StopDrivers();
+  void Close();  // REQUIRES that the reactors were stopped
+
+ private:
+  Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
+              net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
+              const std::shared_ptr<env::TlsContext>& tls = nullptr);
+  void StartFrontends();
+  Status OpenZooKeeper();
+  Status OpenConsul();
+  std::size_t ZooKeeperDescriptors() const;
+  std::size_t ConsulDescriptors() const;
+  void StartHealthReporter();
+  MetricsSources MakeMetricsSources();
+  // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
+  bool quarantined() const { return deps_->host.group().quarantined(); }
+  coord::Machine& machine() const { return deps_->host.machine(); }
+
+  const ServeConfig& config_;
+  const std::size_t workers_;
+  const DescriptorPlan descriptors_;
+  env::AsioExecutor& executor_;
+  net::Reactor& reactor_;
+  env::PosixClock clock_;
+  env::OsRandom random_;
+  std::optional<Dependencies> deps_;
+  std::optional<spaces::CrossSpaceService> cross_space_service_;
+  LeaderCount leaders_;
+  PeerTimes peer_times_;
+  Meter meter_{clock_.MonotonicNs()};
+  std::optional<MeteredBackend> metered_;  // what the frontend sees of the host's backend
+  std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
+  std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
+  std::shared_ptr<env::TlsContext> client_tls_;
+  std::unique_ptr<spaces::SpaceEndpoints> space_endpoints_;
+  std::optional<spaces::SpaceRouter> space_router_;
+  std::optional<RecoveryReport> recovery_;
+  std::optional<AccessMonitor> access_;
+  std::optional<health::HealthReporter> health_reporter_;
+  Front quarantine_notice_;  // Stands in for the client port behind the admin port.
+  std::unique_ptr<Admin> admin_;
+  std::optional<DriversService> drivers_;
+  std::optional<ProbePort> probes_;
+  struct {
+    Front etcd;
+    Front admin;
+    Front probes;
+  } fronts_;
+  std::unique_ptr<net::Listener> etcd_listener_;
+  std::unique_ptr<net::Listener> admin_listener_;
+  std::unique_ptr<net::Listener> probe_listener_;
+  std::unique_ptr<zookeeper::Port> zookeeper_;
+  std::unique_ptr<consul::Port> consul_;
+  std::optional<Reactors> reactors_;  // last: its threads end before anything else does
+};
+
+}  // namespace quorate::server

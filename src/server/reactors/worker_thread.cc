@@ -1,0 +1,73 @@
+#include "server/reactors/worker_thread.h"
+
+#include <pthread.h>
+
+#include <utility>
+
+#include "server/reactors/arena.h"
+
+namespace quorate::server {
+namespace {
+
+frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::FastPath& shortcuts) {
+  options.shortcuts = &shortcuts;
+  return options;
+}
+
+}  // namespace
+
+WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::SpaceRegistry& registry,
+           const frontend::etcd::Options& options)
+    : main_http_(main_http),
+      // The frontend outlives the listener, and cancels its own watches when it ends.
+      backend_(hub, executor_,
+               {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
+                [this](bool paused) { reactor_.HoldReading(paused); }}),
+      frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
+      space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry, &backend_.bridge(),
+             number),
+      listener_(reactor_, port.limits(), &space_router_, this) {
+  port.ShareWith(listener_);
+}
+
+std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
+  thread_ = std::thread([this, name] {
+    ::pthread_setname_np(::pthread_self(), name.c_str());
+    UseDedicatedArena(executor_);
+    executor_.Run();
+  });
+  return thread_.native_handle();
+}
+
+void WorkerThread::Stop() {
+  backend_.bridge().PostToWorker([this] {
+    executor_.Post([this] {  // behind the flush that the last answers have asked for
+      listener_.Close();
+      serving_ = false;
+      executor_.Stop();
+    });
+  });
+  backend_.bridge().to_worker().Send();
+  thread_.join();
+}
+
+void WorkerThread::CollectMetrics(std::function<void(const net::ServerMetrics&)> done) {
+  backend_.bridge().PostToWorker([this, done = std::move(done)]() mutable {
+    backend_.bridge().PostToMain([done = std::move(done), metrics = listener_.metrics()] { done(metrics); });
+  });
+}
+
+void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  http_calls_.Start({request.method, request.target, {}}, std::move(done),
+               [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
+}
+
+std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+  return space_router_.OpenHttp(request, exchange);
+}
+
+std::optional<net::HttpHeaders> WorkerThread::AcceptWebSocket(const net::HttpRequest& request) {
+  return frontend_.AcceptWebSocket(request);
+}
+
+}  // namespace quorate::server

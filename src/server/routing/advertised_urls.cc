@@ -1,0 +1,48 @@
+#include "server/routing/advertised_urls.h"
+
+#include <algorithm>
+#include <set>
+
+#include "node/config/space_flags.h"
+
+namespace quorate::server::spaces {
+
+bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
+  std::set<std::string> urls;
+  std::string advertised_host;  // to its clients, and in its certificate
+  for (const std::string& url : config_.advertise_etcd) {
+    const Result<HostPort> at = ParseAddress(url);
+    if (!at.ok() || url.starts_with(env::kSocketFileScheme)) continue;
+    if (advertised_host.empty()) advertised_host = at->host;
+    if (url.starts_with("https://") && !config_.space_domains.empty()) {
+      urls.insert(ClientAddress{{"*." + config_.space_domains.front(), at->port}, true}.ToUrl());
+    }
+  }
+  for (SpaceAddress port : open) {
+    std::string& host = port.address.host_port.host;
+    const bool same_host_as_default =
+        std::ranges::any_of(config_.listen_etcd, [&host](const auto& listener) { return listener.host_port.host == host; });
+    if (same_host_as_default || host == "0.0.0.0" || host == "::") host = advertised_host;
+    if (port.protocol != coord::SpacePort::Wire::kEtcd || port.address.host_port.port == 0 || host.empty()) continue;
+    const std::string url = port.address.ToUrl();
+    if (std::ranges::count(config_.advertise_etcd, url) == 0) urls.insert(url + "=" + port.space);
+  }
+  if (std::ranges::equal(urls, local())) return false;
+  SetForNode(config_.self, {urls.begin(), urls.end()});
+  return true;
+}
+
+std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, ReplicaId node) const {
+  const auto found = by_node_.find(node);
+  if (found == by_node_.end()) return {};
+  std::vector<std::string> by_port, by_name;
+  for (const std::string& entry : found->second) {
+    const auto [url, target_space] = SplitAddressAndSpace(entry);
+    if (target_space == space) by_port.emplace_back(url);
+    const std::size_t star = url.find('*');
+    if (target_space.empty() && star != std::string_view::npos) by_name.emplace_back(url).replace(star, 1, space);
+  }
+  return by_port.empty() ? by_name : by_port;
+}
+
+}  // namespace quorate::server::spaces

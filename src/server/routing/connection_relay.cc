@@ -1,0 +1,136 @@
+#include "server/routing/connection_relay.h"
+
+#include "spaces/forwarding/wire_codec.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// A message is this, an id, and what is named here (spaces/forwarding/wire_codec.h).
+enum class RelayMessage : std::uint8_t {
+  kOpen = 1,      // SpacePort::Wire, the client's address, its certificate's subject
+  kStream = 2,    // Pipe::Word, data
+  kDnsQuery = 3,  // a datagram, its sender's address
+  kDnsReply = 4,    // a datagram
+  kAdvertisedUrls = 5,     // Signs::own
+};
+
+constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
+
+}  // namespace
+
+using fleet::remote::Encode;
+
+ConnectionRelay::~ConnectionRelay() {
+  while (!connections_.empty()) (*connections_.begin())->Close();
+  while (!streams_.empty()) DeliverToStream(streams_.begin()->first, RelayedStream::MessageType::kClose, {});
+}
+
+// ---- connections
+
+void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> client) {
+  const auto accepted =
+      std::make_shared<SplicedConnection>(deps_.reactor, std::move(client), [this](const auto& closed) { connections_.erase(closed); });
+  connections_.insert(accepted);
+  accepted->AwaitHandshake([this, space, protocol](const std::shared_ptr<SplicedConnection>& connection) {
+    deps_.registry.Resolve(space, [this, protocol, connection](const SpaceRegistry::ResolveResult& handle) {
+      if (connection->open()) handle.ok() ? RouteConnection(*connection, (*handle)->group, protocol) : connection->Close();
+    });
+  });
+}
+
+void ConnectionRelay::RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol) {
+  const ReplicaId node = deps_.backends.ServedBy(group);
+  const std::string subject = connection.subject();
+  if (node == deps_.context.self) return deps_.services.Serve(group, protocol, connection.Release(), subject);
+  if (!deps_.context.router.IsReachable(node) || !mux_.HasCapacity(node, group)) return connection.Close();
+  last_id_ += 2;
+  mux_.Send(node, group, Encode(RelayMessage::kOpen, last_id_, protocol, connection.peer(), subject));
+  connection.SpliceTo(MakeStream({node, last_id_}, group, {}));
+}
+
+std::unique_ptr<RelayedStream> ConnectionRelay::MakeStream(StreamId stream_id, GroupId group, std::string peer) {
+  const auto send = [this, stream_id, group](RelayedStream::MessageType type, std::string_view data) {
+    mux_.Send(stream_id.first, group, Encode(RelayMessage::kStream, stream_id.second, type).append(data));
+    if (type == RelayedStream::MessageType::kClose) streams_.erase(stream_id);
+  };
+  auto stream = std::make_unique<RelayedStream>(deps_.context.node.executor, std::move(peer), send);
+  streams_[stream_id] = {group, stream.get()};
+  return stream;
+}
+
+void ConnectionRelay::DeliverToStream(StreamId stream_id, RelayedStream::MessageType type, std::string_view data) {
+  const auto found = streams_.find(stream_id);
+  if (found == streams_.end()) return;
+  found->second.second->OnMessage(type, data);
+  if (type == RelayedStream::MessageType::kClose) streams_.erase(found);
+}
+
+// ---- datagrams
+
+void ConnectionRelay::ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from, Reply reply) {
+  deps_.registry.Resolve(space, [this, datagram = std::string(query), sender = std::string(from.bytes()),
+                             reply = std::move(reply)](const SpaceRegistry::ResolveResult& handle) {
+    if (!handle.ok()) return;
+    const GroupId group = (*handle)->group;
+    const ReplicaId node = deps_.backends.ServedBy(group);
+    if (node == deps_.context.self) return reply(AnswerDnsQuery(group, datagram, sender));
+    if (!mux_.HasCapacity(node, group)) return;
+    pending_queries_[last_id_ += 2] = {deps_.context.now_ns(), reply};
+    mux_.Send(node, group, Encode(RelayMessage::kDnsQuery, last_id_, datagram, sender));
+  });
+}
+
+std::string ConnectionRelay::AnswerDnsQuery(GroupId group, std::string_view query, std::string_view from) const {
+  const std::optional<net::IpAddress> sender = net::IpAddress::FromBytes(from);
+  consul::Port* port = deps_.services.GetOrStartConsul(group);
+  return port != nullptr && sender ? port->AnswerDatagram(query, *sender) : "";
+}
+
+// ---- links
+
+void ConnectionRelay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
+  fleet::remote::WireCodec in(message);
+  auto kind = RelayMessage::kOpen;
+  std::uint64_t id = 0;
+  in(kind, id);
+  const StreamId stream_id(node, id ^ 1);
+  std::string from, payload;
+  if (auto protocol = coord::SpacePort::Wire::kDns; kind == RelayMessage::kOpen && in.Get(&protocol, &from, &payload)) {
+    if (id % 2 == 0 && !streams_.contains(stream_id)) deps_.services.Serve(group, protocol, MakeStream(stream_id, group, from), payload);
+  } else if (auto type = RelayedStream::MessageType::kClose; kind == RelayMessage::kStream && in.Get(&type)) {
+    DeliverToStream(stream_id, type, in.in()->rest());
+  } else if (kind == RelayMessage::kDnsQuery && in.Get(&payload, &from) && mux_.HasCapacity(node, group)) {
+    mux_.Send(node, group, Encode(RelayMessage::kDnsReply, id, AnswerDnsQuery(group, payload, from)));
+  } else if (kind == RelayMessage::kDnsReply && in.Get(&payload)) {
+    if (const auto query = pending_queries_.extract(id)) query.mapped().reply(payload);
+  } else if (std::vector<std::string> urls; kind == RelayMessage::kAdvertisedUrls && in.Get(&urls)) {
+    deps_.advertised_urls.SetForNode(node, std::move(urls));
+  }
+}
+
+void ConnectionRelay::OnNodeLost(ReplicaId node) {
+  OnSilent(node);
+  announced_to_.erase(node);
+}
+
+void ConnectionRelay::OnSilent(ReplicaId node) {
+  for (auto at = streams_.lower_bound({node, 0}); at != streams_.end() && at->first.first == node;) {
+    const auto [stream_id, stream] = *at++;
+    mux_.Send(node, stream.first, Encode(RelayMessage::kStream, stream_id.second, RelayedStream::MessageType::kClose));  // for when it is back
+    DeliverToStream(stream_id, RelayedStream::MessageType::kClose, {});
+  }
+}
+
+void ConnectionRelay::Poll() {
+  const fleet::SpaceContext& context = deps_.context;
+  while (!pending_queries_.empty() && pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
+    pending_queries_.erase(pending_queries_.begin());
+  }
+  if (context.table().all().empty()) return;  // an older build may be among them
+  for (const auto& [node_tag, peer] : context.router.peers()) {
+    if (!peer.link || !announced_to_.insert(peer.node).second) continue;
+    mux_.Send(peer.node, coord::kSystemGroup, Encode(RelayMessage::kAdvertisedUrls, fleet::remote::kNoId, deps_.advertised_urls.local()));
+  }
+}
+
+}  // namespace quorate::server::spaces

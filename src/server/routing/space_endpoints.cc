@@ -1,0 +1,109 @@
+#include "server/routing/space_endpoints.h"
+
+#include "monitor/metrics/exposition.h"
+#include "server/routing/space_ports.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kTicksPerSecond = 10;
+
+class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSetObserver {
+ public:
+  explicit SpaceEndpointsImpl(Dependencies deps) : deps_(std::move(deps)) {
+    deps_.manager.replicas().AddObserver(this);
+    deps_.backends.SetViewListener([this](GroupId group) { services_.OnRouteChanged(group); });
+    deps_.backends.SetAddressResolver([this](const coord::Space& space, const coord::MemberInfo& node) {
+      return advertised_urls_.UrlsOf(space.name, node.id);
+    });
+  }
+  ~SpaceEndpointsImpl() override {
+    deps_.manager.replicas().RemoveObserver(this);
+    deps_.backends.SetViewListener(nullptr);
+    deps_.backends.SetAddressResolver(nullptr);
+  }
+
+  SpaceRegistry& registry() override { return registry_; }
+
+  Status Open() override {
+    RETURN_IF_ERROR(ports_.OpenConfiguredPorts());
+    OnTableChanged();
+    return Status::Ok();
+  }
+
+  void Tick() override {
+    relay_.Poll();
+    if (++ticks_ % kTicksPerSecond != 0) return;
+    registry_.Sweep();
+    services_.Sweep();
+    if (ports_.RetryFailedPorts()) OnPortsChanged();
+    StartConsulServices();
+  }
+
+  std::vector<std::string> Problems() const override { return ports_.Problems(); }
+
+  std::string Metrics() const override {
+    const Accounts accounts = deps_.backends.accounts();
+    Exposition out;
+    out.Gauge("quorate_spaces_in_use", "Spaces that have had a client at this node in the last seconds.",
+              registry_.size());
+    out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
+              accounts.at("watches and waits in spaces"));
+    out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Problems().size());
+    AddOffloadMetrics(&out);
+    return out.Take();
+  }
+
+ private:
+  void AddOffloadMetrics(Exposition* out) const {
+    const fleet::OffloadCounts counts = deps_.backends.offload_counts();
+    if (counts.spaces_per_reactor.empty()) return;
+    out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", counts.offloads);
+    out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
+    for (std::size_t i = 0; i < counts.spaces_per_reactor.size(); ++i) {
+      out->Sample("quorate_spaces_lent", "reactor=\"edge-" + std::to_string(i + 1) + "\"",
+                  static_cast<double>(counts.spaces_per_reactor[i]));
+    }
+  }
+
+  void OnTableChanged() override {
+    registry_.Sweep();
+    ports_.Reconcile(context_.table());
+    OnPortsChanged();
+  }
+
+  void OnPortsChanged() {
+    const std::vector<SpaceAddress> open = ports_.open_addresses();
+    if (advertised_urls_.UpdateLocal(open)) relay_.ReannounceUrls();
+    relay_.Poll();
+    consul_spaces_.clear();
+    for (const SpaceAddress& address : open) {
+      const coord::Space* row = context_.table().FindByName(address.space);
+      if (row != nullptr && address.protocol >= coord::SpacePort::Wire::kConsul) consul_spaces_.push_back(row->group);
+    }
+  }
+
+  // They enter their nodes into the catalogue and run its checks, whether a client comes here or not.
+  void StartConsulServices() {
+    for (const GroupId group : consul_spaces_) services_.GetOrStartConsul(group);
+  }
+
+  const Dependencies deps_;
+  fleet::SpaceContext& context_ = deps_.manager.context();
+  SpaceRegistry registry_{context_, deps_.backends, deps_.config.space_domains};
+  AdvertisedUrls advertised_urls_{deps_.config};
+  SpaceServices services_{deps_.config, deps_.manager, deps_.backends, deps_.reactor,
+                       deps_.listener.limits().max_connections};
+  ConnectionRelay relay_{{context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_}};
+  SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, relay_};
+  std::vector<GroupId> consul_spaces_;
+  std::uint64_t ticks_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<SpaceEndpoints> SpaceEndpoints::Make(const Dependencies& deps) {
+  return std::make_unique<SpaceEndpointsImpl>(deps);
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,181 @@
+#include "server/routing/space_frontend.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "coord/errors.h"
+#include "frontend/etcd/http/gateway_call.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr int kSweepsForOutcomes = 4;
+
+// Whether the method is a long-lived stream that changes nothing that a restore would bring back.
+bool IsPassiveStream(std::string_view path) {
+  constexpr std::string_view kPaths[] = {"/etcdserverpb.Watch/Watch",      "/etcdserverpb.Lease/LeaseKeepAlive",
+                                         "/etcdserverpb.KV/RangeStream",   "/etcdserverpb.Maintenance/Snapshot",
+                                         "/v3electionpb.Election/Observe", "/quorate.v1.Locks/AwaitEnd"};
+  return std::ranges::count(kPaths, path) != 0 || path.starts_with("/grpc.");
+}
+
+Status DeletedWhileInFlight() {
+  return coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+                             "quorate: the space was deleted while this request was in flight: it may have happened");
+}
+
+}  // namespace
+
+// A call's handler, around that of the frontend.
+class SpaceFrontend::TrackedCall final : public net::CallHandler {
+ public:
+  TrackedCall(SpaceFrontend& owner, net::ServerCall& call) : owner_(&owner), slot_(owner.open_calls_.size()), call_(&call) {
+    owner.open_calls_.push_back(this);
+  }
+  ~TrackedCall() override { Detach(); }
+
+  bool Open(std::string_view path) {
+    if (owner_->initialized()) {
+      may_write_ = !IsPassiveStream(path);
+      inner_ = owner_->frontend_->Open(path, *call_);
+      return inner_ != nullptr;
+    }
+    buffered_ = std::make_unique<BufferedCall>(BufferedCall{std::string(path)});
+    return true;
+  }
+  bool may_write() const { return may_write_; }
+  void Resume() {
+    const std::unique_ptr<BufferedCall> buffered = std::move(buffered_);
+    if (call_ == nullptr || !Open(buffered->path)) return;
+    for (const std::string& message : buffered->messages) inner_->OnMessage(message);
+    if (buffered->half_closed) inner_->OnHalfClose();
+  }
+  void End(const Status& error) {
+    net::ServerCall* const call = call_;
+    OnDone();
+    Detach();
+    if (call != nullptr) call->Finish(error);
+  }
+  void Detach() {
+    inner_.reset();
+    buffered_.reset();
+    if (owner_ == nullptr) return;
+    std::vector<TrackedCall*>& calls = std::exchange(owner_, nullptr)->open_calls_;
+    calls[slot_] = calls.back();
+    calls[slot_]->slot_ = slot_;
+    calls.pop_back();
+  }
+
+  void OnMessage(std::string_view message) override {
+    if (inner_ != nullptr) return inner_->OnMessage(message);
+    if (buffered_ == nullptr) return;
+    if (buffered_bytes > kBufferedBytesMax) return End(coord::errors::TooManyRequests());
+    buffered_bytes += sizeof(std::string) + message.size();
+    buffered_->messages.emplace_back(message);
+  }
+  void OnHalfClose() override {
+    if (inner_ != nullptr) return inner_->OnHalfClose();
+    if (buffered_ != nullptr) buffered_->half_closed = true;
+  }
+  void OnWritable() override {
+    if (inner_ != nullptr) inner_->OnWritable();
+  }
+  void OnDone() override {
+    if (std::exchange(call_, nullptr) != nullptr && inner_ != nullptr) inner_->OnDone();
+  }
+
+ private:
+  static constexpr std::size_t kBufferedBytesMax = 64 << 20;
+  static inline thread_local std::size_t buffered_bytes = 0;  // by all rooms of a reactor: anybody can name more
+
+  struct BufferedCall {
+    std::string path;
+    std::vector<std::string> messages = {};
+    bool half_closed = false;
+    ~BufferedCall() {
+      for (const std::string& message : messages) buffered_bytes -= sizeof(std::string) + message.size();
+    }
+  };
+
+  SpaceFrontend* owner_;
+  std::size_t slot_;
+  net::ServerCall* call_;  // null once it is over
+  std::unique_ptr<BufferedCall> buffered_;
+  std::unique_ptr<net::CallHandler> inner_;
+  bool may_write_ = false;  // false until the call has reached the frontend
+};
+
+SpaceFrontend::~SpaceFrontend() {
+  while (!open_calls_.empty()) open_calls_.back()->Detach();
+}
+
+void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceRegistry::Handle> handle) {
+  handle_ = std::move(handle);
+  coord::Backend* backend = handle_ == nullptr ? &wiring.backend : handle_->access.backend.get();
+  if (handle_ != nullptr) {
+    wiring.options.space = handle_->group;
+    wiring.options.node = &wiring.backend;
+    wiring.options.shortcuts = &handle_->access.fast_path;
+  }
+  if (handle_ != nullptr && handle_->access.hub != nullptr) {
+    worker_backend_ = std::make_shared<edge::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path, wiring.executor, window_);
+    backend = worker_backend_.get();
+    wiring.options.shortcuts = worker_backend_.get();
+  }
+  frontend_ =
+      std::make_unique<frontend::etcd::EtcdFrontend>(*backend, wiring.executor, wiring.random, std::move(wiring.options));
+  for (TrackedCall* tracked : open_calls_) tracked->Resume();
+  for (QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) Handle(queued.request, std::move(queued.done));
+}
+
+void SpaceFrontend::CancelCalls(const Status& error) {
+  for (std::size_t i = open_calls_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
+    if (i < open_calls_.size() && !open_calls_[i]->may_write()) open_calls_[i]->End(error);
+  }
+  for (const QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) queued.done(frontend::etcd::ErrorResponse(error));
+}
+
+void SpaceFrontend::EndOverdueCalls() {
+  if (++sweeps_since_cancel_ < kSweepsForOutcomes) return;
+  while (!open_calls_.empty()) open_calls_.back()->End(DeletedWhileInFlight());
+}
+
+std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net::ServerCall& call) {
+  idle_sweeps_ = 0;
+  if (worker_backend_ != nullptr) PreferSpaceThread(call);
+  auto tracked = std::make_unique<TrackedCall>(*this, call);
+  return tracked->Open(path) ? std::move(tracked) : nullptr;
+}
+
+// A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
+void SpaceFrontend::PreferSpaceThread(net::ServerCall& call) {
+  constexpr std::uint64_t kReportEveryCalls = 16;
+  edge::MainThreadHub& hub = *handle_->access.hub;
+  call.Prefer(hub.preferred_reactor);
+  if (call_count_++ % kReportEveryCalls == 0) hub.client_reactor = reactor_;
+}
+
+void SpaceFrontend::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  idle_sweeps_ = 0;
+  if (!initialized()) return queued_http_requests_.push_back({{request.method, request.target, {}}, std::move(done)});
+  ++http_in_flight_;
+  frontend_->Handle(request, [this, done = std::move(done)](net::HttpResponse response) {
+    --http_in_flight_;
+    done(std::move(response));
+  });
+}
+
+int SpaceFrontend::UpdateIdleSweeps() {
+  return idle_sweeps_ = open_calls_.empty() && http_in_flight_ == 0 ? idle_sweeps_ + 1 : 0;
+}
+
+bool SpaceFrontend::TryShutDown() {
+  frontend_.reset();
+  if (worker_backend_ == nullptr) return true;
+  if (!worker_backend_->idle()) return false;
+  edge::WorkerBackend::Retire(std::move(worker_backend_), std::move(handle_));
+  return true;
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,119 @@
+#include "server/routing/space_ports.h"
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <utility>
+
+#include "base/log.h"
+#include "node/config/reserved_ports.h"
+#include "node/config/zookeeper/settings.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+using PortProtocol = coord::SpacePort::Wire;
+
+std::string DescribePort(const SpaceAddress& target) {
+  constexpr std::array kWires{"etcd", "ZooKeeper", "Consul", "DNS"};
+  return "space " + target.space + ": " + kWires.at(static_cast<std::size_t>(target.protocol) - 1) + " on " +
+         target.address.host_port.ToString();
+}
+
+}  // namespace
+
+Status SpacePorts::OpenConfiguredPorts() {
+  for (const SpaceAddress& target : config_.listen_spaces) {
+    const auto [port, inserted] = ports_.try_emplace(DescribePort(target), Port{target});
+    if (inserted) RETURN_IF_ERROR(Open(port->second));
+  }
+  return Status::Ok();
+}
+
+// No less safe than the node's own port for such clients.
+std::vector<ClientAddress> SpacePorts::AddressesOf(const coord::SpacePort& port) const {
+  const bool tls = UsesTls(config_, port);
+  std::vector<ClientAddress> addresses;
+  for (std::string& host : ListenHosts(config_, port)) {
+    addresses.push_back({{std::move(host), static_cast<std::uint16_t>(port.port)}, tls});
+  }
+  return addresses;
+}
+
+void SpacePorts::Reconcile(const coord::SpaceTable& table) {
+  std::map<std::string, Port> wanted;
+  for (const auto& [group, space] : table.all()) {
+    if (space.phase != coord::Space::Phase::kServing) continue;
+    for (const coord::SpacePort& port : space.ports) {
+      for (ClientAddress& address : AddressesOf(port)) {
+        const SpaceAddress target{space.name, port.wire, std::move(address)};
+        wanted.try_emplace(DescribePort(target), Port{target, group});
+      }
+    }
+  }
+  std::erase_if(ports_, [&](const auto& entry) {
+    const auto& [title, port] = entry;
+    const auto match = wanted.find(title);
+    if (!port.group || (match != wanted.end() && match->second.group == port.group)) return false;
+    if (port.address == nullptr) return true;
+    listener_.Remove(port.address);
+    LogInfo(title + " is closed");
+    return true;
+  });
+  for (auto& [title, port] : wanted) {
+    if (const auto [at, inserted] = ports_.try_emplace(title, std::move(port)); inserted) TryOpen(at->second);
+  }
+}
+
+Status SpacePorts::Open(Port& port) {
+  const auto& [space, protocol, address] = port.target;
+  const auto failed = [&port](const Status& error) {
+    port.datagrams.reset();
+    return Status(error.code(), "space " + port.target.space + ": " + error.message());
+  };
+  if (protocol == PortProtocol::kDns) {
+    port.datagrams = std::make_unique<consul::DnsUdpServer>(reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));
+    if (const Status bound = port.datagrams->Listen(address.host_port); !bound.ok()) return failed(bound);
+  }
+  net::Listener::Take on_accept;
+  if (protocol != PortProtocol::kEtcd) on_accept = std::bind_front(&ConnectionRelay::Accept, &relay_, space, protocol);
+  std::shared_ptr<env::TlsContext> tls;
+  if (address.tls) tls = protocol == PortProtocol::kZooKeeper ? config_.zookeeper->auth.tls : tls_;
+  Result<std::shared_ptr<net::ListenAddress>> added =
+      listener_.Add(address.host_port.host, address.host_port.port, std::move(tls), space, std::move(on_accept));
+  if (!added.ok()) return failed(added.status());
+  port.address = *std::move(added);
+  LogInfo(DescribePort(port.target));
+  return Status::Ok();
+}
+
+bool SpacePorts::TryOpen(Port& port) {
+  const Status opened = Open(port);
+  if (!opened.ok() && port.problem.empty()) LogWarn(opened.message() + "; trying again every second");
+  port.problem = opened.message();
+  return opened.ok();
+}
+
+bool SpacePorts::RetryFailedPorts() {
+  bool opened_any = false;
+  for (auto& [title, port] : ports_) opened_any = (port.address == nullptr && TryOpen(port)) || opened_any;
+  return opened_any;
+}
+
+std::vector<SpaceAddress> SpacePorts::open_addresses() const {
+  std::vector<SpaceAddress> all;
+  for (const auto& [title, port] : ports_) {
+    if (port.address != nullptr) all.push_back(port.target);
+  }
+  return all;
+}
+
+std::vector<std::string> SpacePorts::Problems() const {
+  std::vector<std::string> all;
+  for (const auto& [title, port] : ports_) {
+    if (port.address == nullptr) all.push_back(port.problem);
+  }
+  return all;
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,37 @@
+#include "server/routing/space_registry.h"
+
+#include <utility>
+
+#include "spaces/replicas/space_context.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kHandleRetentionNs = 5'000'000'000;
+
+}  // namespace
+
+void SpaceRegistry::Resolve(const std::string& name, std::function<void(ResolveResult)> done) {
+  backends_.Resolve(name, [this, done = std::move(done)](const Result<GroupId>& group) {
+    if (!group.ok()) return done(group.status());
+    if (!handles_.contains(*group)) {
+      handles_.emplace(*group, std::make_shared<Handle>(*group, backends_.OpenHandle(*group)));
+    }
+    const std::shared_ptr<Handle> handle = handles_.at(*group);
+    handle->last_resolved_ns = context_.now_ns();
+    if (backends_.ServedBy(*group)) return done(handle);
+    backends_.Find(*group)->Admit({}, coord::Privilege::kNone, [handle, done](const Status&) { done(handle); });
+  });
+}
+
+void SpaceRegistry::Sweep() {
+  const std::uint64_t now_ns = context_.now_ns();
+  std::erase_if(handles_, [&](const auto& entry) {
+    const auto& [group, handle] = entry;
+    const coord::Space* row = context_.table().Find(group);
+    if (row == nullptr || row->phase > coord::Space::Phase::kServing) handle->deleted = true;
+    return handle.use_count() == 1 && now_ns >= handle->last_resolved_ns + kHandleRetentionNs;
+  });
+}
+
+}  // namespace quorate::server::spaces

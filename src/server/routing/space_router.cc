@@ -1,0 +1,150 @@
+#include "server/routing/space_router.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/space/errors.h"
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/http/gateway_call.h"
+#include "frontend/etcd/http/query.h"
+#include "net/connection_origin.h"
+#include "node/config/space_flags.h"
+#include "server/routing/space_frontend.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kSweepIntervalNs = 500'000'000;
+constexpr int kIdleSweepsMax = 20;  // meanwhile a frontend cleans up behind clients that have left their locks
+constexpr std::size_t kSpaceNameMax = 63;
+
+// A call that has a handler is counted under its path.
+bool IsKnownMethod(std::string_view path) {
+  static const std::vector<std::string>& all = *new std::vector(frontend::etcd::EtcdFrontend::Methods());
+  return std::binary_search(all.begin(), all.end(), path);
+}
+
+Status ConflictingSpaceError(const std::string& chosen_by, const std::string& other) {
+  return {StatusCode::kPermissionDenied, "quorate: " + chosen_by + " has chosen a space, and " + other + " names another"};
+}
+
+struct PlainHttpHandler final : net::HttpHandler {
+  void OnDone() override { open.reset(); }
+  std::shared_ptr<const bool> open = std::make_shared<const bool>(true);
+};
+
+}  // namespace
+
+SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
+             std::size_t reactor)
+    : default_frontend_(default_frontend),
+      wiring_(std::move(wiring)),
+      registry_(registry),
+      window_(crossing == nullptr ? nullptr : crossing->window()),
+      reactor_(reactor),
+      passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
+      gateway_(wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); }) {
+  if (crossing != nullptr) resolve_calls_.emplace(*crossing);
+}
+
+SpaceRouter::~SpaceRouter() {
+  if (timer_ != 0) wiring_.executor.Cancel(timer_);
+}
+
+std::unique_ptr<net::CallHandler> SpaceRouter::Open(std::string_view path, net::ServerCall& call) {
+  const std::optional<std::string> requested = call.metadata(frontend::etcd::kSpaceMetadata);
+  if (!requested && call.entrance() == nullptr) return default_frontend_.Open(path, call);
+  const Result<SpaceFrontend*> space = Route(call.entrance(), requested);
+  if (space.ok() && *space == nullptr) return default_frontend_.Open(path, call);
+  if (space.ok()) return (*space)->initialized() || IsKnownMethod(path) ? (*space)->Open(path, call) : nullptr;
+  if (!IsKnownMethod(path)) return nullptr;
+  auto refusal = std::make_unique<frontend::etcd::RefusingHandler>(space.status(), call);
+  refusal->Soon(wiring_.executor);
+  return refusal;
+}
+
+std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+  namespace etcd = frontend::etcd;
+  const Result<SpaceFrontend*> space = Route(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
+  if (space.ok() && *space == nullptr) return default_frontend_.OpenHttp(request, exchange);
+  const std::string_view path = std::string_view(request.target).substr(0, request.target.find('?'));
+  auto handler = std::make_unique<PlainHttpHandler>();
+  if (!space.ok()) {
+    exchange.Respond(etcd::ErrorResponse(space.status()));
+  } else if (request.method != "OPTIONS" && etcd::Gateway::IsPath(path) && etcd::CleanPath(path) == path) {
+    return gateway_.OpenHttp(request, exchange);
+  } else {
+    (*space)->Handle(request, [&exchange, open = std::weak_ptr(handler->open)](net::HttpResponse response) {
+      if (!open.expired()) exchange.Respond(std::move(response));
+    });
+  }
+  return handler;
+}
+
+Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested) {
+  const net::ListenAddress* address = entrance == nullptr ? nullptr : entrance->address.get();
+  const std::optional<std::string> host_space =
+      entrance == nullptr ? std::nullopt : SpaceOfHost(entrance->server_name, registry_.domains());
+  if (address != nullptr) {
+    if (address->removed) return Status::Unavailable("quorate: this port was closed");
+    if (host_space && *host_space != address->label) return ConflictingSpaceError("this port", "the server name");
+    if (requested && *requested != address->label) return ConflictingSpaceError("this port", "quorate-space");
+    return GetOrCreateFrontend(address->label);
+  }
+  if (host_space && requested && *requested != *host_space) return ConflictingSpaceError("the server name", "quorate-space");
+  if (host_space) return GetOrCreateFrontend(*host_space);
+  if (requested && *requested != coord::kDefaultSpace) return GetOrCreateFrontend(*requested);
+  return {nullptr};
+}
+
+Result<SpaceFrontend*> SpaceRouter::GetOrCreateFrontend(const std::string& name) {
+  if (const auto found = frontends_.find(name); found != frontends_.end()) {
+    if (!found->second->deleted()) return found->second.get();
+    Close(found);  // the name may be another space's by now
+  }
+  if (name.empty() || name.size() > kSpaceNameMax) return coord::errors::NoSuchSpace(name);
+  if (frontends_.size() >= 2 * coord::kSpacesMax) return coord::errors::TooManyRequests();
+  SpaceFrontend* const space = (frontends_[name] = std::make_unique<SpaceFrontend>(window_, reactor_)).get();
+  auto on_resolved = [this, name](SpaceRegistry::ResolveResult handle) { OnResolved(name, std::move(handle)); };
+  if (name == coord::kDefaultSpace) {
+    on_resolved({nullptr});
+  } else if (resolve_calls_) {
+    resolve_calls_->Start(std::string(name), on_resolved, [this](auto& call) { registry_.Resolve(call.request, call.ReplyCallback()); });
+  } else {
+    registry_.Resolve(name, on_resolved);  // which refuses only behind a barrier
+  }
+  ScheduleSweep();
+  return space;
+}
+
+void SpaceRouter::OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved) {
+  if (!resolved.ok()) return frontends_.extract(name).mapped()->CancelCalls(resolved.status());
+  frontend::etcd::Wiring wiring = wiring_;
+  wiring.options.space_name = name;
+  wiring.options.bound = true;
+  wiring.options.auth.hash_with = &passwords_;
+  frontends_.at(name)->Init(std::move(wiring), *std::move(resolved));
+}
+
+SpaceRouter::FrontendMap::iterator SpaceRouter::Close(FrontendMap::iterator space) {
+  closed_.emplace_back(std::move(space->second))->CancelCalls(coord::errors::SpaceDeleted());  // else nobody is in it
+  return frontends_.erase(space);
+}
+
+void SpaceRouter::ScheduleSweep() {
+  if (timer_ != 0 || (frontends_.empty() && closed_.empty())) return;
+  timer_ = wiring_.executor.After(kSweepIntervalNs, [this] { Sweep(); });
+}
+
+void SpaceRouter::Sweep() {
+  timer_ = 0;
+  for (const auto& space : closed_) space->EndOverdueCalls();
+  std::erase_if(closed_, [](const auto& space) { return space->UpdateIdleSweeps() >= kIdleSweepsMax && space->TryShutDown(); });
+  for (auto at = frontends_.begin(); at != frontends_.end();) {
+    SpaceFrontend& space = *at->second;
+    at = space.initialized() && (space.deleted() || space.UpdateIdleSweeps() >= kIdleSweepsMax) ? Close(at) : std::next(at);
+  }
+  ScheduleSweep();
+}
+
+}  // namespace quorate::server::spaces

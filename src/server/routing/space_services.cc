@@ -1,0 +1,110 @@
+#include "server/routing/space_services.h"
+
+#include <utility>
+
+#include "node/config/consul_settings.h"
+#include "node/config/zookeeper/settings.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// Addresses and the ensemble are default's, and so is who may do anything there.
+ServeConfig ConfigForSpaces(ServeConfig config) {
+  zookeeper::Settings zookeeper_settings = config.zookeeper ? *config.zookeeper : *zookeeper::ReadSettings({}, {});
+  zookeeper_settings.listen.clear();
+  zookeeper_settings.auth.listen_secure.reset();
+  zookeeper_settings.await_import = false;
+  zookeeper_settings.admin.admin_server = zookeeper_settings.admin.metrics = {};
+  zookeeper_settings.ensemble = {};
+  zookeeper_settings.service.super_users.clear();
+  config.zookeeper = std::make_shared<const zookeeper::Settings>(std::move(zookeeper_settings));
+  consul::Settings consul_settings = config.consul ? *config.consul : consul::Settings();
+  consul_settings.api.acl.master_token.clear();
+  consul_settings.api.acl.default_token.clear();
+  consul_settings.dns.token.clear();
+  config.consul = std::make_shared<const consul::Settings>(std::move(consul_settings));
+  return config;
+}
+
+}  // namespace
+
+SpaceServices::SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::SpaceBackends& backends, net::Reactor& reactor,
+                     std::size_t connections_max)
+    : config_(ConfigForSpaces(config)),
+      manager_(manager),
+      backends_(backends),
+      reactor_(reactor),
+      connections_max_(connections_max) {}
+
+bool SpaceServices::IsServedLocally(GroupId group) const {
+  const coord::Space* row = context_.table().Find(group);
+  return row != nullptr && row->phase == coord::Space::Phase::kServing && backends_.ServedBy(group) == context_.self;
+}
+
+SpaceServices::Services* SpaceServices::Open(GroupId group) {
+  const fleet::Replica* replica = manager_.replicas().Find(group);
+  if (replica == nullptr) return nullptr;
+  Services created{replica->strand().Pin(), backends_.Find(group)};
+  return IsServedLocally(group) ? &services_.try_emplace(group, std::move(created)).first->second : nullptr;
+}
+
+void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
+                      const std::string& subject) {
+  Services* services = Open(group);
+  if (services == nullptr) return;
+  if (protocol == coord::SpacePort::Wire::kConsul) return GetOrStartConsul(group)->Serve(std::move(stream));
+  if (protocol == coord::SpacePort::Wire::kDns) return GetOrStartConsul(group)->ServeDns(std::move(stream));
+  if (services->zookeeper == nullptr) {  // without addresses it cannot fail
+    services->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend,
+                                                  reactor_, context_.node.executor, context_.node.clock, context_.random,
+                                                  connections_max_, [this] { return LinkedNodes(); }});
+  }
+  services->zookeeper->Serve(std::move(stream), subject);
+}
+
+consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
+  Services* services = Open(group);
+  if (services == nullptr) return nullptr;
+  if (services->consul == nullptr) {
+    services->consul = *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
+                                            context_.node.executor, context_.node.clock, context_.random, connections_max_,
+                                            [this] { return LinkedNodes(); }, [this, group] { return ReplicaNodes(group); }},
+                                           {}, {});
+  }
+  return services->consul.get();
+}
+
+void SpaceServices::OnRouteChanged(GroupId group) {
+  if (services_.contains(group) && !IsServedLocally(group)) services_.erase(group);
+}
+
+// Consul's stays: it runs checks.
+void SpaceServices::Sweep() {
+  for (auto at = services_.begin(); at != services_.end();) {
+    Services& services = at->second;
+    if (services.zookeeper != nullptr && services.zookeeper->connections() == 0) services.zookeeper.reset();
+    const bool keep = IsServedLocally(at->first) && (services.zookeeper != nullptr || services.consul != nullptr);
+    at = keep ? std::next(at) : services_.erase(at);
+  }
+}
+
+std::set<ReplicaId> SpaceServices::LinkedNodes() const {
+  std::set<ReplicaId> nodes;
+  for (const auto& [node_tag, peer] : context_.router.peers()) {
+    if (context_.IsReachable(peer.node)) nodes.insert(peer.node);
+  }
+  return nodes;
+}
+
+std::vector<coord::MemberInfo> SpaceServices::ReplicaNodes(GroupId group) const {
+  const coord::Space* row = context_.table().Find(group);
+  std::vector<coord::MemberInfo> nodes;
+  for (coord::MemberInfo& node : context_.system_group.backend().members()) {
+    if (row == nullptr || !coord::ReplicaOnNode(node.id, row->placed())) continue;
+    node.learner = !coord::ReplicaOnNode(node.id, row->voters);
+    nodes.push_back(std::move(node));
+  }
+  return nodes;
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,298 @@
+#include "server/services/backup_service.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/services/deleted_spaces.h"
+#include "server/services/space_messages.h"
+#include "server/services/backup_pins.h"
+#include "server/services/backup_relay.h"
+#include "spaces/manager/space_restorer.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
+constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
+// The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
+constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // the lowest two bits of a pin
+constexpr std::uint64_t kPinRenewIntervalNs = 5'000'000'000;
+
+Status MalformedCall() {
+  return Status::InvalidArgument("quorate: the request is malformed");
+}
+
+// To be called `count` times; then `done` is told the first failure.
+fleet::Done AfterAll(std::size_t count, fleet::Done done) {
+  return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
+          done = std::move(done)](const Status& status) {
+    if (state->second.ok()) state->second = status;
+    if (--state->first == 0) done(state->second);
+  };
+}
+
+fleet::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
+  return [reply = std::move(reply)](const Status& status) { status.ok() ? reply(std::string()) : reply(status); };
+}
+
+// Of the copies that vote, the one on this node, else the leader's.
+ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Reports& reports) {
+  const auto found = reports.find(space.group);
+  if (found == reports.end() || found->second.empty()) return {};
+  return std::ranges::max(found->second, {},
+                          [&](const fleet::ReplicaReport& report) {
+                            return std::tuple(report.is_serving, std::ranges::binary_search(space.desired, report.replica),
+                                              coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
+                          })
+      .replica;
+}
+
+class BackupServiceImpl final : public BackupService {
+ public:
+  BackupServiceImpl(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions)
+      : manager_(manager), space_context_(manager.context()), space_service_(space_service), transactions_(transactions) {
+    RegisterHandler("Backups/Pin", &BackupServiceImpl::Pin);
+    RegisterHandler("Backups/Deleted", &BackupServiceImpl::ListDeleted);
+    RegisterHandler("Backups/Read", &BackupServiceImpl::Read);
+    RegisterHandler("Backups/Plant", &BackupServiceImpl::Restore);
+  }
+
+  void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) override { deleted_.Save(replica, std::move(done)); }
+  void SetFullBackupCallback(std::function<void()> callback) override { on_full_backup_ = std::move(callback); }
+  void Tick() override {
+    relay_.Tick();
+    pins_.Tick();
+    deleted_.Tick();
+    restorer_.Tick();
+    std::erase_if(pin_renewed_ns_, [this](const auto& entry) { return entry.second + kPinRenewIntervalNs <= space_context_.now_ns(); });
+  }
+
+ private:
+  using ReplyFn = BackupRelay::ReplyFn;
+  using MessageType = BackupRelay::MessageType;
+  using Context = coord::RequestContext;
+
+  template <class Request>
+  void RegisterHandler(const char* method, void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
+    space_context_.system_group.backend().RegisterCallHandler(
+        method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {
+          Request request;
+          request.ParseFromString(encoded) ? (this->*handler)(context, request, done) : done(MalformedCall());
+        });
+  }
+
+  // ---- the node that is asked
+
+  void Pin(const Context& context, const v1::PinRequest& request, const ReplyFn& reply) {
+    // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
+    const std::uint64_t now_ns = space_context_.now_ns();
+    const std::uint64_t left_ns =
+        context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
+    const std::uint64_t wait_until_ns = now_ns + std::min(kIntentLockWaitNs, left_ns / 4 * 3);
+    const auto pin_sources = [this, request, wait_until_ns, reply](const fleet::Reports& reports) {
+      const Result<v1::BackupParts> parts = ChooseSources(request, reports);
+      if (!parts.ok()) return reply(parts.status());
+      PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
+                  [this, reply, chosen = *parts](const Status& status) {
+                    if (status.ok()) return reply(chosen.SerializeAsString());
+                    Broadcast(MessageType::kUnpin, chosen.parts(0));
+                    reply(status);
+                  });
+    };
+    space_context_.system_group.backend().ReadBarrier({}, [this, reply, pin_sources](const Status& barrier_status) {
+      if (!barrier_status.ok()) return reply(barrier_status);
+      space_context_.table().all().empty() ? pin_sources({}) : manager_.status_collector().Collect({}, pin_sources);
+    });
+  }
+
+  Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const fleet::Reports& reports) const {
+    const fleet::Nodes nodes = manager_.repairer().nodes();
+    const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
+    v1::BackupParts parts;
+    const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
+      v1::BackupPart& part = *parts.add_parts();
+      part.set_name(std::string(name));
+      part.set_space_id(group.value);
+      part.set_node_id(space_context_.NodeOf(source).value);
+      part.set_node(NameOfNode(nodes, source));
+      part.set_pin(pin);
+      part.set_with_log(!request.survivor().empty());
+    };
+    if (!request.survivor().empty()) {
+      const Result<coord::Space> row = manager_.admin().GetRow(request.name());
+      const Result<fleet::NodeInfo> node = fleet::FindNodeByName(nodes, request.survivor());
+      if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
+      add(row->name, row->group, node->id);
+      return parts;
+    }
+    const bool all_spaces = request.name().empty();
+    if (all_spaces || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
+    const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
+    for (const auto& [group, row] : space_context_.table().all()) {
+      const bool wanted = all_spaces ? !ignored.contains(row.name) : row.name == request.name();
+      if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
+      if (!fleet::IsMajorityReachable(row.voters, nodes)) {
+        return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
+                                          (all_spaces ? ": --ignore saves the others" : ""));
+      }
+      const ReplicaId source = BestSource(row, space_context_.self, reports);
+      if (!source) return Status(StatusCode::kAborted, "quorate: no copy of space " + row.name + " answers");
+      add(row.name, group, source);
+    }
+    if (parts.parts().empty()) {
+      RETURN_IF_ERROR(manager_.admin().GetRow(request.name()).status());
+      return Status::FailedPrecondition("quorate: space " + request.name() + " is being restored or deleted");
+    }
+    std::uint64_t remaining = parts.parts_size();
+    for (v1::BackupPart& part : *parts.mutable_parts()) part.set_parts_behind(--remaining);
+    return parts;
+  }
+
+  // Also one space alone: a transaction that was answered may not have written there yet.
+  void PinTogether(const v1::BackupParts& parts, std::uint64_t wait_until_ns, std::uint64_t closed_ms,
+                   const fleet::Done& done) {
+    if (parts.parts(0).with_log()) return PinEach(parts, done);
+    std::vector<GroupId> groups;
+    for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
+    const auto after_pins = [=, this](const Status& opened) {
+      const bool gate_expired = opened.code() == StatusCode::kAborted;
+      if (!gate_expired || closed_ms >= kLongGateMs) return done(opened);
+      // This cluster needs more time to pin its spaces.
+      PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kNsPerMs),
+                  std::min(3 * closed_ms, kLongGateMs), done);
+    };
+    const std::uint64_t wait_ms = (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
+    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::BackupGate>& gate) {
+      if (!gate.ok()) return done(gate.status());
+      PinEach(parts, [=, this](const Status& pinned) {
+        transactions_.OpenGate(*gate, [=](const Status& opened) { pinned.ok() ? after_pins(opened) : done(pinned); });
+      });
+    });
+  }
+
+  void PinEach(const v1::BackupParts& parts, fleet::Done done) {
+    const fleet::Done part_done = AfterAll(parts.parts_size(), std::move(done));
+    for (const v1::BackupPart& part : parts.parts()) {
+      relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
+                 [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
+    }
+  }
+
+  static std::string EncodePartRequest(const v1::BackupPart& part) {
+    v1::ReadPartRequest request;
+    *request.mutable_part() = part;
+    return request.SerializeAsString();
+  }
+
+  // Builds without spaces are sent nothing.
+  fleet::Nodes ReachableNodes() const {
+    fleet::Nodes nodes = manager_.repairer().nodes();
+    const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
+    std::erase_if(nodes,
+                  [&](const fleet::NodeInfo& node) { return !node.reachable || (!peers_support_spaces && node.id != space_context_.self); });
+    return nodes;
+  }
+
+  void Broadcast(MessageType type, const v1::BackupPart& part) {
+    for (const fleet::NodeInfo& node : ReachableNodes())
+      relay_.SendRequest(node.id, type, EncodePartRequest(part), [](const Result<std::string>&) {});
+  }
+
+  void Read(const Context&, const v1::ReadPartRequest& request, const ReplyFn& reply) {
+    const v1::BackupPart& part = request.part();
+    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second) Broadcast(MessageType::kRenew, part);
+    const bool last_part_of_full_backup = (part.pin() & kAllSpacesPin) != 0 && part.parts_behind() == 0;
+    const auto forward = [this, last_part_of_full_backup, reply](Result<std::string> read) {
+      v1::PartPiece chunk;
+      if (last_part_of_full_backup && read.ok() && chunk.ParseFromString(*read) && chunk.last()) on_full_backup_();
+      reply(std::move(read));
+    };
+    relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
+  }
+
+  void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
+    const fleet::Nodes nodes = ReachableNodes();
+    const auto merged = std::make_shared<v1::BackupParts>();
+    const fleet::Done node_done =
+        AfterAll(nodes.size() + 1, [merged, reply](const Status&) { reply(merged->SerializeAsString()); });
+    for (const fleet::NodeInfo& node : nodes) {
+      relay_.SendRequest(node.id, MessageType::kListDeleted, {}, [merged, node_done, node](const Result<std::string>& response) {
+        v1::BackupParts node_parts;
+        if (!response.ok() || !node_parts.ParseFromString(*response)) return node_done({});
+        for (v1::BackupPart& part : *node_parts.mutable_parts()) {
+          part.set_node_id(node.id.value);
+          part.set_node(node.name);
+        }
+        merged->MergeFrom(node_parts);
+        node_done({});
+      });
+    }
+    node_done({});
+  }
+
+  void Restore(const Context&, const v1::PlantRequest& request, const ReplyFn& reply) {
+    if (request.space_id() != 0) return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
+    Result<coord::Space> space = space_service_.NewSpace(request.settings());
+    if (!space.ok()) return reply(space.status());
+    restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
+      if (!group.ok()) return reply(group.status());
+      v1::PlantResponse response;
+      response.set_space_id(group->value);
+      reply(response.SerializeAsString());
+    });
+  }
+
+  // ---- the node that has it
+
+  void HandleRelayedRequest(MessageType type, const std::string& encoded, const ReplyFn& reply) {
+    v1::ReadPartRequest request;
+    if (!request.ParseFromString(encoded)) return reply(MalformedCall());
+    const auto send_chunk = [reply](const Result<BackupPartStream::Chunk>& chunk) {
+      if (!chunk.ok()) return reply(chunk.status());
+      v1::PartPiece message;
+      message.set_data(chunk->bytes.ToString());
+      message.set_last(chunk->last);
+      reply(message.SerializeAsString());
+    };
+    const std::uint64_t pin = request.part().pin();
+    switch (type) {
+      case MessageType::kPin:
+        return pins_.Pin(request.part(), ReplyWhenDone(reply));
+      case MessageType::kRead:
+        return pin != 0 ? pins_.Read(request, send_chunk) : send_chunk(deleted_.Read(request));
+      case MessageType::kListDeleted:
+        return reply(deleted_.List().SerializeAsString());
+      case MessageType::kRenew:
+      case MessageType::kUnpin:
+        type == MessageType::kRenew ? pins_.Renew(pin) : pins_.Unpin(pin);
+        return reply(std::string());
+      case MessageType::kReply:
+        break;
+    }
+    reply(MalformedCall());
+  }
+
+  fleet::SpaceManager& manager_;
+  fleet::SpaceContext& space_context_;
+  const SpaceAdminService& space_service_;
+  fleet::TransactionManager& transactions_;
+  std::function<void()> on_full_backup_ = [] {};
+  BackupPins pins_{manager_};
+  DeletedSpaces deleted_{manager_};
+  fleet::SpaceRestorer restorer_{manager_};
+  BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
+  std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // when all nodes were told that a backup goes on
+};
+
+}  // namespace
+
+std::unique_ptr<BackupService> BackupService::Make(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions) {
+  return std::make_unique<BackupServiceImpl>(manager, space_service, transactions);
+}
+
+}  // namespace quorate::server::spaces

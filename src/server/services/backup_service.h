@@ -1,0 +1,25 @@
+// Backups: quorate.v1.Backups, over the fleet. The frontend has judged who asks.
+//
+// Owned by FleetNode. Thread rule: the home thread. It is destroyed before all that it was given.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "server/services/space_admin_service.h"
+#include "spaces/manager/space_manager.h"
+#include "spaces/txn/transaction_manager.h"
+
+namespace quorate::server::spaces {
+
+class BackupService {
+ public:
+  static std::unique_ptr<BackupService> Make(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions);
+  virtual ~BackupService() = default;
+
+  virtual void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) = 0;  // FleetOptions::keep_last
+  virtual void Tick() = 0;                                         // with the fleet's
+  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;         // a client has read such a file to its end
+};
+
+}  // namespace quorate::server::spaces

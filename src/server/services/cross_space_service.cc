@@ -1,0 +1,245 @@
+#include "server/services/cross_space_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/space/errors.h"
+#include "coord/txn/messages.h"
+#include "frontend/etcd/services.h"
+#include "frontend/etcd/transactions/cross_space_calls.h"
+#include "monitor/metrics/exposition.h"
+#include "server/services/cross_space_messages.h"
+#include "server/services/response_size.h"
+#include "server/services/space_messages.h"
+#include "spaces/manager/space_manager.h"
+#include "spaces/txn/transaction_manager.h"
+#include "txn/sql/names.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // then the caller had better ask another member
+constexpr std::uint64_t kSizeEstimateTimeoutNs = 1'000'000'000;
+constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
+
+// One call, until its answer.
+struct CrossSpaceRpc {
+  coord::RequestContext context;
+  NamedGroup own_space;
+  bool bound_to_space = false;
+  std::string certificate;
+  std::uint64_t reserved_bytes = 0;
+  std::function<void(Result<std::string>)> reply;
+  std::vector<NamedGroup> spaces = {};  // that it names
+  std::size_t resolved_count = 0;
+  google::protobuf::RepeatedPtrField<v1::Part> parts = {};
+  txn::Transaction transaction = {};  // that is made of them
+};
+
+Result<txn::LedgerEntryId> ParseRecordName(const CrossSpaceRpc& call, const std::string& id, std::uint32_t attempt) {
+  if (call.own_space.group != coord::kSystemGroup) {
+    return Status::FailedPrecondition("quorate: a transaction of databases and several spaces is begun in default");
+  }
+  if (!txn::IdTimeMs(id) || attempt > txn::kAttemptsMax) {
+    return Status::InvalidArgument("quorate: id and attempt are those that Begin has answered");
+  }
+  return txn::LedgerEntryId{id, std::max(attempt, 1u)};
+}
+
+}  // namespace
+
+class CrossSpaceService::Impl {
+ public:
+  Impl(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+       const frontend::etcd::Options& frontend_options)
+      : manager_(manager),
+        spaces_(spaces),
+        transactions_(transactions),
+        wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random, frontend_options} {
+    RegisterHandler("Transactions/Run", &Impl::Run);
+    RegisterHandler("Transactions/Prepare", &Impl::Prepare);
+    RegisterHandler("Transactions/Finish", &Impl::Finish);
+    RegisterHandler("Transactions/ListHeld", &Impl::ListHeld);
+  }
+  const fleet::TransactionCounts& counts() const { return transactions_.counts(); }
+
+ private:
+  using Call = std::shared_ptr<CrossSpaceRpc>;
+
+  template <class Request>
+  void RegisterHandler(const char* method, void (Impl::*handler)(Request&, const Call&)) {
+    const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
+                                     std::function<void(Result<std::string>)> done) {
+      const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);
+      const coord::Space* row = manager_.context().table().Find(decoded.origin_space);
+      if (row == nullptr && decoded.origin_space != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
+      Request request;
+      if (!request.ParseFromArray(decoded.message.data(), static_cast<int>(decoded.message.size()))) {
+        return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
+      }
+      NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.origin_space};
+      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own_space), decoded.confined,
+                                                                           std::string(decoded.certificate),
+                                                                           decoded.reserved_bytes, std::move(done)}));
+    };
+    manager_.context().system_group.backend().RegisterCallHandler(method, dispatch);
+  }
+
+  void Run(v1::RunRequest& request, const Call& call) {
+    call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
+    call->transaction.default_last =
+        manager_.context().system_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+    call->parts.Swap(request.mutable_parts());
+    ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), ReplyCallback(call)); });
+  }
+
+  void Prepare(v1::PrepareRequest& request, const Call& call) {
+    const Result<txn::LedgerEntryId> record = ParseRecordName(*call, request.id(), request.attempt());
+    if (!record.ok()) return call->reply(record.status());
+    call->transaction.deadline_ns = DeadlineOf(*call);
+    call->parts.Swap(request.mutable_parts());
+    ParseParts(call,
+              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), ReplyCallback(call)); });
+  }
+
+  void Finish(v1::FinishRequest& request, const Call& call) {
+    const Result<txn::LedgerEntryId> record = ParseRecordName(*call, request.id(), request.attempt());
+    if (!record.ok()) return call->reply(record.status());
+    for (const std::string& name : request.spaces()) call->spaces.push_back({name, {}});
+    Resolve(call, [this, call, record] {
+      std::vector<GroupId> groups(call->spaces.size());
+      std::ranges::transform(call->spaces, groups.begin(), &NamedGroup::group);
+      transactions_.Finish(*record, std::move(groups), [call](const Result<txn::Outcome>& outcome) {
+        if (!outcome.ok()) return call->reply(outcome.status());
+        v1::FinishResponse response;
+        response.set_outcome(static_cast<v1::Outcome>(*outcome));
+        call->reply(response.SerializeAsString());
+      });
+    });
+  }
+
+  void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
+    const bool all_spaces = call->own_space.group == coord::kSystemGroup;
+    transactions_.List(all_spaces ? std::nullopt : std::optional(call->own_space.group), [this, call, all_spaces](txn::PreparedParts held) {
+      const fleet::Nodes nodes = manager_.repairer().nodes();
+      v1::ListHeldResponse response;
+      for (txn::PreparedPart& part : held.parts) {
+        if (!all_spaces) part.spaces = {part.space};
+        v1::HeldPart& proto = *response.add_parts() = HeldPartToProto(part);
+        proto.set_asked(NameOfNode(nodes, part.coordinator));
+      }
+      for (const std::string& space : held.unreachable_spaces) response.add_unheard(space);
+      call->reply(response.SerializeAsString());
+    });
+  }
+
+  // Gives each of the call's spaces its group, or fails the call.
+  void Resolve(const Call& call, std::function<void()> next) {
+    if (call->spaces.empty() || call->spaces.size() > txn::kPartsMax) {
+      return call->reply(
+          Status::InvalidArgument("quorate: 1 to " + std::to_string(txn::kPartsMax) + " spaces take part"));
+    }
+    if (call->resolved_count == call->spaces.size()) return next();
+    NamedGroup& space = call->spaces[call->resolved_count++];
+    if (space.name.empty() || space.name == call->own_space.name) {
+      space = call->own_space;
+      return Resolve(call, std::move(next));
+    }
+    if (call->bound_to_space) {
+      return call->reply(Status(StatusCode::kPermissionDenied,
+                                 "quorate: a call in the space " + call->own_space.name + " reaches no other"));
+    }
+    spaces_.Resolve(space.name, [this, call, &space, next = std::move(next)](const Result<GroupId>& group) mutable {
+      if (!group.ok()) return call->reply(group.status());
+      space.group = *group;
+      Resolve(call, std::move(next));
+    });
+  }
+
+  void ParseParts(const Call& call, std::function<void()> next) {
+    for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
+    Resolve(call, [this, call, next = std::move(next)]() mutable {
+      std::vector<txn::Part>& parts = call->transaction.parts;
+      parts.reserve(call->spaces.size());
+      for (v1::Part& wire : call->parts) {
+        Result<txn::Part> part = ParsePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
+        if (!part.ok()) return call->reply(part.status());
+        part->credential = CredentialFor(*call, *part, wire.token());
+        parts.push_back(*std::move(part));
+      }
+      transactions_.Precheck(call->transaction, [this, call, next = std::move(next)](const Status& allowed) mutable {
+        allowed.ok() ? ReserveResponseSpace(call, std::move(next)) : call->reply(allowed);
+      });
+    });
+  }
+
+  void ReserveResponseSpace(const Call& call, std::function<void()> next) {
+    txn::Transaction& transaction = call->transaction;
+    transaction.read_bytes = call->reserved_bytes;
+    if (call->reserved_bytes != 0) return next();
+    EstimateResponseBytes(
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
+        [call, next = std::move(next), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
+          if (alive.expired()) return;
+          if (!bytes.ok()) return call->reply(bytes.status());
+          *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes)) : next();
+        });
+  }
+
+  coord::Credential CredentialFor(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
+    if (!token.empty()) {
+      const auto [who, token_group] = tokens_->ShowAnywhere(token);
+      return !token_group || token_group == part.group ? who : coord::InvalidToken();
+    }
+    if (part.group == call.own_space.group) return call.context.who;
+    std::string user = frontend::etcd::UserOfCertificate(call.certificate, part.space);
+    return user.empty() ? coord::Credential() : coord::UserCredential{std::move(user)};
+  }
+
+  std::uint64_t DeadlineOf(const CrossSpaceRpc& call) const {
+    const std::uint64_t latest = manager_.context().node.clock.MonotonicNs() + kCrossSpaceTimeoutNs;
+    return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
+  }
+
+  fleet::TransactionManager::AnswerCallback ReplyCallback(const Call& call) {
+    return [call,
+            bytes_max = manager_.context().system_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
+      if (!result.ok()) return call->reply(result.status());
+      call->reply(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max));
+    };
+  }
+
+  fleet::SpaceManager& manager_;
+  coord::SpaceProvider& spaces_;
+  fleet::TransactionManager& transactions_;
+  const frontend::etcd::Wiring wiring_;
+  const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+CrossSpaceService::CrossSpaceService(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+                             const frontend::etcd::Options& frontend_options)
+    : impl_(std::make_unique<Impl>(manager, spaces, transactions, frontend_options)) {}
+
+CrossSpaceService::~CrossSpaceService() = default;
+
+void CrossSpaceService::AddMetrics(Exposition* out) const {
+  const fleet::TransactionCounts& counts = impl_->counts();
+  out->Counters("quorate_transactions_across_total", "transactions across spaces that this member was asked for",
+                "answer",
+                {{"committed", counts.committed},
+                 {"read_only", counts.read_only},
+                 {"repeated", counts.repeated},
+                 {"refused", counts.refused},
+                 {"unknown", counts.unknown}});
+  out->Counter("quorate_transactions_retries_total", "further attempts at them, mostly after conflicts",
+               static_cast<double>(counts.retries));
+  out->Counter("quorate_transactions_resolved_total", "parts that this member has ended for another",
+               static_cast<double>(counts.resolved));
+  out->Gauge("quorate_transactions_held", "parts that hold keys in the spaces that this member leads",
+             static_cast<double>(counts.lock_holders));
+  out->Gauge("quorate_transactions_oldest_held_seconds", "for how long the oldest of them has",
+             static_cast<double>(counts.oldest_lock_ms) / 1e3);
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,164 @@
+#include "server/services/space_admin_service.h"
+
+#include <utility>
+
+#include "coord/space/errors.h"
+#include "node/config/reserved_ports.h"
+#include "server/services/space_messages.h"
+#include "spaces/placement/balance.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolicy& policy, const fleet::Nodes& nodes) {
+  constexpr std::uint32_t kMovesMax = 1'000;
+  if (request.has_replace_after_ms()) policy.replace_after_ms = request.replace_after_ms();
+  if (request.has_moves_at_once()) policy.moves_at_once = request.moves_at_once();
+  if (policy.moves_at_once == 0 || policy.moves_at_once > kMovesMax) {
+    return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
+  }
+  if (request.node().empty() && !request.has_zone() && !request.has_drain()) return Status::Ok();
+  RETURN_IF_ERROR(fleet::FindNodeByName(nodes, request.node()).status());
+  if (!request.has_zone()) return Status::Ok();
+  std::erase_if(policy.zones, [&](const coord::NodeZone& zone) { return zone.node == request.node(); });
+  if (request.zone().empty()) return Status::Ok();
+  policy.zones.push_back({request.node(), request.zone()});
+  return fleet::ValidateLabel("zone", request.zone());
+}
+
+}  // namespace
+
+SpaceAdminService::SpaceAdminService(const ServeConfig& config, fleet::SpaceManager& manager) : config_(config), manager_(manager) {
+  RegisterHandler("Spaces/Create", &SpaceAdminService::Create);
+  RegisterHandler("Spaces/Update", &SpaceAdminService::Update);
+  RegisterHandler("Spaces/Delete", &SpaceAdminService::Delete);
+  RegisterHandler("Spaces/Move", &SpaceAdminService::Move);
+  RegisterHandler("Spaces/SetPolicy", &SpaceAdminService::SetPolicy);
+  RegisterHandler("Spaces/Describe", &SpaceAdminService::Describe);
+  RegisterHandler("Spaces/List", &SpaceAdminService::List);
+  RegisterHandler("Spaces/Balance", &SpaceAdminService::Balance);
+}
+
+template <class Request>
+void SpaceAdminService::RegisterHandler(const char* method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
+  manager_.context().system_group.backend().RegisterCallHandler(
+      method, [this, handler](const coord::RequestContext&, const std::string& encoded, const ReplyFn& done) {
+        Request request;
+        if (!request.ParseFromString(encoded))
+          return done(Status::InvalidArgument("quorate: the request is malformed"));
+        (this->*handler)(request, done);
+      });
+}
+
+Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request) const {
+  const Result<consensus::Protocol> protocol =
+      request.protocol().empty() ? config_.protocol : consensus::ParseProtocol(request.protocol());
+  if (!protocol.ok()) return protocol.status();
+  coord::Space space;
+  space.name = request.name();
+  space.protocol = *protocol;
+  space.quota_bytes = config_.quota_bytes;
+  RETURN_IF_ERROR(ApplySpaceSettings(request, space));
+  return space;
+}
+
+fleet::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn reply) {
+  return [this, name = std::move(name), reply = std::move(reply)](const Status& status) {
+    if (!status.ok()) return reply(status);
+    const coord::Space* space = table().FindByName(name);
+    if (space == nullptr) return reply(std::string());
+    manager_.status_collector().Collect(space->group, [this, reply, row = *space](const fleet::Reports& reports) {
+      v1::SpaceResponse response;
+      *response.mutable_space() = MakeSpaceInfo(row, manager_.repairer().nodes(), reports);
+      reply(response.SerializeAsString());
+    });
+  };
+}
+
+void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  Result<coord::Space> space = NewSpace(request);
+  if (!space.ok()) return reply(space.status());
+  if (const Status ports_free = CheckPortsNotReserved(config_, space->ports); !ports_free.ok()) return reply(ports_free);
+  manager_.admin().Create(*std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
+    reply_with_info(created.status());
+  });
+}
+
+void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  coord::Space requested;  // with none of the ports that the space has already
+  if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
+  if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok()) return reply(ports_free);
+  const auto change = [request](coord::Space& space) {
+    if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
+      return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
+    }
+    return ApplySpaceSettings(request, space);
+  };
+  manager_.admin().Update(request.name(), change, ReplyWithSpaceInfo(request.name(), reply));
+}
+
+void SpaceAdminService::Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply) {
+  if (request.confirm() != request.name()) {
+    return reply(Status::InvalidArgument("quorate: nothing was deleted: it is confirmed by the space's name"));
+  }
+  manager_.admin().Delete(request.name(), request.force(), ReplyWithSpaceInfo(request.name(), reply));
+}
+
+void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply) {
+  if (request.leader())
+    return manager_.admin().MoveLeader(request.name(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
+  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
+}
+
+void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply) {
+  // Without a read barrier: if that failed, the client would be told that nothing has changed.
+  const fleet::Done list = [this, reply](const Status& status) {
+    v1::ListSpacesRequest local;
+    local.set_serializable(true);
+    status.ok() ? List(local, reply) : reply(status);
+  };
+  const fleet::Done drain = [this, request, list](const Status& status) {
+    if (!status.ok() || !request.has_drain()) return list(status);
+    const Result<fleet::NodeInfo> node = fleet::FindNodeByName(manager_.repairer().nodes(), request.node());
+    node.ok() ? manager_.admin().Drain(node->id, request.drain(), list) : list(node.status());
+  };
+  manager_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
+}
+
+void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  const auto find = [this, name = request.name()](const fleet::Done& found) {
+    found(manager_.admin().GetRow(name).status());
+  };
+  manager_.admin().RunWithLatestTable(find, ReplyWithSpaceInfo(request.name(), reply));
+}
+
+void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode) {
+  const fleet::Done collect = [this, reply, encode = std::move(encode)](const Status& barrier_status) {
+    if (!barrier_status.ok()) return reply(barrier_status);
+    manager_.status_collector().Collect({}, [reply, encode](const fleet::Reports& reports) { reply(encode(reports)); });
+  };
+  serializable ? collect({}) : manager_.context().system_group.backend().ReadBarrier({}, collect);
+}
+
+void SpaceAdminService::List(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
+  ReplyFromReports(request.serializable(), reply, [this](const fleet::Reports& reports) {
+    return MakeSpaceList(table(), manager_.repairer().nodes(), reports).SerializeAsString();
+  });
+}
+
+void SpaceAdminService::Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
+  ReplyFromReports(request.serializable(), reply, [this](const fleet::Reports& reports) {
+    const fleet::Nodes nodes = manager_.repairer().nodes();
+    v1::BalanceResponse response;
+    for (const fleet::PlannedMove& planned : fleet::PlanBalance(table().all(), nodes, reports)) {
+      v1::SpaceMove& move = *response.add_moves();
+      move.set_name(table().Find(planned.group)->name);
+      move.set_from(NameOfNode(nodes, planned.from));
+      move.set_to(NameOfNode(nodes, planned.to));
+      move.set_leader(planned.leader_only);
+    }
+    return response.SerializeAsString();
+  });
+}
+
+}  // namespace quorate::server::spaces

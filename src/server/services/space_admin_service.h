@@ -1,0 +1,51 @@
+// Service: quorate.v1.Spaces, over the fleet. The frontend has judged who asks, and passes the messages on as they are.
+//
+// Owned by FleetNode. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "node/config/config.h"
+#include "spaces/manager/space_manager.h"
+
+namespace quorate::v1 {
+class DeleteSpaceRequest;
+class FleetPolicyRequest;
+class ListSpacesRequest;
+class SpaceMove;
+class SpaceRequest;
+}  // namespace quorate::v1
+
+namespace quorate::server::spaces {
+
+class SpaceAdminService {
+ public:
+  SpaceAdminService(const ServeConfig& config, fleet::SpaceManager& manager);
+
+  // What `asked` says of a new space, with this member's defaults for the rest.
+  Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
+
+ private:
+  using ReplyFn = std::function<void(Result<std::string>)>;
+  template <class Request>
+  void RegisterHandler(const char* method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&));
+
+  void Create(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void Update(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply);
+  void Move(const v1::SpaceMove& request, const ReplyFn& reply);
+  void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply);
+  void Describe(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
+  void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
+
+  fleet::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
+  void ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode);
+  const coord::SpaceTable& table() const { return manager_.context().table(); }
+
+  const ServeConfig& config_;
+  fleet::SpaceManager& manager_;
+};
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,19 @@
+// The messages of quorate.v1.Spaces, from the fleet's values and into them. Plain functions, any thread.
+#pragma once
+
+#include "base/result.h"
+#include "coord/space/space_table.h"
+#include "quorate/spaces.pb.h"
+#include "spaces/placement/placement.h"
+#include "spaces/replicas/replica_report.h"
+
+namespace quorate::server::spaces {
+
+// Changes what `asked` gives. Name and protocol are not among that.
+Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
+
+v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
+v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
+std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica);
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,49 @@
+#include "server/services/space_node.h"
+
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// Of --memory, for all spaces together.
+constexpr std::uint64_t kSpacesCacheShare = 4;
+constexpr std::uint64_t kSpacesBacklogShare = 8;
+
+fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Dependencies& deps, const host::HostOptions& system_options,
+                                   host::OpenEtcdFile open_etcd_file) {
+  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(system_options);
+  options.machine.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
+  options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
+  options.backlog_bytes = deps.config.memory_bytes / kSpacesBacklogShare;
+  options.has_workers = deps.has_reactors;
+#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+  // A sanitized server would never reach the load at which it offloads spaces, so that code would go unchecked.
+  constexpr std::uint64_t kSanitizerSlowdown = 10;
+  options.offload.node_load_min /= kSanitizerSlowdown;
+  options.offload.space_load_min /= kSanitizerSlowdown / 2;
+#endif
+  options.open_etcd_file = std::move(open_etcd_file);
+  options.save_final_snapshot = [node](fleet::Replica& replica, fleet::Done done) { node->backups().SaveFinalSnapshot(replica, std::move(done)); };
+  return options;
+}
+
+}  // namespace
+
+SpaceNode::SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file)
+    : deps_(deps),
+      manager_(MakeManagerOptions(this, deps, system_options, std::move(open_etcd_file)), deps.node, deps.store, deps.random,
+             deps.system_group) {}
+
+Status SpaceNode::Open() {
+  const std::uint64_t start_ns = deps_.node.clock.MonotonicNs();
+  RETURN_IF_ERROR(manager_.replicas().Open());
+  integrity_.RestoreQuarantines();
+  if (manager_.replicas().all().empty()) return Status::Ok();
+  LogInfo("copies of spaces that are open: " + std::to_string(manager_.replicas().all().size()) + ", in " +
+          std::to_string((deps_.node.clock.MonotonicNs() - start_ns) / 1'000'000) + " ms");
+  return Status::Ok();
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,92 @@
+#include "server/services/space_overview.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "monitor/metrics/exposition.h"
+#include "server/services/space_messages.h"
+#include "spaces/manager/space_manager.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::size_t kNamedSpacesMax = 20;
+constexpr std::uint64_t kRefreshIntervalNs = 2'000'000'000;
+
+using ReplicaStats = fleet::Replica::Stats;
+
+struct SpaceMetric {
+  const char* name;
+  const char* help;
+  std::uint64_t (*value)(const ReplicaStats&);
+};
+constexpr SpaceMetric kSpaceMetrics[] = {
+    {"quorate_space_load", "writes and linearizable reads a second", [](const ReplicaStats& replica) { return replica.load; }},
+    {"quorate_space_size_bytes", "of keys and their history", [](const ReplicaStats& replica) { return replica.size_bytes; }},
+    {"quorate_space_is_leader", "1 where its copy leads",
+     [](const ReplicaStats& replica) -> std::uint64_t { return replica.is_leader ? 1 : 0; }},
+    {"quorate_space_copies", "1 where it has one", [](const ReplicaStats&) -> std::uint64_t { return 1; }},
+};
+
+bool HasCaughtUp(const fleet::Replica* replica) {
+  const ReplicaStats stats = replica == nullptr ? ReplicaStats() : replica->stats();
+  return stats.is_serving && stats.caught_up;
+}
+
+}  // namespace
+
+std::string SpaceOverview::Metrics(bool by_name) const {
+  const coord::SpaceTable& table = manager_.context().table();
+  std::vector<ReplicaStats> replicas;
+  for (const auto& [group, replica] : manager_.replicas().all()) replicas.push_back(replica->stats());
+  const auto count = [&](bool fleet::ReplicaReport::*flag) {
+    return static_cast<double>(std::ranges::count_if(replicas, flag));
+  };
+  const fleet::Nodes nodes = manager_.repairer().nodes();
+  double moving = 0, without_majority = 0, behind = 0, dependent = 0;
+  for (const auto& [group, space] : table.all()) {
+    if (space.phase != coord::Space::Phase::kServing) continue;
+    moving += space.moving() ? 1 : 0;
+    const bool has_majority = fleet::IsMajorityReachable(space.voters, nodes);
+    without_majority += has_majority ? 0 : 1;
+    if (!has_majority || !coord::ReplicaOnNode(manager_.context().self, space.desired)) continue;
+    behind += HasCaughtUp(manager_.replicas().Find(group)) ? 0 : 1;
+    dependent += space.voters.size() < 3 ? 1 : 0;
+  }
+  Exposition out;
+  out.Gauge("quorate_spaces", "of the fleet, without default", static_cast<double>(table.all().size()));
+  out.Gauge("quorate_spaces_moving", "whose copies are on their way", moving);
+  out.Gauge("quorate_spaces_without_majority", "of whose copies this node hears too few", without_majority);
+  out.Gauge("quorate_spaces_asleep", "of this node's copies", count(&ReplicaStats::quiesced));
+  out.Gauge("quorate_spaces_alarmed", "of this node's copies", count(&ReplicaStats::alarmed));
+  out.Gauge("quorate_upgrade_spaces_behind", "whose copies here have yet to catch up", behind);
+  out.Gauge("quorate_upgrade_spaces_depending", "that stand still while this node is away", dependent);
+  if (replicas.empty()) return out.Take();
+
+  std::ranges::stable_sort(replicas, std::greater(),
+                           [](const ReplicaStats& replica) { return std::pair(replica.load, replica.size_bytes); });
+  for (const SpaceMetric& metric : kSpaceMetrics) {
+    std::map<std::string, std::uint64_t> sums;
+    for (std::size_t i = 0; i < replicas.size(); ++i) {
+      const bool named = by_name && i < kNamedSpacesMax;
+      sums[named ? manager_.replicas().Find(replicas[i].group)->spec().name : "_others"] += metric.value(replicas[i]);
+    }
+    out.Head(metric.name, metric.help, "gauge");
+    for (const auto& [name, sum] : sums) out.Sample(metric.name, "space=\"" + name + "\"", static_cast<double>(sum));
+  }
+  return out.Take();
+}
+
+const health::Findings& SpaceOverview::Findings() {
+  const fleet::SpaceContext& context = manager_.context();
+  if (context.now_ns() < last_refresh_ns_ + kRefreshIntervalNs) return findings_;
+  if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
+  last_refresh_ns_ = context.now_ns();
+  manager_.status_collector().Collect({}, [this, &context](const fleet::Reports& reports) {
+    findings_ =
+        CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports), context.node.clock.WallNs() / 1'000'000);
+  });
+  return findings_;
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,52 @@
+#include "server/zookeeper/deferred_binder.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::uint64_t kBindRetryNs = 50'000'000;
+constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // no import ends below it
+
+}  // namespace
+
+DeferredBinder::DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor)
+    : awaits_import_(awaits_import), feed_(feed), executor_(executor) {
+  if (awaits_import_ && !imported()) LogInfo("ZooKeeper's port is closed until an import has ended (awaitImport)");
+}
+
+DeferredBinder::~DeferredBinder() {
+  if (!unbound_.empty()) executor_.Cancel(timer_);
+}
+
+Status DeferredBinder::Add(std::function<Status()> bind) {
+  if (!awaits_import_) return bind();
+  if (unbound_.empty()) ScheduleRetry();
+  unbound_.push_back({std::move(bind)});
+  return Status::Ok();
+}
+
+bool DeferredBinder::imported() const {
+  return feed_.revision() >= kFirstEpochZxid && !feed_.tree().importing();
+}
+
+void DeferredBinder::ScheduleRetry() {
+  timer_ = executor_.After(kBindRetryNs, [this] { TryBindAll(); });
+}
+
+void DeferredBinder::TryBindAll() {
+  if (!imported()) return ScheduleRetry();
+  for (PendingBind& pending : std::exchange(unbound_, {})) {
+    const Status status = pending.bind();
+    if (status.ok()) continue;
+    if (!pending.warned) LogWarn("ZooKeeper's port: " + status.message() + "; trying until it is free");
+    unbound_.push_back({std::move(pending.bind), true});
+  }
+  if (!unbound_.empty()) return ScheduleRetry();
+  LogInfo("the import has ended: ZooKeeper's port is open");
+}
+
+}  // namespace quorate::server::zookeeper

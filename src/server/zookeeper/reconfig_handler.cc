@@ -1,0 +1,215 @@
+#include "server/zookeeper/reconfig_handler.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/log.h"
+#include "base/quantities.h"
+#include "node/config/zookeeper/java_properties.h"
+#include "node/config/zookeeper/settings.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::uint64_t kJoinerTtlNs = 15 * kNsPerSecond;
+constexpr std::size_t kJoinersMax = 64;
+constexpr std::uint64_t kStepTimeoutNs = 20 * kNsPerSecond;
+constexpr std::uint64_t kStepRetryNs = 100'000'000;
+
+// Nothing: it cannot be read.
+std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) {
+  Properties properties;
+  for (const std::string_view part : SplitList(list)) {
+    const bool needs_prefix = joiners && !part.starts_with("server.");
+    ParseJavaProperties(std::string(needs_prefix ? "server." : "").append(part), "", &properties);
+  }
+  ServerLines lines = TakeServerLines(properties);
+  properties.Take("version");
+  const auto is_consumed = [](const auto& entry) { return entry.second.consumed; };
+  if (!properties.status().ok() || !std::all_of(properties.all().begin(), properties.all().end(), is_consumed)) return std::nullopt;
+  return lines;
+}
+
+std::optional<ServerLines> ApplyRequest(ServerLines lines, const ReconfigHandler::Request& request) {
+  if (request.members) return ParseServerList(*request.members, false);
+  const std::string leaving = request.leaving.value_or("");
+  for (const std::string_view part : SplitList(leaving)) {
+    const std::optional<ServerId> id = ParseServerId(part);
+    if (!id) return std::nullopt;
+    lines.erase(*id);
+  }
+  const std::optional<ServerLines> joining = ParseServerList(request.joining.value_or(""), true);
+  if (!joining) return std::nullopt;
+  for (const auto& [id, line] : *joining) {
+    if (line.client.port == 0) return std::nullopt;
+    lines[id] = line;
+  }
+  return lines;
+}
+
+// Why ZooKeeper could do it and this cluster cannot; empty: it can.
+std::string_view FindUnsupportedChange(const ServerLines& from, const ServerLines& to) {
+  if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most 32 observers";
+  for (const auto& [id, line] : to) {
+    for (const auto& [old_id, old] : from) {
+      if ((id == old_id) != (line.quorum == old.quorum) || (id == old_id && line.observer && !old.observer)) {
+        return "a server keeps its number, its quorum address and its vote: remove it, and then add it anew";
+      }
+      if (id == old_id && old.client.port != 0 && line.client.port != 0 && line.client.port != old.client.port) {
+        return "a server gets another client port by a restart";
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+ReconfigHandler::ReconfigHandler(const Port::Context& context, EnsembleView& ensemble)
+    : context_(context), settings_(context.config.zookeeper->ensemble), ensemble_(ensemble) {}
+
+void ReconfigHandler::RecordJoinRequest(const env::HostPort& peer) {
+  const std::uint64_t now_ns = context_.clock.MonotonicNs();
+  std::erase_if(joiners_, [now_ns](const auto& joiner) { return joiner.second < now_ns; });
+  if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerTtlNs;
+}
+
+void ReconfigHandler::Run(Request request, Done done) {
+  context_.backend.ReadBarrier(
+      {}, [this, request = std::move(request), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
+        if (!alive.expired()) status.ok() ? Begin(request, done) : done(std::nullopt);
+      });
+}
+
+void ReconfigHandler::Begin(const Request& request, const Done& done) {
+  const EnsembleView::PublishedConfig published = ensemble_.ReadPublished();
+  if (const Code code = Validate(request, published); code != Code::kOk) return done(code);
+  done_ = done;
+  PlanSteps();
+  const Code conflict_code = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
+  ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid},
+                  [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
+                    if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
+                    const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
+                    if (!written) return std::exchange(done_, nullptr)(conflict_code);
+                    deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
+                    RunNextStep();
+                  });
+}
+
+// In ZooKeeper's order. Sets from_ and to_.
+ReconfigHandler::Code ReconfigHandler::Validate(const Request& request, const EnsembleView::PublishedConfig& published) {
+  if (ensemble_.IsStandalone()) return Code::kUnimplemented;
+  if (done_) return Code::kReconfigInProgress;
+  old_servers_ = ensemble_.CurrentServers();
+  if (!published.text.empty() && published.text != FormatServerLines(old_servers_.lines)) return Code::kReconfigInProgress;
+  if (request.from_version != -1 && request.from_version != published.version) return Code::kBadVersion;
+  new_servers_ = ApplyRequest(old_servers_.lines, request).value_or(ServerLines());
+  if (CountVoters(new_servers_) < (settings_.standalone_enabled ? 2U : 1U)) return Code::kBadArguments;
+  std::set<std::string> addresses;
+  std::size_t reachable = 0;
+  for (const auto& [id, line] : new_servers_) {
+    if (settings_.PeerAddress(line).port == 0 || !addresses.insert(line.quorum.ToString()).second)
+      return Code::kBadArguments;
+    if (!line.observer && IsReachable(id, line)) ++reachable;
+  }
+  if (reachable <= CountVoters(new_servers_) / 2) return Code::kNewConfigNoQuorum;
+  if (!request.allowed) return Code::kNoAuth;
+  if (const std::string_view problem = FindUnsupportedChange(old_servers_.lines, new_servers_); !problem.empty()) {
+    LogWarn(std::string("reconfig is refused: ").append(problem));
+    return Code::kBadArguments;
+  }
+  if (CanGrow()) return Code::kOk;
+  LogWarn("reconfig is refused: a server is added only while all other voters run, and promoted only while it runs");
+  return Code::kNewConfigNoQuorum;
+}
+
+bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
+  if (const auto member = old_servers_.members.find(id); member != old_servers_.members.end()) {
+    return member->second == context_.config.self || context_.connected_peers().contains(member->second);
+  }
+  const auto joiner = joiners_.find(settings_.PeerAddress(line).ToString());
+  return joiner != joiners_.end() && joiner->second >= context_.clock.MonotonicNs();
+}
+
+// What the guards would say half way.
+bool ReconfigHandler::CanGrow() const {
+  std::size_t added = 0, unreachable_new = 0, unreachable_old = 0;
+  for (const auto& [id, line] : new_servers_) {
+    const bool is_new = !old_servers_.lines.contains(id);
+    if (is_new) ++added;
+    if (line.observer || IsReachable(id, line)) continue;
+    if (!is_new && old_servers_.lines.at(id).observer) return false;
+    ++(is_new ? unreachable_new : unreachable_old);
+  }
+  return added == 0 || (unreachable_old == 0 && unreachable_new <= 1);
+}
+
+// The one that Roster would give it, unless that was used.
+ReplicaId ReconfigHandler::NewMemberId(ServerId id, const ServerLine& line) const {
+  const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
+  ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
+  while (old_servers_.IdOf(member) || std::find(removed.begin(), removed.end(), member) != removed.end()) {
+    member = ReplicaId(context_.random.Next() >> 1 | 1);
+  }
+  return member;
+}
+
+void ReconfigHandler::PlanSteps() {
+  steps_.clear();
+  for (const auto& [id, line] : old_servers_.lines) {
+    const ReplicaId member = old_servers_.members.at(id);
+    if (!new_servers_.contains(id)) {
+      const Phase phase = line.observer || !IsReachable(id, line) ? Phase::kRemoveInactive : Phase::kRemoveVoter;
+      steps_.push_back({member == context_.config.self ? Phase::kRemoveSelf : phase, member, coord::RemoveMember{member}});
+    } else if (line.observer && !new_servers_.at(id).observer) {
+      steps_.push_back({Phase::kPromote, member, coord::PromoteMember{member}});
+    }
+  }
+  for (const auto& [id, line] : new_servers_) {
+    if (old_servers_.lines.contains(id)) continue;
+    const ReplicaId member = NewMemberId(id, line);
+    steps_.push_back({line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,
+                      coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerAddress(line))}, line.observer}});
+  }
+}
+
+// By the table, since an attempt whose outcome was lost may have been executed.
+bool ReconfigHandler::IsApplied(const Step& step) const {
+  const bool removes = std::holds_alternative<coord::RemoveMember>(step.command);
+  for (const coord::MemberInfo& member : context_.host.machine().members()) {
+    if (member.id == step.member) return !removes && !(step.phase == Phase::kPromote && member.learner);
+  }
+  return removes;
+}
+
+void ReconfigHandler::RunNextStep() {
+  const Step* next = nullptr;
+  for (const Step& step : steps_) {
+    if (!IsApplied(step) && (next == nullptr || step.phase < next->phase)) next = &step;
+  }
+  if (next == nullptr) return Finish(Code::kOk);
+  ensemble_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
+    const std::uint64_t now_ns = context_.clock.MonotonicNs();
+    if (outcome.ok()) deadline_ns_ = now_ns + kStepTimeoutNs;
+    if (now_ns < deadline_ns_) {  // the guards wait for who was added last
+      timer_ = context_.executor.After(outcome.ok() ? 0 : kStepRetryNs, [this] { RunNextStep(); });
+      return;
+    }
+    LogWarn("reconfig has stopped before its end: " + outcome.status().message());
+    Finish(std::nullopt);
+  });
+}
+
+// After slow steps the leader has put back what was true then.
+void ReconfigHandler::Finish(std::optional<Code> code) {
+  new_servers_.merge(old_servers_.lines);
+  const std::string text = FormatServerLines(ensemble_.CurrentServers(new_servers_).lines);
+  if (text == ensemble_.ReadPublished().text) return std::exchange(done_, nullptr)(code);
+  ensemble_.Propose(coord::SetZnodeConfig{text}, [this, code](const Result<coord::CommandOutcome>& outcome) {
+    std::exchange(done_, nullptr)(outcome.ok() ? code : std::nullopt);
+  });
+}
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,99 @@
+// Facts: this member in ZooKeeper's terms. Four-letter words, AdminServer's commands and metrics are three ways to
+// print them.
+//
+// Owned by Port. Thread rule: the home reactor's thread. Nothing here waits, or asks another member.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "coord/znode/tree.h"
+#include "frontend/zookeeper/service.h"
+#include "node/config/zookeeper/settings.h"
+#include "server/zookeeper/ensemble_view.h"
+
+namespace quorate::server::zookeeper {
+
+inline constexpr char kNotServing[] = "This ZooKeeper instance is not currently serving requests";
+
+using Fields = std::vector<std::pair<std::string, std::string>>;
+using PathsBySession = std::map<std::uint64_t, std::vector<std::string_view>>;
+
+inline std::uint64_t WholeMs(std::uint64_t ns) {
+  return ns / 1'000'000;
+}
+std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // as Java prints it: "0.0", "1.25"
+std::string ToHex(std::uint64_t number);                       // without 0x
+
+class ServerInfo {
+ public:
+  struct Client {
+    std::string peer;
+    int interest_ops = 0;  // Java's bits: 1 reads, 4 waits to write
+    std::uint64_t queued = 0, session = 0, timeout_ms = 0;
+    frontend::zookeeper::ConnectionStats traffic;
+    std::string_view last_operation;
+    std::uint64_t established_ms = 0;  // since 1970
+    std::uint64_t average_ms = 0;
+  };
+  struct Load {
+    std::uint64_t connections = 0, outstanding = 0, watching_connections = 0;
+  };
+  struct Followers {
+    std::uint64_t connected = 0, voting = 0, not_yet_voting = 0;  // the last two, and the observers, have caught up
+    std::vector<ServerId> observers;
+  };
+  struct Directory {
+    std::string path;
+    std::uint64_t Bytes() const;
+  };
+
+  ServerInfo(const Port::Context& context, frontend::zookeeper::Service& service, const EnsembleView& ensemble);
+
+  const Settings& settings() const { return *context_.config.zookeeper; }
+  const EnsembleView& ensemble() const { return ensemble_; }
+  const coord::ZnodeTree& tree() const { return context_.host.machine().znodes().tree(); }
+  const frontend::zookeeper::Watches& watches() const { return service_.watches(); }
+  frontend::zookeeper::PortStats& traffic() const { return service_.traffic(); }
+  coord::ClusterView cluster() const { return context_.backend.cluster(); }
+  std::uint64_t zxid() const { return static_cast<std::uint64_t>(cluster().revision); }
+  bool is_serving() const { return service_.mode() != frontend::zookeeper::Service::Mode::kDown; }
+  bool read_only() const { return service_.mode() == frontend::zookeeper::Service::Mode::kReadOnly; }
+  std::uint64_t uptime_ms() const { return WholeMs(context_.clock.MonotonicNs() - started_ns_); }
+  int client_port() const { return settings().listen.empty() ? -1 : settings().listen.front().port; }
+  const std::string& version() const { return version_; }
+  const Fields& environment() const { return environment_; }
+  const Directory& data_dir() const { return data_dir_; }
+  const Directory& log_dir() const { return log_dir_; }
+  std::int64_t& trace_mask() { return trace_mask_; }  // kept for who asks; nothing is traced
+
+  std::string_view State() const;  // "leader", "follower", "observer", "standalone", "read-only"
+  ServerLine OwnLine() const;      // with the port that it really has
+  std::uint64_t ZnodeCount() const;
+  Load CountLoad() const;
+  Followers CountFollowers() const;  // of a leader
+  std::vector<Client> Clients() const;
+  PathsBySession Ephemerals() const;
+  // As ZooKeeper, these two leave out watches of children.
+  PathsBySession WatchesBySession() const;
+  std::map<std::string_view, std::vector<std::uint64_t>> WatchesByPath() const;
+
+  void ResetServerStats();
+  void ResetClientStats();
+
+ private:
+  const Port::Context& context_;
+  frontend::zookeeper::Service& service_;
+  const EnsembleView& ensemble_;
+  const std::uint64_t started_ns_;
+  const std::string version_;
+  const Fields environment_;
+  const Directory data_dir_, log_dir_;
+  std::int64_t trace_mask_ = 306;  // ZooKeeper's
+};
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,55 @@
+// Download: a snapshot that is read from a desk, piece by piece. It stays with the copy that gave the first.
+//
+// Made by SpaceBackend, which it holds. Thread rule: the home thread.
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "spaces/forwarding/forwarded_calls.h"
+
+namespace quorate::fleet::remote {
+
+class ForwardedDownload final : public coord::SnapshotDownload {
+ public:
+  ForwardedDownload(std::shared_ptr<coord::Backend> backend, SpaceRoute& route, ForwardedCalls& calls, std::uint64_t id,
+           coord::SnapshotFormat format)
+      : backend_(std::move(backend)), route_(route), calls_(calls), id_(id), format_(format) {}
+  ~ForwardedDownload() override {
+    done_ = nullptr;
+    calls_.Fail(call_, SnapshotInterruptedError());
+    if (node_) route_.Send(node_, Encode(MessageType::kCancel, id_));
+  }
+
+  std::uint64_t size_estimate_bytes() const override { return estimate_bytes_; }
+  void Next(std::function<void(Result<Piece>)> done) override {
+    done_ = std::move(done);
+    auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, WireCodec& in, ReplicaId from) {
+      if (!alive.expired()) OnReply(status, in, from);
+    };
+    call_ = calls_.Add({MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
+  }
+
+ private:
+  void OnReply(const Status& status, WireCodec& in, ReplicaId from) {
+    if (from) node_ = from;
+    const auto done = std::exchange(done_, nullptr);
+    if (!done) return;
+    if (!status.ok()) return done(status);
+    Piece chunk;
+    in.Get(&estimate_bytes_, &chunk.bytes, &chunk.last) ? done(std::move(chunk)) : done(MalformedMessageError());
+  }
+
+  const std::shared_ptr<coord::Backend> backend_;
+  SpaceRoute& route_;
+  ForwardedCalls& calls_;
+  const std::uint64_t id_;
+  std::optional<coord::SnapshotFormat> format_;  // until it is opened
+  ReplicaId node_;
+  std::uint64_t call_ = kNoId;
+  std::uint64_t estimate_bytes_ = 0;
+  std::function<void(Result<Piece>)> done_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote

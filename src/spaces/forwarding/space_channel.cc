@@ -1,0 +1,48 @@
+#include "spaces/forwarding/space_channel.h"
+
+#include <utility>
+
+namespace quorate::fleet::remote {
+
+LinkId SpaceChannel::LinkOf(ReplicaId node) const {
+  return context_.space_context.router.LinkOf(node);
+}
+
+void SpaceChannel::Post(std::function<void()> task) const {
+  strand_->executor().Post([task = std::move(task), alive = std::weak_ptr(context_.alive)] {
+    if (!alive.expired()) task();
+  });
+}
+
+void SpaceChannel::SendToServer(ReplicaId node, std::string message) {
+  node == context_.space_context.self ? receiver_(node, Bytes(std::move(message))) : Send(node, std::move(message));
+}
+
+void SpaceChannel::SendFromServer(ReplicaId node, std::string message) {
+  if (node != context_.space_context.self) return Send(node, std::move(message));
+  strand_->executor().Post([this, node, bytes = Bytes(std::move(message)), alive = std::weak_ptr(in_flight_bytes_)] {
+    if (!alive.expired()) receiver_(node, bytes);
+  });
+}
+
+void SpaceChannel::Deliver(ReplicaId node, const Bytes& message) {
+  strand_->RunOnStrand([this, node, link = LinkOf(node), message, alive = std::weak_ptr(in_flight_bytes_)] {
+    if (!alive.expired() && LinkOf(node) == link) receiver_(node, message);
+  });
+}
+
+void SpaceChannel::Send(ReplicaId node, std::string message) {
+  const bool congested = (*in_flight_bytes_ += message.size()) >= FairMux::kWindowBytes;
+  strand_->RunOnMain([&context = context_, &strand = *strand_, in_flight_bytes = in_flight_bytes_, group = group_, node,
+                   link = LinkOf(node), congested, message = std::move(message)]() mutable {
+    *in_flight_bytes -= message.size();
+    if (context.space_context.router.LinkOf(node) == link) context.mux.Send(node, group, std::move(message));
+    if (strand.offloaded() && (congested || context.mux.IsCongested(node, group))) strand.Reclaim();
+  });
+}
+
+bool SpaceChannel::IsCongested(ReplicaId node) const {
+  return *in_flight_bytes_ >= FairMux::kWindowBytes || (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
+}
+
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,73 @@
+#include "spaces/forwarding/wire_codec.h"
+
+#include <gtest/gtest.h>
+
+#include "base/testing/golden_bytes.h"
+#include "coord/errors.h"
+
+namespace quorate::fleet::remote {
+namespace {
+
+// It is written so and read so; no beginning of it is taken for the whole, and no changed byte does harm.
+template <class Value>
+void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank = {}) {
+  const auto round_trip = [&blank](const std::string& bytes) {
+    const Bytes message(bytes);
+    Value decoded = blank;
+    return WireCodec(message).Get(&decoded) ? Hex(Encode(decoded)) : "refused";
+  };
+  const std::string bytes = Encode(value);
+  EXPECT_EQ(Hex(bytes), hex);
+  EXPECT_EQ(round_trip(bytes), hex);
+  for (std::size_t offset = 0; offset < bytes.size(); ++offset) {
+    EXPECT_EQ(round_trip(bytes.substr(0, offset)), "refused");
+    for (int byte = 0; byte < 256; ++byte) {
+      const std::string reencoded = round_trip(std::string(bytes).replace(offset, 1, 1, static_cast<char>(byte)));
+      EXPECT_TRUE(reencoded == "refused" || round_trip(Unhex(reencoded)) == reencoded) << reencoded;
+    }
+  }
+}
+
+TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
+  const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
+  ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
+  ExpectOnWire(coord::RequestContext{0, coord::TokenCredential{LogIndex(5), "d"}, 9}, "0205016409");
+  ExpectOnWire(coord::ClusterView{{}, {}, ReplicaId(1), 2, LogIndex(3), LogIndex(4), false, 5, true, 6},
+               "010203040a0106");
+  ExpectOnWire(coord::WatchRequest{"a", "b", 3, true}, "0161016206010000");
+  ExpectOnWire(coord::WatchEvent{{store::Event::Type::kDelete, kv}, {}}, "01016b01760204060800");
+  ExpectOnWire<coord::Query>(coord::RangeQuery{{"a", "b", 1, 2}, {3, 4}, true},
+                             "00016101620204000000000000000003040100");
+  ExpectOnWire<coord::Query>(coord::AwaitTicket{"l", 7, true}, "10016c0701");
+  ExpectOnWire<coord::Query>(coord::PartQuery{"p"}, "130170");
+  ExpectOnWire(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}}, "0601016b01760204060801040172",
+               EmptyAnswerFor(0));
+  coord::CommandOutcome blank;
+  blank.kind = coord::CommandBody(coord::TxnRequest()).index();
+  coord::CommandOutcome outcome = blank;
+  outcome.index = LogIndex(8);
+  outcome.body = coord::TxnResponse{true, {coord::PutResponse{kv}, std::make_shared<const coord::TxnResponse>()}};
+  ExpectOnWire(outcome, "00080001020101016b017602040608030000", blank);
+}
+
+TEST(WireCodecTest, ReasonsKeepTheirNumbers) {
+  EXPECT_EQ(static_cast<int>(coord::Reason::kTimedOut), 47);
+  EXPECT_EQ(static_cast<int>(coord::Reason::kFenced), 64);
+  EXPECT_EQ(static_cast<int>(coord::Reason::kFleetChanged), 67);
+}
+
+TEST(WireCodecTest, RejectsInvalidQueriesAndDeepNesting) {
+  for (coord::Query query :
+       {coord::Query(coord::TxnQuery{{{}, {coord::PutRequest()}, {}}}), coord::Query(coord::NodeCall())}) {
+    const Bytes message(Encode(query));
+    EXPECT_FALSE(WireCodec(message).Get(&query));
+  }
+  std::string nested = "00";
+  for (int depth = 0; depth < 100'000; ++depth) nested += "010103";
+  const Bytes message(Unhex(nested + "0000"));
+  coord::Answer answer = EmptyAnswerFor(coord::Query(coord::TxnQuery()).index());
+  EXPECT_FALSE(WireCodec(message).Get(&answer));
+}
+
+}  // namespace
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,61 @@
+// Fleet: all that a node does for spaces, beside its member of group 1. The server and the simulator run it alike.
+//
+// Made by server/spaces and sim/fleet. Thread rule: the home thread. It is destroyed after who observes its copies, and
+// before group 1, the store and the log.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "spaces/placement/space_admin.h"
+#include "spaces/placement/status_collector.h"
+#include "spaces/placement/replica_repairer.h"
+#include "spaces/replicas/resource_budget.h"
+#include "spaces/replicas/replica_set.h"
+#include "spaces/replicas/space_context.h"
+
+namespace quorate::fleet {
+
+class SpaceManager {
+ public:
+  // Then copies().Open(), then site().router.Start().
+  SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
+        host::GroupHost& system_group)
+      : context_{options,
+              options.host.self.id,
+              node,
+              store,
+              random,
+              system_group,
+              PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
+
+  void OnApplied() { replicas_.SyncWithTable(); }  // of group 1, and when its tables are of the present
+  // With group 1's chores.
+  void Tick() {
+    if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.TickHeartbeats();
+    replicas_.SyncWithTable();
+    repairer_.Tick();
+    budget_.Tick();
+  }
+
+  SpaceContext& context() { return context_; }
+  ReplicaSet& replicas() { return replicas_; }
+  ReplicaRepairer& repairer() { return repairer_; }
+  StatusCollector& status_collector() { return status_collector_; }
+  SpaceAdmin& admin() { return admin_; }
+
+ private:
+  static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
+    constexpr std::uint64_t kHeartbeatNs = 100'000'000;
+    return 2 + group.core.election_ticks * group.tick_ns / kHeartbeatNs;
+  }
+
+  SpaceContext context_;
+  ReplicaSet replicas_{context_};
+  ResourceBudget budget_{context_, replicas_};
+  ReplicaRepairer repairer_{context_};
+  StatusCollector status_collector_{context_, replicas_};
+  SpaceAdmin admin_{context_, repairer_, status_collector_};
+};
+
+}  // namespace quorate::fleet

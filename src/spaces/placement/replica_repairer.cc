@@ -1,0 +1,120 @@
+#include "spaces/placement/replica_repairer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr std::uint64_t kRestoreTimeoutMs = 30'000;  // a restore whose node is silent
+
+std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
+  std::string names;
+  for (const ReplicaId replica : replicas) {
+    if (const NodeInfo* node = FindNode(nodes, replica)) names.append(names.empty() ? "" : ", ").append(node->name);
+  }
+  return names;
+}
+
+std::uint64_t SilentMs(const NodeInfo& node, const std::map<ReplicaId, std::uint64_t>& last_contact_ns,
+                       std::uint64_t now_ns) {
+  const auto last_contact = last_contact_ns.find(node.id);
+  return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kNsPerMs;
+}
+
+}  // namespace
+
+Nodes ReplicaRepairer::Members() const {
+  const coord::PlacementPolicy& policy = context_.table().policy();
+  Nodes nodes;
+  for (const coord::MemberInfo& member : context_.system_group.machine().members()) {
+    NodeInfo& node = nodes.emplace_back(NodeInfo{member.id, member.name, {}, context_.IsReachable(member.id)});
+    const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
+    if (zone != policy.zones.end()) node.zone = zone->zone;
+    node.draining = std::ranges::count(policy.draining, member.id) != 0;
+    node.quarantined = context_.quarantined_nodes.contains(member.id);
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
+  }
+  return nodes;
+}
+
+Nodes ReplicaRepairer::nodes() const {
+  Nodes nodes = Members();
+  for (const auto& [group, space] : context_.table().all()) {
+    for (NodeInfo& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.desired) ? 1 : 0;
+  }
+  return nodes;
+}
+
+std::size_t ReplicaRepairer::CountActiveMoves(const Nodes& nodes) const {
+  return std::ranges::count_if(context_.table().all(), [&](const auto& entry) {
+    const coord::Space& space = entry.second;
+    return space.phase == coord::Space::Phase::kServing && space.moving() && CanMakeProgress(space, nodes);
+  });
+}
+
+bool ReplicaRepairer::CanMakeProgress(const coord::Space& space, const Nodes& nodes) const {
+  const auto can_join = [&](ReplicaId replica) {
+    return context_.IsReachable(replica) || std::ranges::binary_search(space.voters, replica);
+  };
+  return IsMajorityReachable(space.voters, nodes) && std::ranges::all_of(space.desired, can_join);
+}
+
+void ReplicaRepairer::Tick() {
+  if (context_.table().all().empty()) return last_contact_ns_.clear();
+  Nodes members = Members();
+  for (const NodeInfo& node : members) {
+    if (node.reachable || !last_contact_ns_.contains(node.id)) last_contact_ns_[node.id] = context_.now_ns();
+  }
+  host::GroupHost& system_group = context_.system_group;
+  if (pending_proposals_ != 0 || system_group.backend().cluster().leader != context_.self || !system_group.catch_up_state().caught_up()) return;
+  if (members.empty() || (members == last_pass_members_ && context_.table().change_count() == last_pass_changes_)) return;
+  last_pass_members_ = std::move(members);
+  last_pass_changes_ = context_.table().change_count();
+  RunRepairPass();
+}
+
+void ReplicaRepairer::RunRepairPass() {
+  Nodes all_nodes = nodes();
+  std::size_t moving = CountActiveMoves(all_nodes);
+  for (const auto& [group, row] : context_.table().all()) {
+    if (row.phase == coord::Space::Phase::kForceDeleting) DropRemovedNodes(row, all_nodes);
+    if (row.phase == coord::Space::Phase::kRestoring) {
+      const auto lost = [&](ReplicaId replica) {
+        const NodeInfo* node = FindNode(all_nodes, replica);
+        return node == nullptr || node->dead || SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kRestoreTimeoutMs;
+      };
+      // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
+      if (std::ranges::all_of(row.desired, lost)) context_.Erase(row, TrackProposal());
+      if (!IsMajorityReachable(row.desired, all_nodes)) last_pass_changes_ = 0;  // time alone changes that
+    }
+    if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
+    if (!row.moving() && !IsMajorityReachable(row.voters, all_nodes)) continue;  // it could teach nobody
+    coord::Space space = row;
+    if (!FixPlacement(space, all_nodes)) continue;
+    ++moving;
+    LogInfo("the copies of space " + space.name + " are to be on " + JoinNodeNames(space.desired, all_nodes));
+    context_.Put(std::move(space), TrackProposal());
+  }
+}
+
+// They will never say that they have dropped their copies.
+void ReplicaRepairer::DropRemovedNodes(coord::Space space, const Nodes& nodes) {
+  const auto removed = [&](ReplicaId replica) { return FindNode(nodes, replica) == nullptr; };
+  if (std::erase_if(space.desired, removed) + std::erase_if(space.leaving, removed) == 0) return;
+  space.placed().empty() ? context_.Erase(space, TrackProposal()) : context_.Put(std::move(space), TrackProposal());
+}
+
+Done ReplicaRepairer::TrackProposal() {
+  ++pending_proposals_;
+  return [this, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
+    if (alive.expired()) return;
+    --pending_proposals_;
+    last_pass_changes_ = 0;
+  };
+}
+
+}  // namespace quorate::fleet

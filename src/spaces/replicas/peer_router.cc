@@ -1,0 +1,120 @@
+#include "spaces/replicas/peer_router.h"
+
+#include <atomic>
+#include <utility>
+
+#include "replica/peer_message.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
+constexpr std::size_t kHeaderBytes = 2;
+constexpr std::uint64_t kHalfRateThreshold = 5;
+constexpr std::string_view kBusyBody = "b";
+
+}  // namespace
+
+void PeerRouter::Start(env::TransportListener& system_group) {
+  system_group_ = &system_group;
+  transport_.Start(this);
+}
+
+void PeerRouter::Listen(Channel channel, ChannelListener* listener) {
+  listeners_.erase(channel);
+  if (listener != nullptr) listeners_[channel] = listener;
+}
+
+Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
+  Writer frame(kHeaderBytes + body_bytes);
+  frame.Put8(kChannelMark);
+  frame.Put8(static_cast<std::uint8_t>(channel));
+  return frame;
+}
+
+// Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
+// hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
+void PeerRouter::TickHeartbeats() {
+  const std::uint64_t interval = silent_after_ >= kHalfRateThreshold ? 2 : 1;
+  for (auto& [node_tag, peer] : peers_) {
+    if (!peer.link) continue;
+    if (std::exchange(peer.has_system_traffic, false)) {
+      peer.ticks_since_traffic = 0;
+    } else if (++peer.ticks_since_traffic % interval == 0) {
+      Send(peer.node, NewFrame(Channel::kHeartbeat));
+    }
+    if (++peer.heartbeats_missed != silent_after_) continue;
+    before_change_();
+    peer.silent = true;
+    for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
+  }
+}
+
+std::string PeerRouter::BusyNotice() {
+  return NewFrame(Channel::kHeartbeat).str() + std::string(kBusyBody);
+}
+
+std::uint64_t PeerRouter::BusyNoticesOf(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
+  return peer == nullptr ? 0 : std::atomic_ref(peer->busy_notices).load(std::memory_order_relaxed);
+}
+
+const PeerRouter::Peer* PeerRouter::Find(ReplicaId node_or_replica) const {
+  const auto found = peers_.find(coord::NodeTagOf(node_or_replica));
+  return found == peers_.end() ? nullptr : &found->second;
+}
+
+LinkId PeerRouter::LinkOf(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
+  return peer == nullptr ? LinkId() : peer->link;
+}
+
+bool PeerRouter::IsReachable(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
+  return peer != nullptr && peer->link && !peer->silent;
+}
+
+void PeerRouter::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+  before_change_();
+  PeerOf(peer) = {peer, link, incarnation};
+  system_group_->OnLinkUp(peer, link, incarnation);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(peer);
+}
+
+void PeerRouter::OnLinkDown(ReplicaId peer, LinkId link) {
+  before_change_();
+  PeerOf(peer) = {peer};
+  system_group_->OnLinkDown(peer, link);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(peer);
+}
+
+void PeerRouter::OnLinkRefused(ReplicaId peer) {
+  system_group_->OnLinkRefused(peer);
+  if (const Peer* existing = Find(peer); existing != nullptr && existing->refused) return;
+  before_change_();
+  PeerOf(peer).refused = true;
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(peer);
+}
+
+void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
+  Peer& from = PeerOf(peer);
+  from.heartbeats_missed = 0;
+  if (from.silent) {
+    before_change_();
+    from.silent = false;
+  }
+  const std::string_view bytes = frame.view();
+  if (bytes.size() >= kHeaderBytes && bytes[0] == kChannelMark) {
+    const auto channel = static_cast<Channel>(bytes[1]);
+    if (channel == Channel::kHeartbeat) {
+      if (bytes.substr(kHeaderBytes) == kBusyBody) ++std::atomic_ref(from.busy_notices);
+      return;
+    }
+    const auto found = listeners_.find(channel);
+    if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeaderBytes)));
+  }
+  if (replica::GroupOfPeerMessage(bytes) == coord::kSystemGroup) from.has_system_traffic = true;
+  system_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,90 @@
+#include "spaces/replicas/peer_router.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "replica/idle_group_testing.h"
+#include "replica/peer_message.h"
+
+namespace quorate::fleet {
+namespace {
+
+class PeerRouterTest : public ::testing::Test, public env::Transport {
+ protected:
+  static constexpr ReplicaId kActivePeer{2}, kIdlePeer{3};
+
+  PeerRouterTest() {
+    router_.Start(system_group_);
+    for (const ReplicaId node : {kActivePeer, kIdlePeer}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
+  }
+  void Start(env::TransportListener*) override {}
+  void Send(ReplicaId peer, Bytes) override { heartbeat_targets_.push_back(peer); }
+
+  std::vector<ReplicaId> TickHeartbeats() {
+    router_.TickHeartbeats();
+    return std::exchange(heartbeat_targets_, {});
+  }
+  void ReceiveFrame(ReplicaId node, GroupId group) {
+    router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
+  }
+
+  replica::IdleGroup system_group_;
+  PeerRouter router_{*this, 3};
+  std::vector<ReplicaId> heartbeat_targets_;
+};
+
+TEST_F(PeerRouterTest, PeerWithSystemGroupTrafficGetsNoHeartbeat) {
+  ReceiveFrame(kActivePeer, coord::kSystemGroup);
+  ReceiveFrame(kIdlePeer, GroupId());  // vitals, which nobody answers
+  EXPECT_EQ(TickHeartbeats(), std::vector{kIdlePeer});
+  EXPECT_EQ(TickHeartbeats(), (std::vector{kActivePeer, kIdlePeer}));
+}
+
+TEST_F(PeerRouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
+  for (int tick = 0; tick < 3; ++tick) TickHeartbeats();
+  router_.OnFrame(kActivePeer, LinkId(kActivePeer.value), Bytes(PeerRouter::BusyNotice()));
+  router_.OnFrame(kIdlePeer, LinkId(kIdlePeer.value), Bytes(PeerRouter::NewFrame(Channel::kHeartbeat).str()));
+  EXPECT_TRUE(router_.IsReachable(kActivePeer));
+  EXPECT_EQ(router_.BusyNoticesOf(kActivePeer), 1u);
+  EXPECT_EQ(router_.BusyNoticesOf(kIdlePeer), 0u);
+  router_.OnLinkDown(kActivePeer, LinkId(kActivePeer.value));
+  EXPECT_EQ(router_.BusyNoticesOf(kActivePeer), 0u);
+}
+
+TEST_F(PeerRouterTest, ActivePeerBecomesUnreachableAfterMissedHeartbeats) {
+  ReceiveFrame(kActivePeer, coord::kSystemGroup);
+  TickHeartbeats();
+  TickHeartbeats();
+  EXPECT_TRUE(router_.IsReachable(kActivePeer));
+  TickHeartbeats();
+  EXPECT_FALSE(router_.IsReachable(kActivePeer));
+}
+
+TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
+  PeerRouter slow_router(*this, 5);
+  slow_router.Start(system_group_);
+  slow_router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
+  for (int tick = 0; tick < 6; ++tick) slow_router.TickHeartbeats();
+  EXPECT_EQ(heartbeat_targets_.size(), 3u);
+}
+
+// Spaces on other reactors read this without a lock.
+TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
+  std::vector<std::pair<LinkId, bool>> observed;
+  router_.SetBeforeChangeHook([&] { observed.emplace_back(router_.LinkOf(kIdlePeer), router_.IsReachable(kIdlePeer)); });
+  for (int tick = 0; tick < 5; ++tick) {
+    ReceiveFrame(kActivePeer, coord::kSystemGroup);
+    TickHeartbeats();
+  }
+  ReceiveFrame(kIdlePeer, GroupId());
+  router_.OnLinkDown(kIdlePeer, LinkId(3));
+  router_.OnLinkRefused(kIdlePeer);
+  router_.OnLinkRefused(kIdlePeer);
+  router_.OnLinkUp(kIdlePeer, LinkId(4), Incarnation(2));
+  const LinkId first(3), none;
+  EXPECT_EQ(observed, (decltype(observed){{first, true}, {first, false}, {first, true}, {none, false}, {none, false}}));
+}
+
+}  // namespace
+}  // namespace quorate::fleet

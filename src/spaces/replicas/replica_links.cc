@@ -1,0 +1,95 @@
+#include "spaces/replicas/replica_links.h"
+
+#include <utility>
+
+#include "replica/peer_message.h"
+
+namespace quorate::fleet {
+
+std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body) {
+  Reader in(body.view());
+  const std::uint64_t from = in.GetVarint();
+  const std::uint64_t to = in.GetVarint();
+  if (!in.ok() || from > coord::kGenerationMax || to > coord::kGenerationMax) return std::nullopt;
+  return ReplicaFrame{replica::GroupOfPeerMessage(in.rest()), coord::MakeReplicaId(from_node, from), coord::MakeReplicaId(to_node, to),
+                   body.SliceOf(in.rest())};
+}
+
+ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(ReplicaId node_or_replica) {
+  for (PeerLink& peer_link : peer_links_) {
+    if (coord::NodeTagOf(peer_link.replica) == coord::NodeTagOf(node_or_replica)) return &peer_link;
+  }
+  return nullptr;
+}
+
+void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
+  constexpr std::size_t kGenerationsBytes = 8;
+  const PeerLink* to = FindPeer(peer);
+  if (to == nullptr || to->replica != peer || !to->link) return;
+  Writer out = PeerRouter::NewFrame(Channel::kReplicas, kGenerationsBytes + frame.size());
+  out.PutVarint(coord::GenerationOf(self_));
+  out.PutVarint(coord::GenerationOf(peer));
+  out.PutRaw(frame.view());
+  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, out = std::move(out)]() mutable {
+    if (router.LinkOf(node) == link) router.Send(node, std::move(out));
+  });
+}
+
+void ReplicaLinks::AddPeer(ReplicaId replica) {
+  if (listener_ == nullptr || coord::NodeTagOf(replica) == coord::NodeTagOf(self_)) return;
+  if (PeerLink* peer_link = FindPeer(replica)) {
+    if (peer_link->replica >= replica) return;
+    Disconnect(*peer_link);
+    peer_link->replica = replica;
+  } else {
+    peer_links_.push_back({replica});
+  }
+  RefreshLink(replica);
+}
+
+void ReplicaLinks::RefreshLink(ReplicaId node) {
+  PeerLink* peer_link = FindPeer(node);
+  const PeerRouter::Peer* peer = router_.Find(node);
+  if (peer_link == nullptr || peer == nullptr) return;
+  if (peer_link->link != peer->link) {
+    Disconnect(*peer_link);
+    *peer_link = {peer_link->replica, peer->node, peer->link};
+    if (peer->link) listener_->OnLinkUp(peer_link->replica, peer->link, peer->incarnation);
+  }
+  if (peer->refused) listener_->OnLinkRefused(peer_link->replica);
+}
+
+void ReplicaLinks::Disconnect(PeerLink& peer_link) {
+  if (peer_link.link) listener_->OnLinkDown(peer_link.replica, std::exchange(peer_link.link, {}));
+}
+
+void ReplicaLinks::Deliver(ReplicaFrame frame) {
+  if (frame.to != self_) return;
+  const LinkId link = router_.LinkOf(frame.from);
+  strand_.RunOnStrand([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
+    if (!alive.expired() && router_.LinkOf(frame.from) == link) DeliverOnStrand(std::move(frame));
+  });
+}
+
+void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
+  AddPeer(frame.from);  // it may be newer than all that this copy has heard of
+  const PeerLink* from = FindPeer(frame.from);
+  if (from != nullptr && from->replica == frame.from && from->link) {
+    listener_->OnFrame(frame.from, from->link, std::move(frame.payload));
+  }
+}
+
+void ReplicaLinks::DisconnectAll() {
+  for (PeerLink& peer_link : std::exchange(peer_links_, {})) Disconnect(peer_link);
+  listener_ = nullptr;
+}
+
+std::set<ReplicaId> ReplicaLinks::LinkedReplicas() const {
+  std::set<ReplicaId> linked;
+  for (const PeerLink& peer_link : peer_links_) {
+    if (peer_link.link) linked.insert(peer_link.replica);
+  }
+  return linked;
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,265 @@
+#include "spaces/replicas/replica_set.h"
+
+#include <utility>
+
+#include "base/bug.h"
+#include "base/log.h"
+#include "replica/snapshot_directory.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kDropRetryNs = 1'000'000'000;
+
+}  // namespace
+
+template <class Task>
+auto ReplicaSet::WhileRunning(Task task) {
+  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... args) {
+    if (!alive.expired()) task(args...);
+  };
+}
+
+ReplicaSet::ReplicaSet(SpaceContext& context) : context_(context) {
+  context_.router.Listen(Channel::kReplicas, this);
+}
+
+ReplicaSet::~ReplicaSet() {
+  context_.router.Listen(Channel::kReplicas, nullptr);
+}
+
+Status ReplicaSet::Open() {
+  const std::map<GroupId, Bytes> logged_groups = context_.node.log.groups();
+  for (const auto& [group, encoded] : logged_groups) {
+    const std::optional<ReplicaSpec> spec = DecodeReplicaSpec(encoded);
+    if (!spec || spec->group != group) {
+      return Status::DataLoss("what the log says of group " + std::to_string(group.value) + " is of a newer format");
+    }
+    StartReplica(*spec);
+  }
+  for (const GroupId group : context_.store.groups()) {
+    if (group != coord::kSystemGroup && !logged_groups.contains(group)) DropRows(group);
+  }
+  return Status::Ok();
+}
+
+Replica* ReplicaSet::Find(GroupId group) const {
+  const auto found = running_.find(group);
+  return found == running_.end() ? nullptr : found->second.get();
+}
+
+void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal reason) {
+  Replica* replica = Find(group);
+  if (replica == nullptr || replica->withdrawal() >= reason) return;
+  replica->strand().Reclaim();
+  replica->Withdraw(reason);
+  for (ReplicaSetObserver* observer : observers_) observer->OnWithdrawn(*replica);
+}
+
+// ---- following the table
+
+void ReplicaSet::SyncWithTable() {
+  const TableState current{context_.table().change_count(), context_.system_group.machine().feature_level(), context_.IsTableReplayed()};
+  if ((current == last_table_state_ && !needs_sync_) || alive_ == nullptr) return;
+  const TableState previous = std::exchange(last_table_state_, current);
+  needs_sync_ = false;
+  for (auto& [group, version] : row_versions_) {
+    const coord::Space* space = context_.table().Find(group);
+    if (space == nullptr) continue;
+    if (std::exchange(version, space->version) != space->version || current.level != previous.level) {
+      Find(group)->OnRowChanged(*space);
+    }
+  }
+  if (current.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) ReconcileReplicas();
+  if (current == previous) return;
+  for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
+}
+
+bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
+  const coord::Space* space = context_.table().Find(spec.group);
+  if (space == nullptr || space->phase == coord::Space::Phase::kForceDeleting) return false;
+  return coord::ReplicaOnNode(context_.self, space->desired) == spec.self ||
+         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+}
+
+void ReplicaSet::ReconcileReplicas() {
+  std::vector<GroupId> to_stop;
+  for (const auto& [group, replica] : running_) {
+    if (!IsPlaced(replica->spec())) to_stop.push_back(group);
+  }
+  for (const auto& [group, broken] : broken_) {
+    if (busy_.contains(group)) continue;
+    if (!IsPlaced(broken.spec)) {
+      to_stop.push_back(group);
+    } else if (broken.error.code() == StatusCode::kDataLoss) {
+      RequestReplacement(broken.spec);
+    }
+  }
+  for (const GroupId group : to_stop) StopReplica(group);
+
+  for (const auto& [group, space] : context_.table().all()) {
+    if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
+    // Also one that is leaving before it ever began: the group may need its vote to let it go.
+    const ReplicaId local_id = coord::ReplicaOnNode(context_.self, space.placed());
+    if (!local_id) continue;
+    if (space.phase == coord::Space::Phase::kForceDeleting || space.phase == coord::Space::Phase::kRestoring) {
+      RemoveFromRow(space, local_id);  // who planted it was an earlier life
+    } else {
+      CreateReplica(MakeReplicaSpec(space, local_id));
+    }
+  }
+}
+
+void ReplicaSet::ClearBusy(GroupId group) {
+  busy_.erase(group);
+  needs_sync_ = true;
+}
+
+void ReplicaSet::CreateReplica(const ReplicaSpec& spec) {
+  busy_.insert(spec.group);
+  context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
+                         ClearBusy(spec.group);
+                         StartReplica(spec);
+                       }));
+}
+
+void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot) {
+  if (alive_ == nullptr) return;
+  consensus::WriteBatch batch;
+  batch.seq = PersistSeq(1);
+  batch.sync = false;  // it goes with the next record
+  batch.ops = {consensus::InstallSnapshot{std::move(snapshot)}};
+  context_.node.log.Submit(spec.group, std::move(batch), [] {});
+  CreateReplica(spec);
+}
+
+void ReplicaSet::StartReplica(const ReplicaSpec& spec) {
+  const auto on_applied = [this](Replica& replica) {
+    if (!stopping_.contains(replica.spec().group)) NotifyApplied(replica);
+  };
+  const auto on_activity = [this](Replica& replica) {
+    for (ReplicaSetObserver* observer : observers_) observer->OnActivity(replica);
+  };
+  const auto on_damage = [this, group = spec.group](const Status& reason) {
+    context_.node.executor.Post(WhileRunning([this, group, reason] {
+      if (const Replica* replica = Find(group)) MarkBroken(replica->spec(), reason);
+    }));
+  };
+  Result<std::unique_ptr<Replica>> opened = Replica::Open(context_, spec, {on_applied, on_activity, on_damage});
+  if (!opened.ok()) return MarkBroken(spec, opened.status());
+  Replica& replica = *(running_[spec.group] = *std::move(opened));
+  row_versions_[spec.group] = 0;
+  if (const coord::Space* space = context_.table().Find(spec.group)) replica.OnRowChanged(*space);
+  for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStarted(replica);
+}
+
+void ReplicaSet::NotifyApplied(Replica& replica) {
+  for (ReplicaSetObserver* observer : observers_) observer->OnApplied(replica);
+}
+
+void ReplicaSet::OnReport(GroupId group, const Replica::Stats& stats) {
+  Replica& replica = *running_.at(group);
+  replica.OnReport(stats);
+  for (ReplicaSetObserver* observer : observers_) observer->OnReport(replica);
+}
+
+void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
+  LogError("the copy of space " + spec.name + " does not open: " + reason.message());
+  if (running_.contains(spec.group)) StopReplica(spec.group);
+  broken_[spec.group] = {spec, reason};
+}
+
+// Once the others can do without it. The space then has a copy too few, and the keeper places one.
+void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
+  coord::Space space = *context_.table().Find(spec.group);
+  const auto reachable_voters =
+      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return context_.router.IsReachable(voter); });
+  if (space.phase != coord::Space::Phase::kServing || 2 * reachable_voters <= std::ssize(space.voters)) return;
+  if (std::erase(space.desired, spec.self) == 0 || space.desired.empty()) return;
+  space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
+  ++space.generation;
+  busy_.insert(spec.group);
+  context_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { ClearBusy(group); }));
+}
+
+void ReplicaSet::StopReplica(GroupId group) {
+  busy_.insert(group);
+  if (broken_.erase(group) != 0) return RemoveFromLog(group);
+  Replica& replica = *stopping_.insert(running_.extract(group)).position->second;
+  replica.strand().Reclaim();
+  row_versions_.erase(group);
+  for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStopping(replica);
+  replica.links().DisconnectAll();
+  replica.host().group().Abandon();
+  const coord::Space* space = context_.table().Find(group);
+  const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForceDeleting;
+  if (forced || replica.host().machine().spaces().desired_config().closed) replica.SaveFinalSnapshot([](const Status&) {});
+  DestroyAfterLinger(group);
+}
+
+void ReplicaSet::DestroyAfterLinger(GroupId group) {
+  context_.node.executor.After(context_.options.linger_ns, WhileRunning([this, group] {
+                              Replica& replica = *stopping_.at(group);
+                              if (replica.saving_snapshot()) return DestroyAfterLinger(group);
+                              replica.host().group().Abandon();
+                              stopping_.erase(group);
+                              broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
+                            }));
+}
+
+void ReplicaSet::RemoveFromLog(GroupId group) {
+  context_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
+}
+
+// A later copy of the space begins only then: it must find nothing.
+void ReplicaSet::DropRows(GroupId group) {
+  if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return ClearBusy(group);
+  busy_.insert(group);
+  replica::RemoveSnapshots(context_.node.disk, group);
+  context_.store.Drop(group, WhileRunning([this, group](const Status& status) {
+                     if (status.ok()) return ClearBusy(group);
+                     context_.node.executor.After(kDropRetryNs, WhileRunning([this, group] { DropRows(group); }));
+                   }));
+}
+
+// This node has nothing of it, and never will.
+void ReplicaSet::RemoveFromRow(coord::Space space, ReplicaId replica) {
+  const GroupId group = space.group;
+  busy_.insert(group);
+  std::erase(space.desired, replica);
+  std::erase(space.leaving, replica);
+  const Done done = WhileRunning([this, group](const Status&) { ClearBusy(group); });
+  space.placed().empty() ? context_.Erase(space, done) : context_.Put(std::move(space), done);
+}
+
+void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
+  alive_.reset();
+  const auto remaining = std::make_shared<std::size_t>(running_.size() + 1);
+  const auto on_stopped = [remaining, done = std::move(done)](const Status&) {
+    if (--*remaining == 0) done();
+  };
+  for (const auto& [group, replica] : running_) {
+    shutdown_pins_.push_back(replica->strand().Pin());
+    replica->host().Stop(timeout_ns, on_stopped);
+  }
+  on_stopped({});
+}
+
+// ---- links. All copies were recalled before one changed
+
+void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
+  std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);
+  if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
+}
+
+void ReplicaSet::OnLinkUp(ReplicaId node) {
+  needs_sync_ = needs_sync_ || !broken_.empty();
+  for (const auto& [group, replica] : running_) replica->links().RefreshLink(node);
+}
+
+void ReplicaSet::OnSilent(ReplicaId node) {
+  if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
+  for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,33 @@
+#include "spaces/replicas/replica_spec.h"
+
+#include <algorithm>
+
+#include "base/bug.h"
+#include "coord/rows.h"
+
+template <>
+inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaSpec> =
+    std::tuple(&fleet::ReplicaSpec::group, &fleet::ReplicaSpec::name, &fleet::ReplicaSpec::protocol, &fleet::ReplicaSpec::self,
+               &fleet::ReplicaSpec::voters);
+
+namespace quorate::fleet {
+
+ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica) {
+  ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.initial_voters};
+  if (std::ranges::binary_search(space.initial_voters, replica)) return spec;
+  spec.voters = space.placed();
+  std::erase(spec.voters, replica);
+  std::ranges::sort(spec.voters);
+  if (QUORATE_BUG(fleet_newcomer_founds_a_group)) spec.voters = space.desired;
+  return spec;
+}
+
+Bytes EncodeReplicaSpec(const ReplicaSpec& spec) {
+  return Bytes(coord::EncodeFieldsRow(spec));
+}
+
+std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded) {
+  return coord::DecodeFieldsRow<ReplicaSpec>(encoded.view());
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,76 @@
+#include "spaces/replicas/space_context.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/space/rows.h"
+
+namespace quorate::fleet {
+
+SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options) {
+  constexpr std::uint64_t kMiB = 1 << 20;
+  constexpr std::uint64_t kHeartbeatsUntilQuiesce = 4;
+  const auto cap = [](std::uint64_t& amount, std::uint64_t limit) { amount = std::min(amount, limit); };
+  SpaceManagerOptions options;
+  options.host = std::move(system_group_options);
+  options.host.startup_members.clear();
+  options.host.follows_member_table = false;
+  options.host.feature_level_delay_ns = 0;
+  replica::GroupOptions& group = options.host.group;
+  group.on_removed = nullptr;
+  group.sleep_after_ticks = kHeartbeatsUntilQuiesce * group.core.heartbeat_ticks;
+  cap(group.core.inflight_bytes_max, kMiB);
+  cap(group.core.log_cache_bytes, kMiB / 8);
+  cap(group.apply_queue_bytes_max, 16 * kMiB);
+  cap(group.unsynced_bytes_max, 32 * kMiB);
+  cap(group.log_keep_always_bytes, 4 * kMiB);
+  cap(group.log_release_step_bytes, kMiB);
+  options.machine.feature_level_max = options.host.feature_level_max;
+  options.machine.sparing_clock = true;
+  options.machine.buffer.batch_bytes = 4 * kMiB;
+  options.machine.buffer.backlog_bytes = 16 * kMiB;
+  options.machine.buffer.recent_bytes = 0;
+  return options;
+}
+
+std::shared_ptr<edge::Strand> SpaceContext::StrandOf(GroupId group) {
+  if (strands.size() > 2 * strands_after_sweep) {
+    std::erase_if(strands, [](const auto& entry) { return entry.second.expired(); });
+    strands_after_sweep = strands.size();
+  }
+  std::shared_ptr<edge::Strand> strand = strands[group].lock();
+  if (!strand)
+    strands[group] = strand = std::make_shared<edge::Strand>(node.executor, node.clock, options.has_workers);
+  return strand;
+}
+
+ReplicaId SpaceContext::NodeOf(ReplicaId replica) const {
+  if (coord::NodeTagOf(replica) == coord::NodeTagOf(self)) return self;
+  const PeerRouter::Peer* peer = router.Find(replica);
+  return peer == nullptr ? ReplicaId() : peer->node;
+}
+
+void SpaceContext::Put(coord::Space space, Done done) const {
+  ++space.version;
+  ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done));
+}
+
+void SpaceContext::Erase(const coord::Space& space, Done done) const {
+  ProposeAsServer(system_group.backend(), coord::EraseSpace{space.group, space.version}, std::move(done));
+}
+
+void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
+  ++policy.version;
+  ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done));
+}
+
+void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done) {
+  coord::RequestContext context;
+  context.who = coord::ServerIdentity();
+  backend.Propose(context, {{}, std::move(body)},
+                  [done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
+                    done(outcome.ok() ? outcome->status : outcome.status());
+                  });
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,87 @@
+// Desk: how the parts of fleet/txn reach spaces and clocks, and what they know together.
+//
+// Owned by Transactions. Thread rule: the home thread. No callback is called once it is gone, so whatever is under way
+// may refer to it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "coord/txn/messages.h"
+#include "coord/txn/errors.h"
+#include "spaces/replicas/space_context.h"
+#include "spaces/txn/transaction_manager.h"
+#include "txn/sql/limit_timers.h"
+
+namespace quorate::fleet::across {
+
+using namespace coord::across;
+
+inline constexpr std::uint64_t kMs = 1'000'000;
+inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // with one request to one space
+
+using ReplyCallback = std::function<void(const Result<std::string>&)>;
+
+class TransactionContext {
+ public:
+  TransactionContext(SpaceContext& node_context, coord::SpaceProvider& spaces) : space_context(node_context), spaces_(spaces) {}
+
+  void Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command, ReplyCallback done);
+  void ReadBarrier(GroupId group, std::uint64_t deadline_ns, Done done);
+  using ReadCallback = std::function<void(const Result<coord::Answer>&)>;
+  void ReadLocally(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done);
+  void ReadLatest(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done);
+  void After(std::uint64_t delay_ns, std::function<void()> task);  // 0: in this turn of the loop
+  // `work` for 0 to count - 1, some at a time; `done` with the first failure, when all have ended.
+  void ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done);
+  void ReleaseUnusedBackends();
+  bool MayRequireAuth(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // as far as this node knows
+
+  coord::RequestContext ServerRequestContext() const { return {now_ns() + kRequestTimeoutNs, coord::ServerIdentity()}; }
+  std::uint64_t now_ns() const { return space_context.now_ns(); }
+  std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(space_context.node.clock.WallNs()) / kMs; }
+  std::string SpaceName(GroupId group) const;
+  AttemptId NewAttempt() { return {space_context.self, space_context.node.log.incarnation(), ++attempts_}; }
+
+  SpaceContext& space_context;
+  TransactionCounts counts;
+  txn::LimitTimers limit_timers;        // of transactions with databases
+  std::set<AttemptId> undecided_attempts;  // this node's own
+  std::set<GroupId> unreachable_spaces;       // at the last request: no keys are held for them until they have answered again
+
+ private:
+  struct CachedBackend {
+    std::shared_ptr<coord::Backend> backend;
+    bool recently_used = true;
+  };
+  coord::Backend& BackendOf(GroupId group);
+  template <class Task>
+  auto WhileAlive(Task task);
+
+  coord::SpaceProvider& spaces_;
+  std::map<GroupId, CachedBackend> backends_;
+  std::uint64_t next_release_ns_ = 0;
+  std::uint64_t attempts_ = 0;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+// Whether it is the way to the space that has failed.
+bool IsUnreachable(const Status& status);
+bool IsDeleted(const Status& status);
+Status WithSpaceName(const Status& status, const std::string& name);
+
+Result<std::string> ReplyBytes(const Result<coord::Answer>& answer);
+// What cannot be read was executed all the same.
+template <class Message>
+Result<Message> DecodeReply(const Result<std::string>& reply) {
+  RETURN_IF_ERROR(reply.status());
+  std::optional<Message> message = Decode<Message>(*reply);
+  if (!message) return coord::errors::AnotherExecuted();
+  return *std::move(message);
+}
+
+}  // namespace quorate::fleet::across

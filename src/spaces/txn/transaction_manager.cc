@@ -1,0 +1,147 @@
+#include "spaces/txn/transaction_manager.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "spaces/manager/space_manager.h"
+#include "spaces/replicas/quota_pool.h"
+#include "spaces/txn/backup_gate.h"
+#include "spaces/txn/precheck.h"
+#include "spaces/txn/ledger_participant.h"
+#include "spaces/txn/intent_resolver.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kPendingBytesMax = 1 << 30;
+constexpr std::uint64_t kTransactionOverheadBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+
+// No single one shuts all others out.
+std::uint64_t CostOfTransaction(const across::PendingTransaction& pending, std::uint64_t reads_bytes) {
+  std::uint64_t bytes = kTransactionOverheadBytes + reads_bytes;
+  for (const across::PendingTransaction::Part& part : pending.parts) bytes += 2 * part.encoded.size();
+  return std::min(bytes, kPendingBytesMax / 4);
+}
+
+txn::PreparedPart DescribeLockedPart(const across::TransactionContext& context, GroupId group, const across::PreparedPartInfo& locked) {
+  const across::AttemptSpec& terms = locked.spec;
+  const txn::LedgerEntryId name = across::RecordNameOf(terms);
+  txn::PreparedPart part{context.SpaceName(group), name.id,       name.attempt, terms.mode == across::CommitMode::kClassic,
+                     terms.attempt.node, locked.since_ms, {},           {}};
+  for (const GroupId other : terms.groups) part.spaces.push_back(context.SpaceName(other));
+  for (const across::IntentLock& lock : locked.keys) part.keys.push_back({lock.key, lock.end, lock.exclusive});
+  return part;
+}
+
+}  // namespace
+
+struct TransactionManager::Impl {
+  using Shares = std::map<std::vector<GroupId>, remote::QuotaShare>;
+
+  Impl(SpaceManager& manager, coord::SpaceProvider& spaces) : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
+
+  void ScheduleTick() {
+    context.After(across::IntentResolver::kTickNs, [this] {
+      resolver.Tick();
+      outbox.Tick();
+      context.ReleaseUnusedBackends();
+      ScheduleTick();
+    });
+  }
+
+  // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
+  across::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
+    const std::uint64_t reads_bytes = transaction.read_bytes;
+    across::PendingTransactionPtr pending = across::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
+    if (pending == nullptr) return nullptr;
+    const std::uint64_t bytes = CostOfTransaction(*pending, reads_bytes);
+    const auto share = shares.try_emplace(pending->terms.groups, quota_pool).first;
+    if (!share->second.CanAcquire(bytes)) {
+      ReleaseQuota(share, 0);
+      pending->Fail(coord::errors::TooManyRequests());
+      return nullptr;
+    }
+    share->second.Acquire(bytes);
+    pending->done = [this, share, bytes, callback = std::move(pending->done)](Result<txn::TransactionResult> answer) {
+      ReleaseQuota(share, bytes);
+      callback(std::move(answer));
+    };
+    return pending;
+  }
+
+  void ReleaseQuota(Shares::iterator share, std::uint64_t bytes) {
+    share->second.Release(bytes);
+    if (share->second.used() == 0) shares.erase(share);
+  }
+
+  across::TransactionContext context;
+  across::Outbox outbox{context};
+  across::IntentResolver resolver;
+  remote::QuotaPool quota_pool{kPendingBytesMax};  // of the orders without an answer
+  Shares shares;
+};
+
+TransactionManager::TransactionManager(SpaceManager& manager, coord::SpaceProvider& spaces) : impl_(std::make_unique<Impl>(manager, spaces)) {
+  impl_->ScheduleTick();
+}
+
+TransactionManager::~TransactionManager() = default;
+
+void TransactionManager::Precheck(const txn::Transaction& transaction, std::function<void(Status)> done) {
+  across::PrecheckParts(impl_->context, transaction, std::move(done));
+}
+
+void TransactionManager::Run(txn::Transaction transaction, AnswerCallback done) {
+  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) across::RunTransaction(pending);
+}
+
+void TransactionManager::Prepare(const txn::LedgerEntryId& record, txn::Transaction transaction, AnswerCallback done) {
+  transaction.id = record.id;
+  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) across::PrepareWithRecord(record, pending);
+}
+
+void TransactionManager::Finish(const txn::LedgerEntryId& record, std::vector<GroupId> groups,
+                          std::function<void(Result<txn::Outcome>)> done) {
+  across::FinishWithRecord(impl_->context, impl_->outbox, record, std::move(groups), std::move(done));
+}
+
+void TransactionManager::List(std::optional<GroupId> group_filter, std::function<void(txn::PreparedParts)> done) {
+  across::TransactionContext& context = impl_->context;
+  std::vector<GroupId> groups{group_filter.value_or(coord::kSystemGroup)};
+  for (const auto& [group, space] : context.space_context.table().all()) {
+    if (!group_filter && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kDeleting))
+      groups.push_back(group);
+  }
+  const auto result = std::make_shared<txn::PreparedParts>();
+  const auto query_space = [&context, groups, result](std::size_t i, const Done& next) {
+    context.ReadLocally(groups[i], context.ServerRequestContext(), coord::PartQuery{across::Encode(across::PartReadRequest())},
+                     [&context, group = groups[i], result, next](const Result<coord::Answer>& answer) {
+                       const auto locked = across::DecodeReply<std::vector<across::PreparedPartInfo>>(across::ReplyBytes(answer));
+                       if (locked.ok()) {
+                         for (const across::PreparedPartInfo& entry : *locked) result->parts.push_back(DescribeLockedPart(context, group, entry));
+                       } else if (!across::IsDeleted(locked.status())) {
+                         result->unreachable_spaces.push_back(context.SpaceName(group));
+                       }
+                       next({});
+                     });
+  };
+  context.ForEach(groups.size(), query_space, [result, done = std::move(done)](const Status&) {
+    std::ranges::stable_sort(result->parts, {}, &txn::PreparedPart::since_ms);
+    done(std::move(*result));
+  });
+}
+
+const TransactionCounts& TransactionManager::counts() const {
+  return impl_->context.counts;
+}
+
+void TransactionManager::CloseGate(std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done) {
+  across::CloseGate(impl_->context, std::move(groups), limits, std::move(done));
+}
+
+void TransactionManager::OpenGate(const BackupGate& gate, std::function<void(Status)> done) {
+  across::OpenGate(impl_->context, gate, std::move(done));
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,301 @@
+#include "sql/drivers/step_runner.h"
+
+#include <cstdio>
+#include <future>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "client/ledger/ledger_client.h"
+#include "dtx/system_util.h"
+#include "dtx/ledger_proto.h"
+#include "sql/drivers/recovery_runner.h"
+#include "txn/sql/retention.h"
+#include "txn/sql/two_phase_commit.h"
+
+namespace quorate::drivers {
+namespace {
+
+using dtx::Steps;
+
+// All spaces together are one participant. No database has this name.
+constexpr char kSpacesParticipant[] = "the spaces";
+
+// One database's part, used by one thread at a time.
+struct Participant {
+  const Steps::DatabaseSteps* steps = nullptr;
+  std::unique_ptr<Database> database;
+  std::unique_ptr<Session> session;
+  txn::BranchName name;
+  std::string error;        // the first that went wrong
+  std::string remaining_changes;  // describes the changes that a rollback did not undo
+
+  void RollBack() {
+    if (session != nullptr) remaining_changes = session->RollBack();
+    session.reset();
+  }
+
+  txn::StepResult RecordAnswer(const DatabaseAnswer& answer) {
+    if (error.empty()) error = answer.why;
+    constexpr txn::StepResult kResultByCode[] = {txn::StepResult::kOk, txn::StepResult::kRefused, txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
+    return kResultByCode[static_cast<std::size_t>(answer.word)];
+  }
+};
+
+// Of all that the steps ask for, each text behind its length.
+std::string ComputeStepsDigest(const Steps& steps) {
+  std::string encoded = dtx::Digest(steps.keys);
+  const auto add = [&encoded](char kind, const std::string& text) {
+    encoded += kind + std::to_string(text.size()) + ":" + text;
+  };
+  for (const Steps::DatabaseSteps& entry : steps.databases) {
+    add('d', entry.database);
+    for (const Statement& statement : entry.statements) {
+      add('s', statement.sql);
+      for (const Parameter& parameter : statement.parameters) add('p', parameter.text);
+      if (statement.expected_rows) add('r', std::to_string(*statement.expected_rows));
+    }
+  }
+  for (Steps::SpaceSteps entry : steps.spaces) {
+    entry.part.clear_fence();
+    add('k', entry.part.SerializeAsString());
+  }
+  return txn::DigestOf(encoded);
+}
+
+Status ExecuteAndCountRows(Session& session, const Statement& statement) {
+  const Result<std::uint64_t> rows = session.Execute(statement);
+  if (!rows.ok() || !statement.expected_rows || *rows == *statement.expected_rows) return rows.status();
+  return Status::FailedPrecondition("expected rows = " + std::to_string(*statement.expected_rows) +
+                                    ", but the statement matched " + std::to_string(*rows) + ": " + statement.sql);
+}
+
+class StepRunner {
+ public:
+  StepRunner(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
+         const RunOptions& options)
+      : store_(store.endpoints, store.options),
+        spaces_(store, steps.spaces, options.limit_ms),
+        steps_(steps),
+        options_(options),
+        start_ms_(dtx::MonotonicMs()) {
+    for (const Steps::DatabaseSteps& entry : steps.databases) {
+      Participant& participant = participants_[entry.database];
+      participant.steps = &entry;
+      for (const DatabaseConfig& config : databases) {
+        if (config.name == entry.database) participant.database = MakeDatabase(config);
+      }
+      database_names_.push_back(entry.database);
+    }
+    std::sort(database_names_.begin(), database_names_.end());
+    id_ = options.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : options.id;
+  }
+
+  int Run() {
+    std::printf("transaction %s\n", id_.c_str());
+    std::fflush(stdout);
+    std::vector<std::string> participant_names = database_names_;
+    if (!steps_.spaces.empty()) participant_names.emplace_back(kSpacesParticipant);
+    txn::TwoPhaseCommit protocol(participant_names);
+    for (std::vector<txn::StepRequest> orders = protocol.TakeRequests(); !orders.empty(); orders = protocol.TakeRequests()) {
+      std::vector<std::future<txn::StepResult>> database_results;
+      for (const txn::StepRequest& order : orders) {
+        if (!order.database.empty())
+          database_results.push_back(std::async(std::launch::async, [this, order] { return ExecuteOnParticipant(order); }));
+      }
+      std::size_t next = 0;
+      for (const txn::StepRequest& order : orders) {
+        if (!order.database.empty()) {
+          protocol.OnResult(order, database_results[next++].get());
+        } else {
+          ExecuteOnLedger(order, &protocol);
+        }
+      }
+      if (dtx::MonotonicMs() > start_ms_ + 2 * options_.limit_ms) protocol.GiveUp();
+    }
+    return PrintOutcome(protocol.outcome());
+  }
+
+ private:
+  txn::StepResult ExecuteOnParticipant(const txn::StepRequest& order) {
+    if (order.database == kSpacesParticipant) return ExecuteOnSpaces(order.step);
+    Participant& participant = participants_.at(order.database);
+    switch (order.step) {
+      case txn::Step::kWork:
+        return participant.RecordAnswer(RunStatements(&participant));
+      case txn::Step::kPrepare:
+        return participant.RecordAnswer(participant.session->branch().Prepare()());
+      case txn::Step::kCommit:
+        return participant.RecordAnswer(participant.session->branch().Commit()());
+      default:
+        participant.RollBack();
+        return txn::StepResult::kOk;
+    }
+  }
+
+  // Keys are held after all rows are: who holds keys waits for no database, so the two cannot block each other.
+  txn::StepResult ExecuteOnSpaces(txn::Step step) {
+    if (step != txn::Step::kPrepare) {
+      if (spaces_prepare_sent_) spaces_.Finish(id_, attempt_);
+      return txn::StepResult::kOk;
+    }
+    spaces_prepare_sent_ = true;
+    const Result<v1::RunResponse> vote = spaces_.Prepare(id_, attempt_);
+    if (vote.ok() && vote->succeeded()) return txn::StepResult::kOk;
+    spaces_error_ = vote.ok() ? "a compare does not hold" : vote.status().message();
+    return txn::StepResult::kUnknown;  // some may hold their keys, until the ledger's word
+  }
+
+  DatabaseAnswer RunStatements(Participant* participant) {
+    const auto reject = [](const Status& status) { return DatabaseAnswer{DatabaseAnswer::Word::kNo, status.message()}; };
+    const Result<std::vector<std::string>> problems = participant->database->FindConfigProblems();
+    if (!problems.ok()) return reject(problems.status());
+    if (!problems->empty()) return reject(Status::FailedPrecondition(problems->front()));
+    // Longer than the limit, at which the database gives up in its own words.
+    Result<std::unique_ptr<Session>> session = participant->database->OpenSession(static_cast<int>(options_.limit_ms / 1'000) + 2);
+    if (!session.ok()) return reject(session.status());
+    participant->session = *std::move(session);
+    const txn::BranchName& name = participant->name;
+    DatabaseAnswer started =
+        participant->session->Start({txn::kXaFormat, txn::XaGlobalId(name), name.database, txn::PostgresName(name),
+                              std::chrono::milliseconds(options_.limit_ms)});
+    if (started.word != DatabaseAnswer::Word::kYes) {
+      participant->session.reset();
+      return started;
+    }
+    for (const Statement& statement : participant->steps->statements) {
+      const Status statement_status = ExecuteAndCountRows(*participant->session, statement);
+      if (statement_status.ok()) continue;
+      participant->RollBack();  // its locks go now, however long the other databases work
+      return reject(statement_status);
+    }
+    return {};
+  }
+
+  Result<txn::Entry> Begin() {
+    const std::uint64_t now_ms = dtx::WallMs();
+    RETURN_IF_ERROR(txn::CheckIdAge(id_, now_ms));
+    Result<txn::Entry> entry = ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
+    if (!entry.ok() || entry->outcome != txn::Outcome::kCommit) return entry;
+    // A person's outcome has no digest; that of a program, or of an older build, is of the keys alone.
+    const std::string& digest = entry->digest;
+    if (digest.empty() || digest == ComputeStepsDigest(steps_) || digest == dtx::Digest(steps_.keys)) return entry;
+    return Status(StatusCode::kAlreadyExists, "transaction " + id_ + " committed something else: use another id");
+  }
+
+  void ExecuteOnLedger(const txn::StepRequest& order, txn::TwoPhaseCommit* protocol) {
+    if (order.step == txn::Step::kBegin) {
+      const Result<txn::Entry> entry = Begin();
+      begin_refused_ = !entry.ok() && !options_.id.empty();
+      if (!entry.ok()) error_ = entry.status().message();
+      if (entry.ok() && entry->outcome != txn::Outcome::kOpen) error_ = "it was decided before";
+      if (!error_.empty()) {
+        if (entry.ok()) earlier_outcome_ = entry->outcome;
+        return protocol->OnResult(order, txn::StepResult::kRefused);
+      }
+      attempt_ = entry->attempt;
+      const std::string service = ledger_.Identify().value().service;
+      for (auto& [name, participant] : participants_) participant.name = {service, id_, entry->attempt, name};
+      return protocol->OnResult(order, txn::StepResult::kOk);
+    }
+    const bool commit = order.step == txn::Step::kDecide;
+    txn::DecideArguments arguments{.id = id_,
+                                   .attempt = attempt_,
+                                   .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+                                   .with_client_txn = commit,
+                                   .digest = commit ? ComputeStepsDigest(steps_) : "",
+                                   .reason = commit                ? ""
+                                          : spaces_error_.empty() ? "a database said no"
+                                                                : "a space said no",
+                                   .now_ms = dtx::WallMs()};
+    const auto decided = ledger_.Decide(arguments, commit ? &steps_.keys : nullptr);
+    if (decided.ok()) {
+      if (decided->compares_failed) error_ = "a compare does not hold";
+      return protocol->OnOutcome(order, decided->outcome);
+    }
+    error_ = decided.status().message();
+    const bool outcome_unknown =
+        decided.status().code() == StatusCode::kUnavailable || decided.status().code() == StatusCode::kDeadlineExceeded;
+    protocol->OnResult(order, outcome_unknown ? txn::StepResult::kUnknown : txn::StepResult::kRefused);
+  }
+
+  // Returns whether there are any. A database is only rolled back if the transaction cannot commit.
+  bool PrintRemainingChanges() const {
+    bool any = false;
+    for (const auto& [name, participant] : participants_) {
+      if (participant.remaining_changes.empty()) continue;
+      std::printf("aborted, but not rolled back in %s: %s\n", name.c_str(), participant.remaining_changes.c_str());
+      any = true;
+    }
+    return any;
+  }
+
+  int PrintOutcome(txn::Outcome outcome) const {
+    if (earlier_outcome_ != txn::Outcome::kOpen) outcome = earlier_outcome_;
+    for (const auto& [name, participant] : participants_) {
+      if (!participant.error.empty()) std::fprintf(stderr, "%s: %s\n", name.c_str(), participant.error.c_str());
+    }
+    if (!spaces_error_.empty()) std::fprintf(stderr, "%s\n", spaces_error_.c_str());
+    if (!error_.empty()) std::fprintf(stderr, "%s\n", error_.c_str());
+    if (begin_refused_) return 2;
+    if (PrintRemainingChanges()) return 4;
+    switch (outcome) {
+      case txn::Outcome::kCommit:
+        std::puts("committed");
+        return 0;
+      case txn::Outcome::kAbort:
+        std::puts("aborted: nothing has changed");
+        return 1;
+      default:
+        std::printf("not known yet: ask with `quorate dtx show %s`\n", id_.c_str());
+        return 3;
+    }
+  }
+
+  client::EtcdClient store_;
+  client::LedgerClient ledger_{store_};
+  client::SpaceTxnClient spaces_;
+  bool spaces_prepare_sent_ = false;
+  std::string spaces_error_;
+  const Steps& steps_;
+  const RunOptions options_;
+  const std::uint64_t start_ms_;
+  std::string id_;
+  std::uint32_t attempt_ = 1;
+  std::vector<std::string> database_names_;
+  std::map<std::string, Participant> participants_;
+  std::string error_;
+  bool begin_refused_ = false;  // an id that others may have used has not begun: nothing can be said of its outcome
+  txn::Outcome earlier_outcome_ = txn::Outcome::kOpen;
+};
+
+void PrintSteps(const Steps& steps) {
+  std::printf("%d compares, %d operations on keys\n", steps.keys.compare_size(), steps.keys.success_size());
+  for (const Steps::SpaceSteps& entry : steps.spaces) std::puts(dtx::SummarizeSteps(entry).c_str());
+  for (const Steps::DatabaseSteps& entry : steps.databases) {
+    for (const Statement& statement : entry.statements) {
+      std::printf("%s: %s", entry.database.c_str(), statement.sql.c_str());
+      for (const Parameter& parameter : statement.parameters) std::printf(" [%s]", parameter.text.c_str());
+      if (statement.expected_rows) std::printf(" (rows = %s)", std::to_string(*statement.expected_rows).c_str());
+      std::puts("");
+    }
+  }
+}
+
+}  // namespace
+
+int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
+             const RunOptions& options) {
+  if (!options.id.empty() && !txn::IdTimeMs(options.id)) {
+    std::fputs("an id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c\n",
+               stderr);
+    return 2;
+  }
+  if (options.dry_run) {
+    PrintSteps(steps);
+    return 0;
+  }
+  return StepRunner(store, databases, steps, options).Run();
+}
+
+}  // namespace quorate::drivers

@@ -1,0 +1,77 @@
+// The file system under RocksDB, call by call: which manifests may go, and who hears that a disk works again.
+#include "store/engine_rocksdb/guarded_file_system.h"
+
+#include <gtest/gtest.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <string>
+
+#include "store/engine_rocksdb/failing_files_testing.h"
+#include "store/engine_rocksdb/retrying_file.h"
+#include "store/engine_rocksdb/rocks_engine_testing.h"
+
+namespace quorate::store {
+namespace {
+
+using env::DiskCall;
+using rocksdb::IOStatus;
+
+class GuardedFileSystemTest : public testing::Test {
+ protected:
+  GuardedFileSystemTest() { std::filesystem::create_directories(directory_); }
+  std::string Path(const std::string& name) const { return directory_ + "/" + name; }
+  void CreateFile(const std::string& name, const std::string& content) const { std::ofstream(Path(name)) << content; }
+  bool SurvivesDelete(const std::string& name) {
+    EXPECT_TRUE(files_.DeleteFile(Path(name), {}, nullptr).ok());
+    return std::filesystem::exists(Path(name));
+  }
+
+  const TemporaryDirectory temporary_;
+  const std::string directory_ = temporary_.keyspace();
+  env::DiskFaults faults_;
+  const std::shared_ptr<FailingFileSystem> disk_ = std::make_shared<FailingFileSystem>(faults_);
+  GuardedFileSystem files_{disk_};
+};
+
+TEST_F(GuardedFileSystemTest, ManifestThatMayBeCurrentIsNotDeleted) {
+  for (const char* name : {"MANIFEST-000003", "MANIFEST-000004", "MANIFEST-000005"}) CreateFile(name, "");
+  CreateFile("CURRENT", "MANIFEST-000004\n");
+  EXPECT_TRUE(SurvivesDelete("MANIFEST-000004"));
+  EXPECT_FALSE(SurvivesDelete("MANIFEST-000003"));
+  faults_.Fail(DiskCall::kOpen, EIO, 1, "CURRENT");
+  EXPECT_TRUE(SurvivesDelete("MANIFEST-000005")) << "it may be the one";
+  std::filesystem::remove(Path("CURRENT"));
+  EXPECT_FALSE(SurvivesDelete("MANIFEST-000004")) << "no database was made here yet";
+}
+
+TEST_F(GuardedFileSystemTest, RetriedWriteAndSyncReportSuccess) {
+  const std::string path = Path("file");
+  std::unique_ptr<rocksdb::FSWritableFile> file;
+  ASSERT_TRUE(disk_->NewWritableFile(path, {}, &file, nullptr).ok());
+  int failures = 0, successes = 0;
+  RetryingFile retrying(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* reopened) {
+                                          return disk_->ReopenWritableFile(path, {}, reopened, nullptr);
+                                        },
+                                        [&](const IOStatus&) { return ++failures > 0; }, [&] { ++successes; }});
+  const auto append = [&](const char* text) { return retrying.Append(rocksdb::Slice(text), {}, nullptr).ok(); };
+  EXPECT_TRUE(append("one "));
+  EXPECT_EQ(successes, 0) << "nothing had failed";
+  faults_.Fail(DiskCall::kWrite, ENOSPC, 2, "");
+  EXPECT_TRUE(append("two "));
+  EXPECT_EQ(failures, 2);
+  EXPECT_EQ(successes, 1);
+  faults_.Fail(DiskCall::kSync, EIO, 1, "");
+  EXPECT_TRUE(retrying.Sync({}, nullptr).ok());
+  EXPECT_EQ(failures, 3);
+  EXPECT_EQ(successes, 2);
+  EXPECT_TRUE(retrying.Close({}, nullptr).ok());
+  std::ifstream written(path);
+  EXPECT_EQ(std::string(std::istreambuf_iterator<char>(written), {}), "one two ");
+}
+
+}  // namespace
+}  // namespace quorate::store

@@ -1,0 +1,50 @@
+#include "store/engine_rocksdb/retrying_file.h"
+
+namespace quorate::store {
+
+using rocksdb::IOStatus;
+
+IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options, Debug* debug) {
+  IOStatus status = file_->Append(data, options, debug);
+  if (!status.ok()) {
+    while (!status.ok() && hooks_.wait_to_retry(status)) status = Rewrite(size_, data, options, debug);
+    if (!status.ok()) return status;
+    hooks_.on_recovered();
+  }
+  const bool buffered = unsynced_.size() == size_ - synced_ && unsynced_.size() + data.size() <= kBufferedBytesMax;
+  size_ += data.size();
+  if (buffered) {
+    unsynced_.append(data.data(), data.size());
+  } else {
+    unsynced_ = {};
+  }
+  return status;
+}
+
+// A sync that failed may have dropped what it should have written, and the next one would say ok without it.
+IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
+  IOStatus status = file_->Sync(options, debug);
+  if (!status.ok()) {
+    const bool buffered = unsynced_.size() == size_ - synced_;
+    while (!status.ok() && buffered && hooks_.wait_to_retry(status)) {
+      status = Rewrite(synced_, unsynced_, options, debug);
+      if (status.ok()) status = file_->Sync(options, debug);
+    }
+    if (!status.ok()) return status;
+    hooks_.on_recovered();
+  }
+  synced_ = size_;
+  unsynced_.clear();
+  return status;
+}
+
+IOStatus RetryingFile::Rewrite(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug) {
+  std::unique_ptr<rocksdb::FSWritableFile> file;
+  IOStatus status = hooks_.reopen(&file);
+  if (!status.ok()) return status;
+  file_ = std::move(file);
+  status = file_->Truncate(size, options, debug);
+  return status.ok() ? file_->Append(data, options, debug) : status;
+}
+
+}  // namespace quorate::store

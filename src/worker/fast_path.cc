@@ -1,0 +1,83 @@
+#include "worker/fast_path.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "coord/errors.h"
+#include "coord/kv/txn_cost.h"
+
+namespace quorate::edge {
+namespace {
+
+// The group tells the size of whole records only. Keys alone are taken for as much, up to this: more than a connection
+// may hold, so it gets one such answer at a time.
+constexpr std::uint64_t kKeysBytesMax = 32 << 20;
+
+// All that `query` reads.
+std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
+  std::vector<coord::SizeQuery> ranges;
+  if (const auto* range = std::get_if<coord::RangeQuery>(&query)) {
+    ranges.emplace_back().request = *range;
+    return ranges;
+  }
+  const coord::TxnRequest& txn = std::get<coord::TxnQuery>(query).txn;
+  for (const coord::Compare& compare : txn.compares) {
+    if (compare.target != coord::Compare::Target::kValue) continue;
+    ranges.emplace_back().request = coord::RangeQuery{{.key = compare.key, .end = compare.end}, {}};
+  }
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const coord::RequestOp& op : *branch) {
+      ranges.emplace_back().request = coord::RangeQuery{std::get<coord::RangeRequest>(op), {}};
+    }
+  }
+  return ranges;
+}
+
+// Whether the group refuses to visit all of these ranges in one request. Weighing them one by one would visit them.
+bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
+                        const std::vector<coord::SizeQuery>& ranges) {
+  if (ranges.size() <= coord::kKeyspacePassesMax) return false;
+  coord::TxnRequest combined;
+  for (const coord::SizeQuery& size : ranges) {
+    const coord::RangeRequest& range = std::get<coord::RangeQuery>(size.request).range;
+    if (range.end.empty()) continue;
+    bool readable = false;  // A range that the caller may not read is not weighed.
+    group.Read(context, coord::MayReadQuery{range.key, range.end},
+               [&readable](const Result<coord::Answer>& answer) { readable = answer.ok(); });
+    if (readable) combined.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
+  }
+  if (combined.success.size() <= coord::kKeyspacePassesMax) return false;
+  return coord::ReasonOf(EstimateResponseBytes(group, context, std::move(combined)).status()) == coord::Reason::kTooManyOps;
+}
+
+}  // namespace
+
+ResponseSizeEstimator::ResponseSizeEstimator(const coord::Query& query) : size_queries_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
+  for (coord::SizeQuery& size : size_queries_) {
+    if (!std::exchange(std::get<coord::RangeQuery>(size.request).range.keys_only, false)) bytes_max_ = UINT64_MAX;
+  }
+}
+
+std::uint64_t ResponseSizeEstimator::Estimate(coord::Backend& group, const coord::RequestContext& context) {
+  if (ExceedsOpLimit(group, context, size_queries_)) return 0;
+  std::uint64_t bytes = 0;
+  for (coord::SizeQuery& size : size_queries_) {
+    group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& answer) {
+      if (answer.ok()) bytes += std::get<std::uint64_t>(answer->body);  // who is refused is refused again when it reads
+    });
+  }
+  return std::min(bytes, bytes_max_);
+}
+
+Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
+                            const coord::CommandBody& body) {
+  Result<std::uint64_t> bytes = std::uint64_t{0};
+  const std::shared_ptr<const coord::CommandBody> borrowed(std::shared_ptr<void>(), &body);
+  group.Read(context, coord::SizeQuery{borrowed}, [&bytes](const Result<coord::Answer>& answer) {
+    bytes = answer.ok() ? Result<std::uint64_t>(std::get<std::uint64_t>(answer->body)) : answer.status();
+  });
+  return bytes;
+}
+
+}  // namespace quorate::edge

@@ -1,0 +1,36 @@
+// Downloads: snapshots that an edge's clients read. Each is opened, read and let go at home; its pieces cross.
+//
+// Owned by EdgeBackend, whose thread rule it has. It outlives what it opens.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "coord/backend.h"
+#include "worker/thread_bridge.h"
+
+namespace quorate::edge {
+
+class SnapshotDownloads {
+ public:
+  SnapshotDownloads(coord::Backend& group, ThreadBridge& bridge) : group_(group), bridge_(bridge) {}
+
+  std::unique_ptr<coord::SnapshotDownload> Open(coord::SnapshotFormat format);
+
+ private:
+  class Download;
+  using Chunk = coord::SnapshotDownload::Piece;
+
+  // Both at home.
+  void ReadNext(std::uint64_t id);
+  void SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Chunk> chunk);
+
+  coord::Backend& group_;
+  ThreadBridge& bridge_;
+  std::uint64_t last_id_ = 0;
+  std::map<std::uint64_t, Download*> on_worker_;
+  std::map<std::uint64_t, Result<std::unique_ptr<coord::SnapshotDownload>>> on_main_;
+};
+
+}  // namespace quorate::edge

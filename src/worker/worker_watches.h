@@ -1,0 +1,71 @@
+// Watches: the edge's half of its clients' watches. The hub stays at home, where WatchFeed speaks to it.
+//
+// Owned by EdgeBackend, whose thread rule it has. Invariants, besides those of coord/watch.h:
+//  1. A sink that cannot take is given nothing, and nothing is kept for it. Events that were under way when it became
+//  full are dropped, and their watch begins anew at home with the first of them.
+//  2. Until home has confirmed that, what comes for the watch is of its former life: it is dropped, progress too.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "worker/pending_calls.h"
+#include "worker/watch_feed.h"
+
+namespace quorate::edge {
+
+class WorkerWatches final : private WatchFeed::Receiver {
+ public:
+  WorkerWatches(coord::Backend& group, ThreadBridge& bridge, env::Executor& executor)
+      : bridge_(bridge), executor_(executor), feed_(group, bridge, *this) {}
+
+  // All as of coord::Backend.
+  coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
+                         std::function<void(Result<Revision>)> created);
+  void Cancel(coord::WatchHandle handle);
+  void RequestProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done);
+  void Resume();
+
+  WatchFeed& feed() { return feed_; }
+  bool idle() const {
+    return watches_.empty() && start_calls_.empty() && progress_calls_.empty() && !poll_posted_ && !poll_timer_armed_;
+  }
+
+ private:
+  struct Sink {
+    coord::WatchSink* client_sink = nullptr;
+    std::shared_ptr<WatchFeed::Stream> stream;
+    std::size_t watches = 0;
+  };
+  struct Watch {
+    coord::WatchRequest request;
+    Sink* sink = nullptr;
+    bool confirmed = false;  // home has confirmed it
+  };
+
+  void OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) override;
+  void OnCompacted(coord::WatchHandle handle, Revision compact_revision) override;
+  Watch* FindConfirmed(coord::WatchHandle handle);
+  void StartWatch(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
+  bool CheckCapacity(Sink& sink);  // if not, home is told
+  void SchedulePoll();
+
+  ThreadBridge& bridge_;
+  env::Executor& executor_;
+  std::unordered_map<coord::WatchSink*, Sink> sinks_;
+  std::unordered_set<Sink*> full_sinks_;
+  std::unordered_map<coord::WatchHandle, Watch> watches_;
+  coord::WatchHandle last_handle_ = 0;
+  bool poll_posted_ = false;
+  bool poll_timer_armed_ = false;
+  PendingCalls<coord::WatchRequest, Result<Revision>> start_calls_{bridge_};
+  PendingCalls<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_calls_{bridge_};
+  WatchFeed feed_;
+};
+
+}  // namespace quorate::edge
