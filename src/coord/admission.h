@@ -24,7 +24,7 @@
 
 namespace quorate::coord {
 
-namespace across {
+namespace cross_space {
 class Participant;
 }
 class Access;
@@ -36,7 +36,7 @@ struct DesiredConfig;
 class Admission {
  public:
   Admission(GroupId group, const DesiredConfig& charter, const Access& access, const Alarms& alarms,
-            const FeatureLevel& level, Sessions& sessions, across::Participant& participant)
+            const FeatureLevel& level, Sessions& sessions, cross_space::Participant& participant)
       : group_(group),
         charter_(charter),
         access_(access),
@@ -77,7 +77,7 @@ class Admission {
   const Alarms& alarms_;
   const FeatureLevel& level_;
   Sessions& sessions_;
-  across::Participant& participant_;
+  cross_space::Participant& participant_;
 };
 
 }  // namespace quorate::coord

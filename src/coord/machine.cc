@@ -103,7 +103,7 @@ class GroupMachine final : public Machine {
   std::uint32_t feature_level() const override { return state_->level.now(); }
   const Auth& auth() const override { return state_->auth; }
   const Access& access() const override { return state_->access; }
-  const across::Participant& participant() const override { return *state_->participant; }
+  const cross_space::Participant& participant() const override { return *state_->participant; }
   const SpaceTable& spaces() const override { return state_->spaces; }
   const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const override {
     return state_->auth.tokens().Find(index, secret_digest, state_->cluster_time.known());
@@ -319,10 +319,10 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
 }
 
 void GroupMachine::NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome) {
-  const std::optional<across::AttemptId> obstacle = state_->participant->TakeBlocker();
+  const std::optional<cross_space::AttemptId> obstacle = state_->participant->TakeBlocker();
   if (!obstacle) return;
   if (outcome->status.ok()) return expiry_.Hurry();  // it has passed over a session
-  outcome->body = PartReply{across::Encode(across::BlockedCommand{*obstacle, entry.payload.ToString()})};
+  outcome->body = PartReply{cross_space::Encode(cross_space::BlockedCommand{*obstacle, entry.payload.ToString()})};
 }
 
 void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) {

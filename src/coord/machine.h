@@ -36,7 +36,7 @@
 
 namespace quorate::coord {
 
-namespace across {
+namespace cross_space {
 class Participant;
 }
 namespace consul {
@@ -124,7 +124,7 @@ class Machine : public replica::StateMachine {
   virtual const Auth& auth() const = 0;
   virtual const Access& access() const = 0;
   virtual const SpaceTable& spaces() const = 0;
-  virtual const across::Participant& participant() const = 0;
+  virtual const cross_space::Participant& participant() const = 0;
   // The user of a token that is good now, by this member's idea of cluster time; null: it is not.
   virtual const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const = 0;
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;

@@ -184,7 +184,7 @@ void MachineBackend::Read(const RequestContext& context, Query query, std::funct
 void MachineBackend::ReadWhenUnlocked(const RequestContext& context, Query&& query, ReadCallback&& done) {
   const Result<Identity> identity = Identify(context.who);
   if (!identity.ok()) return done(identity.status());
-  const std::vector<across::AttemptId> holders = machine().participant().BlockersOf(*identity, query);
+  const std::vector<cross_space::AttemptId> holders = machine().participant().BlockersOf(*identity, query);
   if (holders.empty()) return ReadNow(*identity, std::move(query), std::move(done));
   WaitForTransactions(holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
           [this, context, query = std::move(query), done = std::move(done)](const Status& wait_status) mutable {

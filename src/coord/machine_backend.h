@@ -17,7 +17,7 @@
 
 namespace quorate::coord {
 
-namespace across {
+namespace cross_space {
 struct AttemptId;
 }
 
@@ -46,7 +46,7 @@ class MachineBackend : public Backend {
   virtual void ProposeAs(const Identity& identity, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
   // `go` once these transactions have ended, or with `why`.
-  virtual void WaitForTransactions(const std::vector<across::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
+  virtual void WaitForTransactions(const std::vector<cross_space::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
                        const Status& error, const std::function<void(Status)>& resume) {
     resume(error);
   }

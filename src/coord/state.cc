@@ -45,7 +45,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       consul(std::make_shared<consul::Store>(tables)),
       auth(tables),
       access(auth, sessions, fencing),
-      participant(std::make_shared<across::Participant>(*this)),
+      participant(std::make_shared<cross_space::Participant>(*this)),
       admission(options.group, spaces.desired_config(), access, alarms, level, sessions, *participant),
       kv(*timeline, sessions, fencing) {}
 

@@ -53,7 +53,7 @@ struct State {
   std::shared_ptr<consul::Store> consul;  // its own; behind a pointer, so that few know its records
   Auth auth;
   Access access;
-  std::shared_ptr<across::Participant> participant;  // its own, likewise
+  std::shared_ptr<cross_space::Participant> participant;  // its own, likewise
   Admission admission;
   KvExecutor kv;
   std::uint64_t cache_capacity = 0;

@@ -25,7 +25,7 @@ class BlockedRequests {
   static constexpr std::uint64_t kTimeoutNs = 4'000'000'000;  // etcdctl waits for five seconds
 
   struct Request {
-    std::vector<coord::across::AttemptId> blockers;
+    std::vector<coord::cross_space::AttemptId> blockers;
     Status error;
     std::function<void(Status)> resume;  // ok: they are gone, or it is time to look
     std::uint64_t bytes = 0;

@@ -9,17 +9,17 @@ namespace {
 
 class BlockedRequestsTest : public ::testing::Test, protected TestMember {
  protected:
-  static constexpr coord::across::AttemptId kAttempt{kSelf, Incarnation(1), 1};
+  static constexpr coord::cross_space::AttemptId kAttempt{kSelf, Incarnation(1), 1};
 
   BlockedRequestsTest() {
-    const coord::across::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
+    const coord::cross_space::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
     EXPECT_EQ(ProposeAndWait(coord::PreparePart{Encode(terms),
                                      std::make_shared<coord::TxnRequest>(coord::TxnRequest{{}, {Put("k", 3)}, {}})}),
               "ok");
   }
   void Commit() {
-    const std::vector<coord::across::PartAction> steps{
-        {kAttempt, {coord::across::Action::Type::kFinish, coord::across::Stage::kCommittedSuccess}}};
+    const std::vector<coord::cross_space::PartAction> steps{
+        {kAttempt, {coord::cross_space::Action::Type::kFinish, coord::cross_space::Stage::kCommittedSuccess}}};
     ProposeAsync(coord::ApplyPartActions{Encode(steps)});
     AdvanceTime(kSecond);
   }

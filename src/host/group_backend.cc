@@ -222,7 +222,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
 }
 
 void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done) {
-  auto rejection = *coord::across::Decode<coord::across::BlockedCommand>(std::get<coord::PartReply>(refused.body).bytes);
+  auto rejection = *coord::cross_space::Decode<coord::cross_space::BlockedCommand>(std::get<coord::PartReply>(refused.body).bytes);
   const Bytes command(std::move(rejection.command));
   if (options.wait_deadline_ns == 0) options.wait_deadline_ns = blocked_requests().WaitDeadline(options.deadline_ns);
   auto resume = [this, options, command, done = std::move(done)](const Status& wait_status) mutable {
@@ -234,7 +234,7 @@ void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::Comm
   blocked_requests().Add(options.wait_deadline_ns, {{rejection.blocker}, refused.status, std::move(resume), command.size()});
 }
 
-void GroupBackend::WaitForTransactions(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,
+void GroupBackend::WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders, std::uint64_t deadline_ns,
                            const Status& blocked_status, const std::function<void(Status)>& resume) {
   blocked_requests().Add(blocked_requests().WaitDeadline(deadline_ns), {holders, blocked_status, resume});
 }

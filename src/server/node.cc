@@ -111,7 +111,7 @@ class Node {
     manager_.NotifyReady();
     manager_.StartWatchdog(executor_);
     serving_.reactors().MonitorStalls(config_.heartbeat_ns,
-                                      [this] { transport_->BroadcastOutOfBand(fleet::PeerRouter::BusyNotice()); });
+                                      [this] { transport_->BroadcastOutOfBand(spaces::PeerRouter::BusyNotice()); });
     executor_.Run();
     spaces_->backends().SetWorkers({});
     serving_.reactors().Stop();
@@ -378,7 +378,7 @@ class Node {
         host::GroupHost::Start(options, services.ForSystemGroup(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
-    spaces_.emplace(spaces::SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
+    spaces_.emplace(SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
                                              std::bind_front(&Node::RestartInQuarantine, this)},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
@@ -522,7 +522,7 @@ class Node {
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
-  std::optional<spaces::SpaceNode> spaces_;
+  std::optional<SpaceNode> spaces_;
   std::optional<MemberReplacer> set_back_;
   std::optional<JoinHandler> reception_;
   std::optional<PeerUrlUpdater> relocation_;

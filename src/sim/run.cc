@@ -378,7 +378,7 @@ class Simulation {
   zookeeper::Clients zookeeper_;
   SpaceWorkload tenants_;
   consul::Clients consul_;
-  across::Clients transactions_;
+  cross_space::Clients transactions_;
   Churn churn_;
   Nemesis nemesis_;
   std::uint64_t extra_turns_ = 0;

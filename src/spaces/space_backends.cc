@@ -10,7 +10,7 @@
 #include "spaces/manager/space_manager.h"
 #include "spaces/offload/space_scheduler.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 // After a start, names are resolved only from a current table for this long. Then a node that has no leader falls back
@@ -19,7 +19,7 @@ constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
 
 }  // namespace
 
-class SpaceBackends::Impl final : public remote::FairMux::Receiver, public ReplicaSetObserver {
+class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public ReplicaSetObserver {
  public:
   explicit Impl(SpaceManager& manager) : context{manager.context(), manager.replicas(), *this} {
     context.replicas.AddObserver(this);
@@ -33,32 +33,32 @@ class SpaceBackends::Impl final : public remote::FairMux::Receiver, public Repli
     if (timer_ != 0) context.space_context.node.executor.Cancel(timer_);
   }
 
-  remote::SpaceBackend* Find(GroupId group) {
+  forwarding::SpaceBackend* Find(GroupId group) {
     const auto found = spaces.find(group);
     return found == spaces.end() ? nullptr : &found->second;
   }
 
-  remote::SpaceBackend* FindOnMain(GroupId group) {
-    remote::SpaceBackend* space = Find(group);
+  forwarding::SpaceBackend* FindOnMain(GroupId group) {
+    forwarding::SpaceBackend* space = Find(group);
     return space == nullptr || space->strand().offloaded() ? nullptr : space;
   }
 
-  remote::SpaceBackend& Open(GroupId group) {
+  forwarding::SpaceBackend& Open(GroupId group) {
     const auto [space, inserted] = spaces.try_emplace(group, context, group);
     if (inserted) space->second.route().Refresh();
     ScheduleTick();
     return space->second;
   }
 
-  remote::ForwardingContext context;
-  std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
+  forwarding::ForwardingContext context;
+  std::map<GroupId, forwarding::SpaceBackend> spaces;  // that are in use
   const std::uint64_t started_ns = context.space_context.now_ns();
-  remote::SpaceScheduler scheduler{context, std::bind_front(&Impl::Open, this)};
+  forwarding::SpaceScheduler scheduler{context, std::bind_front(&Impl::Open, this)};
 
  private:
   void ScheduleTick() {
     if (timer_ != 0 || (spaces.empty() && scheduler.idle())) return;
-    timer_ = context.space_context.node.executor.After(remote::kTickNs, [this] {
+    timer_ = context.space_context.node.executor.After(forwarding::kTickNs, [this] {
       for (auto it = spaces.begin(); it != spaces.end();) {
         const bool used = it->second.strand().offloaded() || TickOnMain(it->second);
         if (!used) it->second.route().Unsubscribe();
@@ -70,25 +70,25 @@ class SpaceBackends::Impl final : public remote::FairMux::Receiver, public Repli
     });
   }
 
-  bool TickOnMain(remote::SpaceBackend& space) {
+  bool TickOnMain(forwarding::SpaceBackend& space) {
     if (space.TrySkipTick()) return true;
     if (Replica* replica = space.server().replica()) scheduler.Track(*replica);
     return space.Tick();
   }
 
   void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
-    using remote::MessageType;
+    using forwarding::MessageType;
     MessageType type = MessageType::kSubscribe;
-    std::uint64_t id = remote::kNoId;
-    if (!remote::WireCodec(message).Get(&type, &id)) return;
+    std::uint64_t id = forwarding::kNoId;
+    if (!forwarding::WireCodec(message).Get(&type, &id)) return;
     if (type == MessageType::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
       for (auto& [other_group, space] : spaces) space.OnMessage(space.route().node(), message);
     } else if (spaces.contains(group) || context.replicas.Find(group) != nullptr) {
       Open(group).channel().Deliver(node, message);
     } else if (type == MessageType::kView) {
-      context.mux.Send(node, group, remote::Encode(MessageType::kUnsubscribe, remote::kNoId));
+      context.mux.Send(node, group, forwarding::Encode(MessageType::kUnsubscribe, forwarding::kNoId));
     } else if (type == MessageType::kSubscribe || (type >= MessageType::kPropose && type < MessageType::kView)) {
-      context.mux.Send(node, group, remote::Encode(MessageType::kNotHere, id));
+      context.mux.Send(node, group, forwarding::Encode(MessageType::kNotHere, id));
     }
   }
   void OnNodeLost(ReplicaId node) override {
@@ -99,7 +99,7 @@ class SpaceBackends::Impl final : public remote::FairMux::Receiver, public Repli
     for (auto& [group, space] : spaces) space.OnSilent(node);
   }
   void OnDrained(GroupId group) override {
-    if (remote::SpaceBackend* space = FindOnMain(group)) space->server().OnDrained();
+    if (forwarding::SpaceBackend* space = FindOnMain(group)) space->server().OnDrained();
   }
 
   void OnTableChanged() override {
@@ -108,19 +108,19 @@ class SpaceBackends::Impl final : public remote::FairMux::Receiver, public Repli
     }
   }
   void OnReplicaStarted(Replica& replica) override {
-    remote::SpaceBackend* space = Find(replica.spec().group);
+    forwarding::SpaceBackend* space = Find(replica.spec().group);
     if (space == nullptr || space->server().replica() == &replica) return;  // another observer has asked for it just now
     space->server().SetReplica(&replica);
     space->route().Refresh();
   }
   void OnApplied(Replica& replica) override {
-    if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnApplied();
+    if (forwarding::SpaceBackend* space = Find(replica.spec().group)) space->OnApplied();
     scheduler.Track(replica);
     ScheduleTick();
   }
   void OnWithdrawn(Replica& replica) override { OnReplicaStopping(replica); }
   void OnReplicaStopping(Replica& replica) override {
-    if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnReplicaStopping();
+    if (forwarding::SpaceBackend* space = Find(replica.spec().group)) space->OnReplicaStopping();
   }
 
   env::TimerId timer_ = 0;
@@ -159,13 +159,13 @@ void SpaceBackends::Resolve(const std::string& name, std::function<void(Result<G
 
 std::shared_ptr<coord::Backend> SpaceBackends::Find(GroupId group) {
   if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &impl_->context.space_context.system_group.backend()};
-  remote::SpaceBackend& space = impl_->Open(group);
+  forwarding::SpaceBackend& space = impl_->Open(group);
   if (!space.strand().movable()) return space.NewReference();
-  return std::make_shared<remote::PinningBackend>(space.strand(), space.NewReference());
+  return std::make_shared<forwarding::PinningBackend>(space.strand(), space.NewReference());
 }
 
 SpaceBackends::Handle SpaceBackends::OpenHandle(GroupId group) {
-  remote::SpaceBackend& space = impl_->Open(group);
+  forwarding::SpaceBackend& space = impl_->Open(group);
   return {space.NewReference(), space, space.strand().movable() ? &space.hub() : nullptr};
 }
 
@@ -178,7 +178,7 @@ OffloadCounts SpaceBackends::offload_counts() const {
 }
 
 ReplicaId SpaceBackends::ServedBy(GroupId group) const {
-  remote::SpaceBackend* space = impl_->Find(group);
+  forwarding::SpaceBackend* space = impl_->Find(group);
   if (space == nullptr) return {};
   return space->strand().offloaded() ? impl_->context.space_context.self : space->route().node();
 }
@@ -192,7 +192,7 @@ void SpaceBackends::SetAddressResolver(AddressResolver resolver) {
 }
 
 Accounts SpaceBackends::accounts() const {
-  const remote::ForwardingContext& context = impl_->context;
+  const forwarding::ForwardingContext& context = impl_->context;
   std::uint64_t held_by_servers = 0;
   for (auto& [group, space] : impl_->spaces) held_by_servers += space.strand().offloaded() ? 0 : space.server().held_count();
   return {{"bytes asked of spaces", context.request_pool.used},
@@ -201,4 +201,4 @@ Accounts SpaceBackends::accounts() const {
           {"held for other nodes", held_by_servers}};
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -18,12 +18,12 @@
 #include "env/executor.h"
 #include "spaces/offload/offload_policy.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 class MainThreadHub;
 class FastPath;
-}  // namespace quorate::edge
+}  // namespace quorate::worker
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class SpaceManager;
 
@@ -34,11 +34,11 @@ class SpaceBackends final : public coord::SpaceProvider {
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
   std::shared_ptr<coord::Backend> Find(GroupId group) override;  // whose calls keep the space at home
-  // For who asks through an edge::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
+  // For who asks through an worker::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
   struct Handle {
     std::shared_ptr<coord::Backend> backend;  // the others are there while it is held
-    edge::FastPath& fast_path;
-    edge::MainThreadHub* hub;  // null: there are no reactors
+    worker::FastPath& fast_path;
+    worker::MainThreadHub* hub;  // null: there are no reactors
   };
   Handle OpenHandle(GroupId group);  // REQUIRES another than group 1
 
@@ -61,4 +61,4 @@ class SpaceBackends final : public coord::SpaceProvider {
   const std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -7,7 +7,7 @@
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 // The group tells the size of whole records only. Keys alone are taken for as much, up to this: more than a connection
@@ -80,4 +80,4 @@ Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::
   return bytes;
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -12,7 +12,7 @@
 
 #include "coord/backend.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 // Times the calls that a connection may have open, this is what it may have waiting for it.
 inline constexpr std::uint64_t kSmallResponseBytes = 4096;
@@ -51,4 +51,4 @@ class ResponseSizeEstimator {
 Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
                             const coord::CommandBody& body);
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 constexpr std::size_t kRetainedCapacity = 4'096;  // the room that a burst took beyond this is given back
@@ -49,4 +49,4 @@ void Mailbox::Receive() {
   if (running_.capacity() > kRetainedCapacity) running_.shrink_to_fit();
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -16,7 +16,7 @@
 
 #include "env/executor.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class Mailbox {
  public:
@@ -51,4 +51,4 @@ class Mailbox {
   std::vector<Item> running_;   // the receiver's
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -14,7 +14,7 @@
 #include "coord/backend.h"
 #include "env/executor.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class MainThreadHub {
  public:
@@ -52,4 +52,4 @@ class MainThreadHub {
   std::atomic<std::uint64_t> version_ = 0;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

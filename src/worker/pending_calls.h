@@ -14,7 +14,7 @@
 
 #include "worker/thread_bridge.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 template <class Request, class Value>
 class PendingCalls {
@@ -62,4 +62,4 @@ class PendingCalls {
   std::list<Call> calls_;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -14,7 +14,7 @@
 
 #include "env/executor.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 // An edge's sockets. Requests of every kind are weighed by the bytes that they came in.
 struct SocketHooks {
@@ -62,4 +62,4 @@ class SendWindow {
   std::atomic<bool> awaiting_ack_ = false;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class SnapshotDownloads::Download final : public coord::SnapshotDownload {
  public:
@@ -50,4 +50,4 @@ void SnapshotDownloads::SendChunk(std::uint64_t id, std::uint64_t estimate_bytes
   });
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -10,7 +10,7 @@
 #include "coord/backend.h"
 #include "worker/thread_bridge.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class SnapshotDownloads {
  public:
@@ -33,4 +33,4 @@ class SnapshotDownloads {
   std::map<std::uint64_t, Result<std::unique_ptr<coord::SnapshotDownload>>> on_main_;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

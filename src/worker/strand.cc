@@ -5,7 +5,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 // What its tasks post runs at once, while the space is in the processor's cache; but the reactor has others too.
@@ -161,4 +161,4 @@ void Strand::RearmTimers() {
   }
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

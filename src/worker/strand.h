@@ -1,7 +1,7 @@
 // Strand: an executor that moves. Its tasks run one after another, at home or on the reactor that it is lent to, and
 // its timers go with it. All that belongs to one space runs on one, so the space needs no locks wherever it is.
 //
-// Made by fleet::Site, lent by fleet::remote::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at home;
+// Made by spaces::Site, lent by spaces::forwarding::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at home;
 // the rest from its own tasks, or at home. While it is not lent, home may touch all that its tasks may.
 // Invariants:
 //  1. Posted tasks keep their order over any moves. So do dispatched ones, and those that go ToHome.
@@ -21,7 +21,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class Strand final : public std::enable_shared_from_this<Strand>, private env::Executor {
  public:
@@ -110,4 +110,4 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   bool was_pinned_ = false;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -11,7 +11,7 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 constexpr std::uint64_t kTimeoutNs = 60'000'000'000;
@@ -119,4 +119,4 @@ TEST_F(StrandTest, ManyMovesPreserveTaskOrderAndTimers) {
 }
 
 }  // namespace
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -10,7 +10,7 @@
 #include "worker/mailbox.h"
 #include "worker/send_window.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class ThreadBridge {
  public:
@@ -40,4 +40,4 @@ class ThreadBridge {
   std::uint64_t batch_bytes_ = 0;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 constexpr std::uint64_t kEventBytes = 64;  // besides keys and values
@@ -140,4 +140,4 @@ void WatchFeed::ResumeAfterDelivery() {
   });
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -17,7 +17,7 @@
 #include "coord/backend.h"
 #include "worker/thread_bridge.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class WatchFeed {
  public:
@@ -81,4 +81,4 @@ class WatchFeed {
   std::atomic<std::uint64_t> in_flight_bytes_ = 0;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 WorkerBackend::WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, SocketHooks socket_hooks)
     : own_window_(std::make_unique<SendWindow>(executor, std::move(socket_hooks))),
@@ -124,4 +124,4 @@ bool WorkerBackend::idle() const {
          small_proposals_.empty();
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

@@ -21,7 +21,7 @@
 #include "worker/pending_calls.h"
 #include "worker/worker_watches.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class WorkerBackend final : public coord::Backend, public FastPath {
  public:
@@ -89,4 +89,4 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   PendingCalls<Request<coord::Command>, SmallProposeResult> small_proposals_{bridge_};
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

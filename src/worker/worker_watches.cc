@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::edge {
+namespace quorate::worker {
 namespace {
 
 constexpr std::uint64_t kPollIntervalNs = 50'000'000;
@@ -119,4 +119,4 @@ void WorkerWatches::SchedulePoll() {
   });
 }
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

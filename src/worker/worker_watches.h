@@ -17,7 +17,7 @@
 #include "worker/pending_calls.h"
 #include "worker/watch_feed.h"
 
-namespace quorate::edge {
+namespace quorate::worker {
 
 class WorkerWatches final : private WatchFeed::Receiver {
  public:
@@ -68,4 +68,4 @@ class WorkerWatches final : private WatchFeed::Receiver {
   WatchFeed feed_;
 };
 
-}  // namespace quorate::edge
+}  // namespace quorate::worker

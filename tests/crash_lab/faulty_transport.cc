@@ -177,7 +177,7 @@ void FaultyTransport::OnLinkDown(ReplicaId id, LinkId) {
 
 void FaultyTransport::OnFrame(ReplicaId id, LinkId, Bytes frame) {
   Peer& peer = peers_[id];
-  if (frame.view() == fleet::PeerRouter::BusyNotice()) {  // written straight to the socket, so it has no kind
+  if (frame.view() == spaces::PeerRouter::BusyNotice()) {  // written straight to the socket, so it has no kind
     if (peer.link) listener_->OnFrame(id, peer.link, std::move(frame));
     return;
   }

@@ -19,8 +19,8 @@
 namespace quorate::fuzz {
 namespace {
 
-using fleet::remote::Encode;
-using fleet::remote::MessageType;
+using spaces::forwarding::Encode;
+using spaces::forwarding::MessageType;
 using Inputs = std::vector<std::string>;
 
 constexpr ReplicaId kSelf(1), kPeer(2);
@@ -53,7 +53,7 @@ class Node final : private env::Transport, private env::Random {
     const host::NodeServices services{*log_, *this, disk_, loop_, loop_};
     system_ =
         host::GroupHost::Start(Options(), services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
-    fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(Options());
+    spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(Options());
     options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
     manager_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
     backends_.emplace(*manager_);
@@ -67,7 +67,7 @@ class Node final : private env::Transport, private env::Random {
     CHECK(loop_.RunUntil(
         [this] { return machine() != nullptr && machine()->feature_level() == coord::kFeatureLevelMax; }));
     router().OnLinkUp(kPeer, link_, Incarnation(1));
-    RunStep(kMessage, Encode(MessageType::kSubscribe, fleet::remote::kNoId));
+    RunStep(kMessage, Encode(MessageType::kSubscribe, spaces::forwarding::kNoId));
   }
 
   void Run(std::string_view input) {
@@ -89,7 +89,7 @@ class Node final : private env::Transport, private env::Random {
 
   GroupId space() const { return space_; }
   coord::Machine* machine() {
-    fleet::Replica* const replica = manager_->replicas().Find(space_);
+    spaces::Replica* const replica = manager_->replicas().Find(space_);
     return replica == nullptr ? nullptr : &replica->host().machine();
   }
 
@@ -129,17 +129,17 @@ class Node final : private env::Transport, private env::Random {
       router().OnLinkDown(kPeer, link_);
       router().OnLinkUp(kPeer, link_ = link_.Next(), Incarnation(1));
     } else {
-      Writer frame = fleet::PeerRouter::NewFrame(step == kReplicasFrame   ? fleet::Channel::kReplicas
-                                          : step == kStatusFrame ? fleet::Channel::kStatus
-                                                                 : fleet::Channel::kForwarding);
-      if (step == kMessage) frame.PutRaw(Encode(fleet::remote::kNoId, space_, true));  // one whole piece of its lane
+      Writer frame = spaces::PeerRouter::NewFrame(step == kReplicasFrame   ? spaces::Channel::kReplicas
+                                          : step == kStatusFrame ? spaces::Channel::kStatus
+                                                                 : spaces::Channel::kForwarding);
+      if (step == kMessage) frame.PutRaw(Encode(spaces::forwarding::kNoId, space_, true));  // one whole piece of its lane
       step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
       router().OnFrame(kPeer, link_, Bytes(std::move(frame).Take()));
     }
     loop_.RunFor(kTickNs);
   }
 
-  fleet::PeerRouter& router() { return manager_->context().router; }
+  spaces::PeerRouter& router() { return manager_->context().router; }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes) override {}
   std::uint64_t Next() override { return ++draws_ * 0x9e3779b97f4a7c15; }
@@ -152,8 +152,8 @@ class Node final : private env::Transport, private env::Random {
   store::MemoryStore store_{storages_, loop_};
   std::unique_ptr<wal::Log> log_;
   std::unique_ptr<host::GroupHost> system_;
-  std::optional<fleet::SpaceManager> manager_;
-  std::optional<fleet::SpaceBackends> backends_;
+  std::optional<spaces::SpaceManager> manager_;
+  std::optional<spaces::SpaceBackends> backends_;
   GroupId space_;
   LinkId link_{1};
   std::uint64_t draws_ = 0;
@@ -183,17 +183,17 @@ std::vector<Variant> OneOfEach() {
 
 // The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
-  namespace across = coord::across;
-  const across::AttemptSpec terms{{kPeer, Incarnation(1), 1}, across::CommitMode::kByVotes, {coord::kSystemGroup, space}};
-  const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
+  namespace across = coord::cross_space;
+  const cross_space::AttemptSpec terms{{kPeer, Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
+  const coord::PreparePart part{cross_space::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto encode_query = [](std::string encoded_part) {
-    const coord::PartQuery query{across::Encode(across::PartReadRequest{std::move(encoded_part)})};
+    const coord::PartQuery query{cross_space::Encode(cross_space::PartReadRequest{std::move(encoded_part)})};
     return EncodeCall(MessageType::kRead, 2, false, false, coord::Query(query));
   };
   Writer encoded;
   coord::EncodeBody(part, &encoded);
-  const std::vector<across::PartAction> steps = {{terms.attempt, {.type = across::Action::Type::kFinish}}};
-  return encode_query(encoded.str()) + EncodePropose(part) + encode_query("") + EncodePropose(coord::ApplyPartActions{across::Encode(steps)});
+  const std::vector<cross_space::PartAction> steps = {{terms.attempt, {.type = cross_space::Action::Type::kFinish}}};
+  return encode_query(encoded.str()) + EncodePropose(part) + encode_query("") + EncodePropose(coord::ApplyPartActions{cross_space::Encode(steps)});
 }
 
 // Each seed begins with a put, so that the other steps find a key.
@@ -245,7 +245,7 @@ Inputs ReplySeeds() {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
   Inputs seeds = {'\0' + Encode(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}})};
   for (std::size_t query = 0; query < kQueries; ++query) {
-    seeds.push_back(static_cast<char>(query) + Encode(fleet::remote::EmptyAnswerFor(query)));
+    seeds.push_back(static_cast<char>(query) + Encode(spaces::forwarding::EmptyAnswerFor(query)));
   }
   coord::CommandOutcome outcome;
   outcome.kind = coord::CommandBody(coord::TxnRequest()).index();
@@ -258,7 +258,7 @@ template <class Reply>
 bool DecodesStably(std::string_view input, const Reply& blank) {
   const auto decode = [&blank](const Bytes& bytes) {
     Reply reply = blank;
-    return fleet::remote::WireCodec(bytes).Get(&reply) ? std::optional(std::move(reply)) : std::nullopt;
+    return spaces::forwarding::WireCodec(bytes).Get(&reply) ? std::optional(std::move(reply)) : std::nullopt;
   };
   CheckStable(Bytes::Copy(input), decode, [](const Reply& reply) { return Bytes(Encode(reply)); });
   return decode(Bytes::Copy(input)).has_value();
@@ -267,7 +267,7 @@ bool DecodesStably(std::string_view input, const Reply& blank) {
 bool RunReply(std::string_view input) {
   if (input.empty()) return false;
   const std::size_t kind = static_cast<unsigned char>(input[0]) % (kQueries + kCommands);
-  if (kind < kQueries) return DecodesStably(input.substr(1), fleet::remote::EmptyAnswerFor(kind));
+  if (kind < kQueries) return DecodesStably(input.substr(1), spaces::forwarding::EmptyAnswerFor(kind));
   coord::CommandOutcome blank;
   blank.kind = kind - kQueries;
   return DecodesStably(input.substr(1), blank);

@@ -331,7 +331,7 @@ Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vect
     header.meta.members = {space.initial_voters, {}, {}};
     header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
     RETURN_IF_ERROR(WriteFile(disk, header, *state, bump, {}, report));
-    log->begun.push_back({space.group, fleet::EncodeReplicaSpec(fleet::MakeReplicaSpec(space, copy)), header.meta});
+    log->begun.push_back({space.group, spaces::EncodeReplicaSpec(spaces::MakeReplicaSpec(space, copy)), header.meta});
   }
   std::ranges::sort(report->spaces);
   return Status::Ok();

@@ -12,13 +12,13 @@ namespace {
 
 constexpr auto kSpaceTable = static_cast<std::uint8_t>(store::Table::kSpace);
 
-void PlaceBestEffort(coord::Space& space, const fleet::Nodes& nodes) {
-  if (fleet::PlaceInitialReplicas(space, nodes).ok()) return;
+void PlaceBestEffort(coord::Space& space, const spaces::Nodes& nodes) {
+  if (spaces::PlaceInitialReplicas(space, nodes).ok()) return;
   coord::Space relaxed = space;
   relaxed.nodes.clear();
   relaxed.distinct_zones = false;
   relaxed.replica_count = std::clamp<std::size_t>(space.replica_count, 1, nodes.size());
-  CHECK(fleet::PlaceInitialReplicas(relaxed, nodes).ok());
+  CHECK(spaces::PlaceInitialReplicas(relaxed, nodes).ok());
   space.initial_voters = space.voters = space.desired = relaxed.desired;
 }
 
@@ -58,7 +58,7 @@ std::string AbbreviateNames(const std::vector<std::string>& names) {
 std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
                                         const ServeConfig& config) {
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
-  fleet::Nodes nodes;
+  spaces::Nodes nodes;
   for (const Member& member : config.members) {
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
     nodes.push_back({member.id, member.name, zone == policy.zones.end() ? "" : zone->zone});
@@ -70,7 +70,7 @@ std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coor
     space.version = 1;
     space.phase = coord::Space::Phase::kServing;
     PlaceBestEffort(space, nodes);
-    for (fleet::NodeInfo& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.desired) ? 1 : 0;
+    for (spaces::NodeInfo& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.desired) ? 1 : 0;
   }
   return spaces;
 }

@@ -68,7 +68,7 @@ Result<LeaseRenewResponse> Execute(const LeaseRenewRequest& renew, const Executi
 
 Result<ExpireResponse> Execute(const ExpireRequest& due, const Execution& run) {
   ExpireRequest expire = due;
-  if (across::Participant& participant = *run.state.participant; !participant.idle()) {
+  if (cross_space::Participant& participant = *run.state.participant; !participant.idle()) {
     std::erase_if(expire.leases, [&](std::int64_t id) { return !participant.AdmitExpiry(id); });
   }
   for (const std::int64_t id : expire.leases) {

@@ -9,7 +9,7 @@
 #include "coord/txn/errors.h"
 
 namespace quorate::coord {
-namespace across {
+namespace cross_space {
 namespace {
 
 PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, const Execution& run) {
@@ -51,7 +51,7 @@ PartActionResult ApplyPartAction(const PartAction& part_action, const Execution&
 }
 
 }  // namespace
-}  // namespace across
+}  // namespace cross_space
 
 void EncodeBody(const PreparePart& part, Writer* out) {
   EncodeField(part.spec, out);
@@ -77,12 +77,12 @@ std::uint64_t AddsBytes(const PreparePart& part) {
 }
 
 Result<PartReply> Execute(const ApplyPartActions& command, const Execution& run) {
-  const auto actions = across::Decode<std::vector<across::PartAction>>(command.actions);
+  const auto actions = cross_space::Decode<std::vector<cross_space::PartAction>>(command.actions);
   if (!actions) return errors::MalformedPartMessage();
-  std::vector<across::PartActionResult> results;
+  std::vector<cross_space::PartActionResult> results;
   results.reserve(actions->size());
-  for (const across::PartAction& part_action : *actions) results.push_back(across::ApplyPartAction(part_action, run));
-  return PartReply{across::Encode(results)};
+  for (const cross_space::PartAction& part_action : *actions) results.push_back(cross_space::ApplyPartAction(part_action, run));
+  return PartReply{cross_space::Encode(results)};
 }
 
 Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run) {
@@ -91,7 +91,7 @@ Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run) {
 }
 
 Result<PartReply> Execute(const SetPrepareGate& gate, const Execution& run) {
-  across::Reservations& reservations = run.state.participant->reservations();
+  cross_space::Reservations& reservations = run.state.participant->reservations();
   if (gate.closed_ms != 0) {
     RETURN_IF_ERROR(reservations.CloseGate(gate.id, run.now_ns(), gate.closed_ms));
   } else if (!reservations.OpenGate(gate.id)) {

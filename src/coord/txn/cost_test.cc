@@ -12,7 +12,7 @@
 #include "coord/txn/participant.h"
 #include "coord/txn/precheck.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 using OpAt = std::function<RequestOp(const std::string& key)>;
@@ -170,4 +170,4 @@ TEST(SpaceTableCostTest, ALargePolicyOrDesiredConfigIsLinear) {
 }
 
 }  // namespace
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

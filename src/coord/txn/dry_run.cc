@@ -11,7 +11,7 @@
 #include "coord/txn/pending_writes.h"
 #include "coord/txn/errors.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::uint64_t kBranchReadsMax = 16 << 20;
@@ -129,4 +129,4 @@ Vote MakeVote(bool compares_hold, const DryRunResult& success, const DryRunResul
           .failure = MakeBranchResult(failure)};
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

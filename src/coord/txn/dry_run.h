@@ -10,7 +10,7 @@
 #include "coord/command.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 struct DryRunResult {
   Status refusal = {};
@@ -23,4 +23,4 @@ bool ComparesOfPartHold(const State& state, const PreparePart& part, store::Read
 DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads);
 Vote MakeVote(bool compares_hold, const DryRunResult& success, const DryRunResult& failure, Revision revision);
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

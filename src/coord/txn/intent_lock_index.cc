@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 bool Covers(std::string_view key, std::string_view end, std::string_view point) {
   return end.empty() ? point == key : key <= point && (point < end || end == std::string_view("\0", 1));
@@ -94,4 +94,4 @@ std::vector<AttemptId> IntentLockIndex::FindConflicts(const IntentLocks& request
   return owners;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

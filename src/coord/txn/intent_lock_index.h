@@ -13,7 +13,7 @@
 #include "absl/container/btree_set.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 // [key, end) as in RangeRequest.
 bool Covers(std::string_view key, std::string_view end, std::string_view point);
@@ -54,4 +54,4 @@ class IntentLockIndex {
   std::map<AttemptId, MergedLocks> ranges_;
 };
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

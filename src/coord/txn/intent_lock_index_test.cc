@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 IntentLocks RandomLocks() {
@@ -49,4 +49,4 @@ TEST(IntentLockIndexTest, FindConflictsMatchesPairwiseComparison) {
 }
 
 }  // namespace
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -5,7 +5,7 @@
 #include "coord/rows.h"
 #include "coord/tables.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::size_t kPreparedMax = 4'096;
@@ -102,4 +102,4 @@ bool Intents::full() const {
   return prepared_count_ >= kPreparedMax || bytes_ >= kIntentBytesMax;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

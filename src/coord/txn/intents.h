@@ -16,7 +16,7 @@ namespace quorate::coord {
 class Tables;
 }
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 class Intents {
  public:
@@ -51,4 +51,4 @@ class Intents {
   std::uint64_t bytes_ = 0;
 };
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

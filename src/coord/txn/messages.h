@@ -15,7 +15,7 @@
 #include "coord/kv/types.h"
 #include "coord/txn/participant_state.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 // Those of one node rise.
 struct AttemptId {
@@ -164,4 +164,4 @@ std::string EncodeResponses(const std::vector<ResponseOp>& responses);  // never
 // Keys that the transaction itself has written get the revision `written`.
 std::optional<std::vector<ResponseOp>> DecodeResponses(std::string_view bytes, Revision write_revision);
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -6,7 +6,7 @@
 #include "coord/rows.h"
 #include "coord/txn/errors.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::string_view kBoundsKey = "b";
@@ -213,4 +213,4 @@ void Outcomes::SetBounds(OutcomeBounds bounds) {
   bounds_ = std::move(bounds);
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

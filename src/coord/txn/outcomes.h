@@ -21,7 +21,7 @@
 #include "coord/tables.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 class Outcomes {
  public:
@@ -86,4 +86,4 @@ class Outcomes {
   std::shared_ptr<Prefetch> prefetch_;
 };
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -7,7 +7,7 @@
 #include "coord/txn/required_locks.h"
 #include "coord/txn/errors.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 std::string ReservationNameOf(const AttemptSpec& spec) {
@@ -146,4 +146,4 @@ Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succee
   return keys.revision();
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

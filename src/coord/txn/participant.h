@@ -19,7 +19,7 @@
 #include "coord/txn/intents.h"
 #include "coord/txn/outcomes.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 class Participant {
  public:
@@ -69,4 +69,4 @@ class Participant {
 Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succeeded, bool compares_hold,
                       const Execution& run);
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

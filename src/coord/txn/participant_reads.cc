@@ -9,7 +9,7 @@
 #include "coord/txn/dry_run.h"
 #include "coord/txn/errors.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::size_t kListedPartsMax = 256;
@@ -123,4 +123,4 @@ Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQ
   return PartReply{Encode(vote)};
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -10,7 +10,7 @@
 
 #include "base/bug.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 enum class Stage : std::uint8_t {
   kUnknown = 0,
@@ -67,4 +67,4 @@ inline ParticipantState NextState(ParticipantState state, Action action) {
   return state;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -4,7 +4,7 @@
 #include "coord/lock/locks_testing.h"
 #include "coord/txn/precheck.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 using testing::HasSubstr;
@@ -316,4 +316,4 @@ TEST_F(ParticipantTest, RowsAndActionsMatchGoldenBytes) {
 }
 
 }  // namespace
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -6,7 +6,7 @@
 
 #include "coord/txn/intent_lock_index.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 void PendingWrites::IndexNewChanges() {
   for (; indexed_ < changes_.size(); ++indexed_) {
@@ -68,4 +68,4 @@ std::vector<store::KeyValue> PendingWrites::Overlay(std::string_view key, std::s
   return kvs;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

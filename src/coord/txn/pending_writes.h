@@ -14,7 +14,7 @@
 #include "coord/txn/messages.h"
 #include "store/keyspace.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 class PendingWrites {
  public:
@@ -45,4 +45,4 @@ class PendingWrites {
   std::map<std::string, std::string, std::less<>> deletes_;  // disjoint ranges; the ends are as in RangeRequest
 };
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -11,7 +11,7 @@
 #include "coord/txn/commands.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 inline PartQuery MakePrecheckQuery(const TxnRequest& request, const std::vector<UnchangedRange>& unchanged) {
   const std::shared_ptr<const TxnRequest> unowned(std::shared_ptr<void>(), &request);
@@ -20,4 +20,4 @@ inline PartQuery MakePrecheckQuery(const TxnRequest& request, const std::vector<
   return {Encode(Precheck{std::move(out).Take()})};
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -5,7 +5,7 @@
 #include "base/prefix.h"
 #include "coord/state.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 struct LockCollector {
@@ -109,4 +109,4 @@ IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std
   return std::move(collector.locks);
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -10,7 +10,7 @@
 #include "coord/command.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 IntentLocks RequiredLocks(const State& state, const CommandBody& body);
 IntentLocks RequiredLocks(const State& state, const TxnRequest& txn);
@@ -18,4 +18,4 @@ IntentLocks RequiredLocksForSessionEnd(const State& state, std::int64_t session)
 // `may_succeed`: else it needs nothing for `success`.
 IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

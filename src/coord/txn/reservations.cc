@@ -7,7 +7,7 @@
 #include "coord/rows.h"
 #include "coord/tables.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::uint64_t kActivationDelayNs = 50'000'000;  // strict turns leave keys unused for a round at each change
@@ -100,4 +100,4 @@ std::optional<AttemptId> Reservations::FindEarlierConflict(const std::string& na
   return last;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

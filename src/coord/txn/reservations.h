@@ -19,7 +19,7 @@ namespace quorate::coord {
 class Tables;
 }
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 
 class Reservations {
  public:
@@ -51,4 +51,4 @@ class Reservations {
   IntentLockIndex lock_index_;
 };
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -5,7 +5,7 @@
 #include "coord/fields.h"
 #include "coord/txn/messages.h"
 
-namespace quorate::coord::across {
+namespace quorate::coord::cross_space {
 namespace {
 
 enum class ResponseKind : std::uint8_t { kRange = 1, kPut = 2, kDeleteRange = 3, kTxn = 4 };
@@ -99,4 +99,4 @@ std::optional<std::vector<ResponseOp>> DecodeResponses(std::string_view bytes, R
   return reader.in.Done() ? std::optional(std::move(all)) : std::nullopt;
 }
 
-}  // namespace quorate::coord::across
+}  // namespace quorate::coord::cross_space

@@ -10,7 +10,7 @@
 #include "coord/txn/errors.h"
 
 namespace quorate::coord {
-namespace across {
+namespace cross_space {
 namespace {
 
 constexpr std::size_t kStoredResponseBytesMax = 64 << 10;
@@ -118,7 +118,7 @@ Result<Vote> CastVote(const PreparePart& part, const Execution& run) {
 }
 
 }  // namespace
-}  // namespace across
+}  // namespace cross_space
 
 void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
   const TxnRequest& request = *part.request;
@@ -129,16 +129,16 @@ void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
   const bool compares_values = std::ranges::count(request.compares, Compare::Target::kValue, &Compare::target) != 0;
   if (!compares_values && std::ranges::all_of(request.success, is_blind_put) && std::ranges::all_of(request.failure, is_blind_put))
     return;
-  if (!across::CheckPart(state, part).ok()) return;
+  if (!cross_space::CheckPart(state, part).ok()) return;
   reads->retain_cache_hits = true;
-  if (across::ComparesOfPartHold(state, part, reads)) across::DryRun(state, request, true, reads);
-  across::DryRun(state, request, false, reads);
+  if (cross_space::ComparesOfPartHold(state, part, reads)) cross_space::DryRun(state, request, true, reads);
+  cross_space::DryRun(state, request, false, reads);
 }
 
 Result<PartReply> Execute(const PreparePart& part, const Execution& run) {
-  const Result<across::Vote> vote = across::CastVote(part, run);
+  const Result<cross_space::Vote> vote = cross_space::CastVote(part, run);
   RETURN_IF_ERROR(vote.status());
-  return PartReply{across::Encode(*vote)};
+  return PartReply{cross_space::Encode(*vote)};
 }
 
 }  // namespace quorate::coord

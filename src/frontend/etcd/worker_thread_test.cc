@@ -22,7 +22,7 @@ struct TestServer {
     std::unique_ptr<net::CallHandler> handler;
   };
 
-  explicit TestServer(bool on_worker, edge::SocketHooks intake = {})
+  explicit TestServer(bool on_worker, worker::SocketHooks intake = {})
       : worker(group, main_executor, worker_executor, std::move(intake)),
         frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group, on_worker ? worker_executor : main_executor, random,
                  on_worker ? worker.With({}) : Options()) {

@@ -7,7 +7,7 @@
 #include "node/config/consul_settings.h"
 #include "node/config/zookeeper/settings.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 // With their flags. A lone server has its peer port too, although it opens that only when it gets company.
@@ -62,4 +62,4 @@ Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord:
   return Status::Ok();
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -9,7 +9,7 @@
 #include "coord/space/types.h"
 #include "node/config/config.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 // One without a host opens on those of --listen-etcd.
 std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::SpacePort& port);
@@ -20,4 +20,4 @@ bool UsesTls(const ServeConfig& config, const coord::SpacePort& port);
 // INVALID_ARGUMENT names the flag. What other nodes have, they tell when they fail to open it.
 Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports);
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

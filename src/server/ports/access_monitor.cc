@@ -106,7 +106,7 @@ std::vector<ListenerAccess> ListenersOfSpace(const ServeConfig& config, const co
     listener.address.clear();
     kinds.insert(std::move(listener));
   };
-  for (const coord::SpacePort& port : space.ports) add(port.wire, {{}, spaces::UsesTls(config, port)});
+  for (const coord::SpacePort& port : space.ports) add(port.wire, {{}, UsesTls(config, port)});
   for (const SpaceAddress& space_address : config.listen_spaces) {
     if (space_address.space == space.name) add(space_address.protocol, space_address.address);
   }
@@ -132,7 +132,7 @@ void AccessMonitor::BuildReport() {
   report_.Add({true, machine.auth().enabled(), machine.znodes().tree().HasAcls(), ListenersOfDefault(config_), {}});
   for (const auto& [group, replica] : manager_.replicas().all()) {
     const coord::Space* space = machine.spaces().Find(group);
-    const fleet::Replica::Stats stats = replica->stats();
+    const spaces::Replica::Stats stats = replica->stats();
     if (space == nullptr || space->phase != coord::Space::Phase::kServing || !stats.caught_up_once) continue;
     report_.Add({false, stats.auth_enabled, stats.has_znode_acls, ListenersOfSpace(config_, *space), {space->name}});
   }

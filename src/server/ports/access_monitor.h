@@ -20,7 +20,7 @@ namespace quorate::server {
 
 class AccessMonitor {
  public:
-  AccessMonitor(const ServeConfig& config, host::GroupHost& system_group, fleet::SpaceManager& manager)
+  AccessMonitor(const ServeConfig& config, host::GroupHost& system_group, spaces::SpaceManager& manager)
       : config_(config), system_group_(system_group), manager_(manager) {}
 
   // Runs a survey if one is due. Until the member has caught up, its tables show an old state, and the report is empty.
@@ -38,7 +38,7 @@ class AccessMonitor {
 
   const ServeConfig& config_;
   host::GroupHost& system_group_;
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   health::AccessReport report_;
   std::size_t warnings_ = 0;
   std::set<std::vector<std::string>> logged_;  // The details of the previous survey's findings.

@@ -17,7 +17,7 @@ namespace quorate::server {
 
 class Admin final : public net::HttpService {
  public:
-  Admin(MetricsSources sources, StatusSources status, const spaces::SpaceOverview& overview, net::HttpService& client_port);
+  Admin(MetricsSources sources, StatusSources status, const SpaceOverview& overview, net::HttpService& client_port);
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
@@ -27,7 +27,7 @@ class Admin final : public net::HttpService {
 
   MetricsSources sources_;
   const StatusSources status_;
-  const spaces::SpaceOverview& overview_;
+  const SpaceOverview& overview_;
   net::HttpService& client_port_;
 };
 

@@ -132,7 +132,7 @@ void ClientEndpoints::StartFrontends() {
   metered_.emplace(deps_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
   deps_->spaces.backups().SetFullBackupCallback([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
-  space_endpoints_ = spaces::SpaceEndpoints::Make(
+  space_endpoints_ = SpaceEndpoints::Make(
       {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_});
   space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
                  space_endpoints_->registry(), nullptr, 0);

@@ -40,7 +40,7 @@ class ClientEndpoints {
  public:
   struct Dependencies {  // the member; all of it outlives this
     host::GroupHost& host;
-    spaces::SpaceNode& spaces;
+    SpaceNode& spaces;
     env::TcpTransport& transport;
     const env::IncarnationTracker& peer_memory;
     host::NodeServices node;
@@ -91,7 +91,7 @@ class ClientEndpoints {
   env::PosixClock clock_;
   env::OsRandom random_;
   std::optional<Dependencies> deps_;
-  std::optional<spaces::CrossSpaceService> cross_space_service_;
+  std::optional<CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;
   PeerTimes peer_times_;
   Meter meter_{clock_.MonotonicNs()};
@@ -99,8 +99,8 @@ class ClientEndpoints {
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::shared_ptr<env::TlsContext> client_tls_;
-  std::unique_ptr<spaces::SpaceEndpoints> space_endpoints_;
-  std::optional<spaces::SpaceRouter> space_router_;
+  std::unique_ptr<SpaceEndpoints> space_endpoints_;
+  std::optional<SpaceRouter> space_router_;
   std::optional<RecoveryReport> recovery_;
   std::optional<AccessMonitor> access_;
   std::optional<health::HealthReporter> health_reporter_;

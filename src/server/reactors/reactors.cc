@@ -41,7 +41,7 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 }
 
 // Listeners of one port know each other: all are there before the first runs, and until the last has ended.
-void Reactors::Start(std::size_t workers, net::HttpService& main_http, spaces::SpaceRegistry& registry,
+void Reactors::Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
   while (workers_.size() < workers)

@@ -21,9 +21,7 @@ namespace quorate::server {
 
 class WorkerThread;
 class StallMonitor;
-namespace spaces {
 class SpaceRegistry;
-}
 
 class Reactors final : public ThreadCounters {
  public:
@@ -32,7 +30,7 @@ class Reactors final : public ThreadCounters {
   ~Reactors() override;
 
   // Before the port accepts. `at_home` is what it answers with.
-  void Start(std::size_t workers, net::HttpService& main_http, spaces::SpaceRegistry& registry,
+  void Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
              const frontend::etcd::Options& options);
   // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
@@ -56,7 +54,7 @@ class Reactors final : public ThreadCounters {
   void LogIfSaturated();
 
   env::Executor& executor_;
-  edge::MainThreadHub hub_;
+  worker::MainThreadHub hub_;
   net::Listener* const port_;
   std::vector<std::unique_ptr<WorkerThread>> workers_;
   std::vector<Thread> threads_;  // home, then the edges

@@ -9,14 +9,14 @@
 namespace quorate::server {
 namespace {
 
-frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::FastPath& shortcuts) {
+frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, worker::FastPath& shortcuts) {
   options.shortcuts = &shortcuts;
   return options;
 }
 
 }  // namespace
 
-WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::SpaceRegistry& registry,
+WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, SpaceRegistry& registry,
            const frontend::etcd::Options& options)
     : main_http_(main_http),
       // The frontend outlives the listener, and cancels its own watches when it ends.

@@ -1,5 +1,5 @@
 // Edge: a thread that serves some of the client port's connections: sockets, TLS, HTTP, gRPC and a frontend of its own,
-// over an edge::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
+// over an worker::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
 // Busy spaces are lent to it (spaces/offload/space_scheduler.h).
 //
 // Made by Reactors. Thread rule: its methods are called on home's thread, which touches nothing else of it between
@@ -24,7 +24,7 @@ namespace quorate::server {
 class WorkerThread final : private net::HttpService {
  public:
   // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
-  WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::SpaceRegistry& registry,
+  WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, SpaceRegistry& registry,
        const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
@@ -45,10 +45,10 @@ class WorkerThread final : private net::HttpService {
   env::OsRandom random_;
   net::Reactor reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
   bool serving_ = true;
-  edge::WorkerBackend backend_;
-  edge::PendingCalls<net::HttpRequest, net::HttpResponse> http_calls_{backend_.bridge()};
+  worker::WorkerBackend backend_;
+  worker::PendingCalls<net::HttpRequest, net::HttpResponse> http_calls_{backend_.bridge()};
   frontend::etcd::EtcdFrontend frontend_;
-  spaces::SpaceRouter space_router_;
+  SpaceRouter space_router_;
   net::Listener listener_;
   std::thread thread_;
 };

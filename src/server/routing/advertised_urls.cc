@@ -5,7 +5,7 @@
 
 #include "node/config/space_flags.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
   std::set<std::string> urls;
@@ -45,4 +45,4 @@ std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, Replic
   return by_port.empty() ? by_name : by_port;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

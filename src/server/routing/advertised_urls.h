@@ -12,7 +12,7 @@
 
 #include "node/config/config.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class AdvertisedUrls {
  public:
@@ -28,4 +28,4 @@ class AdvertisedUrls {
   std::map<ReplicaId, std::vector<std::string>> by_node_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

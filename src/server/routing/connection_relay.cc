@@ -2,7 +2,7 @@
 
 #include "spaces/forwarding/wire_codec.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 // A message is this, an id, and what is named here (spaces/forwarding/wire_codec.h).
@@ -18,7 +18,7 @@ constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
 
 }  // namespace
 
-using fleet::remote::Encode;
+using spaces::forwarding::Encode;
 
 ConnectionRelay::~ConnectionRelay() {
   while (!connections_.empty()) (*connections_.begin())->Close();
@@ -89,7 +89,7 @@ std::string ConnectionRelay::AnswerDnsQuery(GroupId group, std::string_view quer
 // ---- links
 
 void ConnectionRelay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
-  fleet::remote::WireCodec in(message);
+  spaces::forwarding::WireCodec in(message);
   auto kind = RelayMessage::kOpen;
   std::uint64_t id = 0;
   in(kind, id);
@@ -122,15 +122,15 @@ void ConnectionRelay::OnSilent(ReplicaId node) {
 }
 
 void ConnectionRelay::Poll() {
-  const fleet::SpaceContext& context = deps_.context;
+  const spaces::SpaceContext& context = deps_.context;
   while (!pending_queries_.empty() && pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
     pending_queries_.erase(pending_queries_.begin());
   }
   if (context.table().all().empty()) return;  // an older build may be among them
   for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !announced_to_.insert(peer.node).second) continue;
-    mux_.Send(peer.node, coord::kSystemGroup, Encode(RelayMessage::kAdvertisedUrls, fleet::remote::kNoId, deps_.advertised_urls.local()));
+    mux_.Send(peer.node, coord::kSystemGroup, Encode(RelayMessage::kAdvertisedUrls, spaces::forwarding::kNoId, deps_.advertised_urls.local()));
   }
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -19,13 +19,13 @@
 #include "server/routing/spliced_connection.h"
 #include "spaces/forwarding/fair_mux.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
-class ConnectionRelay final : private fleet::remote::FairMux::Receiver {
+class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
  public:
   struct Dependencies {  // all outlive it
-    fleet::SpaceContext& context;
-    fleet::SpaceBackends& backends;
+    spaces::SpaceContext& context;
+    spaces::SpaceBackends& backends;
     net::Reactor& reactor;
     SpaceRegistry& registry;
     SpaceServices& services;
@@ -57,7 +57,7 @@ class ConnectionRelay final : private fleet::remote::FairMux::Receiver {
   std::string AnswerDnsQuery(GroupId group, std::string_view query, std::string_view from) const;
 
   const Dependencies deps_;
-  fleet::remote::FairMux mux_{deps_.context.router, fleet::Channel::kRelay, deps_.context.node.executor, *this};
+  spaces::forwarding::FairMux mux_{deps_.context.router, spaces::Channel::kRelay, deps_.context.node.executor, *this};
   std::set<std::shared_ptr<SplicedConnection>> connections_;
   std::map<StreamId, std::pair<GroupId, RelayedStream*>> streams_;
   std::map<std::uint64_t, PendingQuery> pending_queries_;
@@ -65,4 +65,4 @@ class ConnectionRelay final : private fleet::remote::FairMux::Receiver {
   std::uint64_t last_id_ = 0;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

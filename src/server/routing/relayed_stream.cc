@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 void RelayedStream::OnMessage(MessageType type, std::string_view data) {
   if (type == MessageType::kEnd || type == MessageType::kClose || input_.size() + data.size() > kWindowBytes) input_ended_ = true;
@@ -62,4 +62,4 @@ void RelayedStream::PostEvent(std::shared_ptr<net::StreamEvents> waiter, void (n
   });
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

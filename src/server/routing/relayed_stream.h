@@ -13,7 +13,7 @@
 #include "env/executor.h"
 #include "net/stream.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class RelayedStream final : public net::Stream {
  public:
@@ -52,4 +52,4 @@ class RelayedStream final : public net::Stream {
   std::shared_ptr<const bool> open_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -3,12 +3,12 @@
 #include "monitor/metrics/exposition.h"
 #include "server/routing/space_ports.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kTicksPerSecond = 10;
 
-class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSetObserver {
+class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaSetObserver {
  public:
   explicit SpaceEndpointsImpl(Dependencies deps) : deps_(std::move(deps)) {
     deps_.manager.replicas().AddObserver(this);
@@ -56,7 +56,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
 
  private:
   void AddOffloadMetrics(Exposition* out) const {
-    const fleet::OffloadCounts counts = deps_.backends.offload_counts();
+    const spaces::OffloadCounts counts = deps_.backends.offload_counts();
     if (counts.spaces_per_reactor.empty()) return;
     out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", counts.offloads);
     out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
@@ -89,7 +89,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
   }
 
   const Dependencies deps_;
-  fleet::SpaceContext& context_ = deps_.manager.context();
+  spaces::SpaceContext& context_ = deps_.manager.context();
   SpaceRegistry registry_{context_, deps_.backends, deps_.config.space_domains};
   AdvertisedUrls advertised_urls_{deps_.config};
   SpaceServices services_{deps_.config, deps_.manager, deps_.backends, deps_.reactor,
@@ -106,4 +106,4 @@ std::unique_ptr<SpaceEndpoints> SpaceEndpoints::Make(const Dependencies& deps) {
   return std::make_unique<SpaceEndpointsImpl>(deps);
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

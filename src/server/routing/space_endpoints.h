@@ -13,14 +13,14 @@
 #include "server/routing/space_registry.h"
 #include "spaces/space_backends.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceEndpoints {
  public:
   struct Dependencies {
     const ServeConfig& config;
-    fleet::SpaceManager& manager;
-    fleet::SpaceBackends& backends;
+    spaces::SpaceManager& manager;
+    spaces::SpaceBackends& backends;
     net::Reactor& reactor;
     net::Listener& listener;  // of etcd's port
     std::shared_ptr<env::TlsContext> tls;
@@ -36,4 +36,4 @@ class SpaceEndpoints {
   virtual std::string Metrics() const = 0;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

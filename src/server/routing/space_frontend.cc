@@ -7,7 +7,7 @@
 #include "coord/errors.h"
 #include "frontend/etcd/http/gateway_call.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr int kSweepsForOutcomes = 4;
@@ -119,7 +119,7 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
     wiring.options.shortcuts = &handle_->access.fast_path;
   }
   if (handle_ != nullptr && handle_->access.hub != nullptr) {
-    worker_backend_ = std::make_shared<edge::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path, wiring.executor, window_);
+    worker_backend_ = std::make_shared<worker::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path, wiring.executor, window_);
     backend = worker_backend_.get();
     wiring.options.shortcuts = worker_backend_.get();
   }
@@ -151,7 +151,7 @@ std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
 void SpaceFrontend::PreferSpaceThread(net::ServerCall& call) {
   constexpr std::uint64_t kReportEveryCalls = 16;
-  edge::MainThreadHub& hub = *handle_->access.hub;
+  worker::MainThreadHub& hub = *handle_->access.hub;
   call.Prefer(hub.preferred_reactor);
   if (call_count_++ % kReportEveryCalls == 0) hub.client_reactor = reactor_;
 }
@@ -174,8 +174,8 @@ bool SpaceFrontend::TryShutDown() {
   frontend_.reset();
   if (worker_backend_ == nullptr) return true;
   if (!worker_backend_->idle()) return false;
-  edge::WorkerBackend::Retire(std::move(worker_backend_), std::move(handle_));
+  worker::WorkerBackend::Retire(std::move(worker_backend_), std::move(handle_));
   return true;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -13,12 +13,12 @@
 #include "server/routing/space_registry.h"
 #include "worker/worker_backend.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceFrontend {
  public:
   // Of the reactor; at home null and 0.
-  SpaceFrontend(edge::SendWindow* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
+  SpaceFrontend(worker::SendWindow* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
   ~SpaceFrontend();
 
   // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
@@ -45,10 +45,10 @@ class SpaceFrontend {
 
   void PreferSpaceThread(net::ServerCall& call);
 
-  edge::SendWindow* const window_;
+  worker::SendWindow* const window_;
   const std::size_t reactor_;
   std::shared_ptr<SpaceRegistry::Handle> handle_;
-  std::shared_ptr<edge::WorkerBackend> worker_backend_;
+  std::shared_ptr<worker::WorkerBackend> worker_backend_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<TrackedCall*> open_calls_;
   std::vector<QueuedHttpRequest> queued_http_requests_;
@@ -58,4 +58,4 @@ class SpaceFrontend {
   int sweeps_since_cancel_ = 0;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -9,7 +9,7 @@
 #include "node/config/reserved_ports.h"
 #include "node/config/zookeeper/settings.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 using PortProtocol = coord::SpacePort::Wire;
@@ -116,4 +116,4 @@ std::vector<std::string> SpacePorts::Problems() const {
   return all;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -13,7 +13,7 @@
 #include "server/consul/dns/udp_server.h"
 #include "server/routing/connection_relay.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpacePorts {
  public:
@@ -49,4 +49,4 @@ class SpacePorts {
   std::map<std::string, Port> ports_;  // by what the log calls them
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -4,7 +4,7 @@
 
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kHandleRetentionNs = 5'000'000'000;
@@ -34,4 +34,4 @@ void SpaceRegistry::Sweep() {
   });
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

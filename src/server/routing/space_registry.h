@@ -14,25 +14,25 @@
 
 #include "spaces/space_backends.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 struct SpaceContext;
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceRegistry {
  public:
   struct Handle {
-    Handle(GroupId id, fleet::SpaceBackends::Handle space_access) : group(id), access(std::move(space_access)) {}
+    Handle(GroupId id, spaces::SpaceBackends::Handle space_access) : group(id), access(std::move(space_access)) {}
 
     const GroupId group;
-    const fleet::SpaceBackends::Handle access;
+    const spaces::SpaceBackends::Handle access;
     std::atomic<bool> deleted = false;
     std::uint64_t last_resolved_ns = 0;
   };
   using ResolveResult = Result<std::shared_ptr<Handle>>;
 
-  SpaceRegistry(fleet::SpaceContext& context, fleet::SpaceBackends& backends, std::vector<std::string> domains)
+  SpaceRegistry(spaces::SpaceContext& context, spaces::SpaceBackends& backends, std::vector<std::string> domains)
       : context_(context), backends_(backends), domains_(std::move(domains)) {}
 
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
@@ -43,10 +43,10 @@ class SpaceRegistry {
   const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
 
  private:
-  fleet::SpaceContext& context_;
-  fleet::SpaceBackends& backends_;
+  spaces::SpaceContext& context_;
+  spaces::SpaceBackends& backends_;
   const std::vector<std::string> domains_;
   std::map<GroupId, std::shared_ptr<Handle>> handles_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -11,7 +11,7 @@
 #include "node/config/space_flags.h"
 #include "server/routing/space_frontend.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kSweepIntervalNs = 500'000'000;
@@ -35,7 +35,7 @@ struct PlainHttpHandler final : net::HttpHandler {
 
 }  // namespace
 
-SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
+SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, worker::ThreadBridge* crossing,
              std::size_t reactor)
     : default_frontend_(default_frontend),
       wiring_(std::move(wiring)),
@@ -147,4 +147,4 @@ void SpaceRouter::Sweep() {
   ScheduleSweep();
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

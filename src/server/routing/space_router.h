@@ -18,7 +18,7 @@
 #include "server/routing/space_registry.h"
 #include "worker/pending_calls.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceFrontend;
 
@@ -26,7 +26,7 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
   // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
   // `reactor` is 0.
-  SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
+  SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, worker::ThreadBridge* crossing,
         std::size_t reactor);
   ~SpaceRouter() override;
 
@@ -55,9 +55,9 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   frontend::etcd::EtcdFrontend& default_frontend_;
   const frontend::etcd::Wiring wiring_;
   SpaceRegistry& registry_;
-  edge::SendWindow* const window_;
+  worker::SendWindow* const window_;
   const std::size_t reactor_;
-  std::optional<edge::PendingCalls<std::string, SpaceRegistry::ResolveResult>> resolve_calls_;
+  std::optional<worker::PendingCalls<std::string, SpaceRegistry::ResolveResult>> resolve_calls_;
   frontend::etcd::Passwords passwords_;  // whose thread all rooms use
   frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
   FrontendMap frontends_;
@@ -65,4 +65,4 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   env::TimerId timer_ = 0;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

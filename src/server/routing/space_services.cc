@@ -5,7 +5,7 @@
 #include "node/config/consul_settings.h"
 #include "node/config/zookeeper/settings.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 // Addresses and the ensemble are default's, and so is who may do anything there.
@@ -28,7 +28,7 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
 
 }  // namespace
 
-SpaceServices::SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::SpaceBackends& backends, net::Reactor& reactor,
+SpaceServices::SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends, net::Reactor& reactor,
                      std::size_t connections_max)
     : config_(ConfigForSpaces(config)),
       manager_(manager),
@@ -42,7 +42,7 @@ bool SpaceServices::IsServedLocally(GroupId group) const {
 }
 
 SpaceServices::Services* SpaceServices::Open(GroupId group) {
-  const fleet::Replica* replica = manager_.replicas().Find(group);
+  const spaces::Replica* replica = manager_.replicas().Find(group);
   if (replica == nullptr) return nullptr;
   Services created{replica->strand().Pin(), backends_.Find(group)};
   return IsServedLocally(group) ? &services_.try_emplace(group, std::move(created)).first->second : nullptr;
@@ -107,4 +107,4 @@ std::vector<coord::MemberInfo> SpaceServices::ReplicaNodes(GroupId group) const 
   return nodes;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

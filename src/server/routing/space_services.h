@@ -16,11 +16,11 @@
 #include "spaces/space_backends.h"
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceServices {
  public:
-  SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::SpaceBackends& backends, net::Reactor& reactor,
+  SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends, net::Reactor& reactor,
             std::size_t connections_max);
 
   // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
@@ -44,12 +44,12 @@ class SpaceServices {
   std::vector<coord::MemberInfo> ReplicaNodes(GroupId group) const;
 
   const ServeConfig config_;  // without what is default's alone
-  fleet::SpaceManager& manager_;
-  fleet::SpaceContext& context_ = manager_.context();
-  fleet::SpaceBackends& backends_;
+  spaces::SpaceManager& manager_;
+  spaces::SpaceContext& context_ = manager_.context();
+  spaces::SpaceBackends& backends_;
   net::Reactor& reactor_;
   const std::size_t connections_max_;
   std::map<GroupId, Services> services_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

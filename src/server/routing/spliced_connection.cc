@@ -5,7 +5,7 @@
 #include "net/tls_stream.h"
 #include "server/zookeeper/x509_subject.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;  // for a beginning, and with who does not take its end
@@ -80,4 +80,4 @@ void SplicedConnection::Direction::End() {
   if (!to->EndWrites() || (owner->directions_[0].ended && owner->directions_[1].ended)) owner->Close();
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

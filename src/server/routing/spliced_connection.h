@@ -12,7 +12,7 @@
 #include "net/reactor.h"
 #include "server/routing/relayed_stream.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SplicedConnection final : public std::enable_shared_from_this<SplicedConnection>, private net::StreamEvents, private net::Timer {
  public:
@@ -56,4 +56,4 @@ class SplicedConnection final : public std::enable_shared_from_this<SplicedConne
   bool was_broken_ = false;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 Result<std::unique_ptr<BackupPartStream>> BackupPartStream::Open(host::GroupHost& host, SpaceFilePart part, wal::Log* log) {
   Result<std::unique_ptr<coord::SnapshotDownload>> snapshot = host.backend().OpenSnapshot(coord::SnapshotFormat::kOurs);
@@ -46,4 +46,4 @@ void BackupPartStream::OnEntries(const std::vector<consensus::Entry>& entries, c
   done(Chunk{Bytes(std::move(bytes))});
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -10,7 +10,7 @@
 #include "host/group_host.h"
 #include "wal/log.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class BackupPartStream {
  public:
@@ -36,4 +36,4 @@ class BackupPartStream {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

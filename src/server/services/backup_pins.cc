@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kPinTtlNs = 60'000'000'000;
@@ -16,17 +16,17 @@ Status NotPinned() {
 }  // namespace
 
 std::shared_ptr<const void> BackupPins::PinToMainThread(GroupId group) const {
-  const fleet::Replica* replica = manager_.replicas().Find(group);
+  const spaces::Replica* replica = manager_.replicas().Find(group);
   return replica == nullptr ? nullptr : replica->strand().Pin();
 }
 
 host::GroupHost* BackupPins::HostOf(GroupId group) const {
   if (group == coord::kSystemGroup) return &manager_.context().system_group;
-  const fleet::Replica* replica = manager_.replicas().Find(group);
+  const spaces::Replica* replica = manager_.replicas().Find(group);
   return replica == nullptr ? nullptr : &replica->host();
 }
 
-void BackupPins::Pin(const v1::BackupPart& part, fleet::Done done) {
+void BackupPins::Pin(const v1::BackupPart& part, spaces::Done done) {
   auto pin = [this, part, done = std::move(done), main_thread_pin = PinToMainThread(GroupId(part.space_id())),
               alive = std::weak_ptr(alive_)](const Status& barrier_status) {
     if (alive.expired()) return;
@@ -82,7 +82,7 @@ void BackupPins::Renew(std::uint64_t pin) {
   if (backups_.contains(pin)) backups_.at(pin).expires_ns = manager_.context().now_ns() + kPinTtlNs;
 }
 
-void BackupPins::OnReplicaStopping(fleet::Replica& replica) {
+void BackupPins::OnReplicaStopping(spaces::Replica& replica) {
   for (auto& [pin, backup] : backups_) {
     const auto pinned = backup.parts.extract(replica.spec().group);
     if (pinned && pinned.mapped().reader) pinned.mapped().reader(NotPinned());
@@ -93,4 +93,4 @@ void BackupPins::Tick() {
   std::erase_if(backups_, [this](const auto& backup) { return backup.second.expires_ns <= manager_.context().now_ns(); });
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -12,17 +12,17 @@
 #include "server/services/backup_part_stream.h"
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
-class BackupPins final : private fleet::ReplicaSetObserver {
+class BackupPins final : private spaces::ReplicaSetObserver {
  public:
-  explicit BackupPins(fleet::SpaceManager& manager) : manager_(manager) { manager_.replicas().AddObserver(this); }
+  explicit BackupPins(spaces::SpaceManager& manager) : manager_(manager) { manager_.replicas().AddObserver(this); }
   ~BackupPins() override { manager_.replicas().RemoveObserver(this); }
   BackupPins(const BackupPins&) = delete;
   BackupPins& operator=(const BackupPins&) = delete;
 
   // Behind a read barrier, unless it is with its log.
-  void Pin(const v1::BackupPart& part, fleet::Done done);
+  void Pin(const v1::BackupPart& part, spaces::Done done);
   void Read(const v1::ReadPartRequest& request, BackupPartStream::ChunkCallback done);
   void Renew(std::uint64_t pin);
   void Unpin(std::uint64_t pin) { backups_.erase(pin); }
@@ -40,14 +40,14 @@ class BackupPins final : private fleet::ReplicaSetObserver {
     std::map<GroupId, PinnedPart> parts;
   };
 
-  void OnReplicaStopping(fleet::Replica& replica) override;
+  void OnReplicaStopping(spaces::Replica& replica) override;
   std::shared_ptr<const void> PinToMainThread(GroupId group) const;
   host::GroupHost* HostOf(GroupId group) const;
   Status PinNow(const v1::BackupPart& part);
 
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   std::map<std::uint64_t, Backup> backups_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

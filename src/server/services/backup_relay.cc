@@ -3,13 +3,13 @@
 #include <utility>
 #include <vector>
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kRelayTimeoutNs = 30'000'000'000;
 
 Writer RelayFrame(BackupRelay::MessageType type, std::uint64_t request_id) {
-  Writer out = fleet::PeerRouter::NewFrame(fleet::Channel::kBackups);
+  Writer out = spaces::PeerRouter::NewFrame(spaces::Channel::kBackups);
   out.Put8(static_cast<std::uint8_t>(type));
   out.PutVarint(request_id);
   return out;
@@ -17,12 +17,12 @@ Writer RelayFrame(BackupRelay::MessageType type, std::uint64_t request_id) {
 
 }  // namespace
 
-BackupRelay::BackupRelay(fleet::SpaceContext& context, Handler handler) : context_(context), handler_(std::move(handler)) {
-  context_.router.Listen(fleet::Channel::kBackups, this);
+BackupRelay::BackupRelay(spaces::SpaceContext& context, Handler handler) : context_(context), handler_(std::move(handler)) {
+  context_.router.Listen(spaces::Channel::kBackups, this);
 }
 
 BackupRelay::~BackupRelay() {
-  context_.router.Listen(fleet::Channel::kBackups, nullptr);
+  context_.router.Listen(spaces::Channel::kBackups, nullptr);
 }
 
 void BackupRelay::SendRequest(ReplicaId node, MessageType type, const std::string& request, ReplyFn reply) {
@@ -78,4 +78,4 @@ void BackupRelay::Tick() {
     OnReply(node, request_id, Status(StatusCode::kAborted, "quorate: the node that has it does not answer"));
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -11,16 +11,16 @@
 
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
-class BackupRelay final : private fleet::ChannelListener {
+class BackupRelay final : private spaces::ChannelListener {
  public:
   // On the wire, before a number (varint) and the message (byte string). An answer has a status code between them.
   enum class MessageType : std::uint8_t { kReply = 1, kPin = 2, kRenew = 3, kRead = 4, kListDeleted = 5, kUnpin = 6 };
   using ReplyFn = std::function<void(Result<std::string>)>;
   using Handler = std::function<void(MessageType, const std::string& request, const ReplyFn&)>;
 
-  BackupRelay(fleet::SpaceContext& context, Handler handler);
+  BackupRelay(spaces::SpaceContext& context, Handler handler);
   ~BackupRelay() override;
   BackupRelay(const BackupRelay&) = delete;
   BackupRelay& operator=(const BackupRelay&) = delete;
@@ -39,10 +39,10 @@ class BackupRelay final : private fleet::ChannelListener {
   ReplyFn MakeReplyFn(ReplicaId node, std::uint64_t request_id);
   void OnReply(ReplicaId node, std::uint64_t request_id, Result<std::string> reply);
 
-  fleet::SpaceContext& context_;
+  spaces::SpaceContext& context_;
   const Handler handler_;
   std::map<std::uint64_t, PendingRequest> pending_;  // by a number that is drawn: an answer may be for the life before
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

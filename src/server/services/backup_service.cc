@@ -12,7 +12,7 @@
 #include "server/services/backup_relay.h"
 #include "spaces/manager/space_restorer.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 // Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
@@ -28,7 +28,7 @@ Status MalformedCall() {
 }
 
 // To be called `count` times; then `done` is told the first failure.
-fleet::Done AfterAll(std::size_t count, fleet::Done done) {
+spaces::Done AfterAll(std::size_t count, spaces::Done done) {
   return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
           done = std::move(done)](const Status& status) {
     if (state->second.ok()) state->second = status;
@@ -36,16 +36,16 @@ fleet::Done AfterAll(std::size_t count, fleet::Done done) {
   };
 }
 
-fleet::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
+spaces::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
   return [reply = std::move(reply)](const Status& status) { status.ok() ? reply(std::string()) : reply(status); };
 }
 
 // Of the copies that vote, the one on this node, else the leader's.
-ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Reports& reports) {
+ReplicaId BestSource(const coord::Space& space, ReplicaId self, const spaces::Reports& reports) {
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
-                          [&](const fleet::ReplicaReport& report) {
+                          [&](const spaces::ReplicaReport& report) {
                             return std::tuple(report.is_serving, std::ranges::binary_search(space.desired, report.replica),
                                               coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
                           })
@@ -54,7 +54,7 @@ ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Rep
 
 class BackupServiceImpl final : public BackupService {
  public:
-  BackupServiceImpl(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions)
+  BackupServiceImpl(spaces::SpaceManager& manager, const SpaceAdminService& space_service, spaces::TransactionManager& transactions)
       : manager_(manager), space_context_(manager.context()), space_service_(space_service), transactions_(transactions) {
     RegisterHandler("Backups/Pin", &BackupServiceImpl::Pin);
     RegisterHandler("Backups/Deleted", &BackupServiceImpl::ListDeleted);
@@ -62,7 +62,7 @@ class BackupServiceImpl final : public BackupService {
     RegisterHandler("Backups/Plant", &BackupServiceImpl::Restore);
   }
 
-  void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) override { deleted_.Save(replica, std::move(done)); }
+  void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override { deleted_.Save(replica, std::move(done)); }
   void SetFullBackupCallback(std::function<void()> callback) override { on_full_backup_ = std::move(callback); }
   void Tick() override {
     relay_.Tick();
@@ -94,7 +94,7 @@ class BackupServiceImpl final : public BackupService {
     const std::uint64_t left_ns =
         context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
     const std::uint64_t wait_until_ns = now_ns + std::min(kIntentLockWaitNs, left_ns / 4 * 3);
-    const auto pin_sources = [this, request, wait_until_ns, reply](const fleet::Reports& reports) {
+    const auto pin_sources = [this, request, wait_until_ns, reply](const spaces::Reports& reports) {
       const Result<v1::BackupParts> parts = ChooseSources(request, reports);
       if (!parts.ok()) return reply(parts.status());
       PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
@@ -110,8 +110,8 @@ class BackupServiceImpl final : public BackupService {
     });
   }
 
-  Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const fleet::Reports& reports) const {
-    const fleet::Nodes nodes = manager_.repairer().nodes();
+  Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const spaces::Reports& reports) const {
+    const spaces::Nodes nodes = manager_.repairer().nodes();
     const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
@@ -125,7 +125,7 @@ class BackupServiceImpl final : public BackupService {
     };
     if (!request.survivor().empty()) {
       const Result<coord::Space> row = manager_.admin().GetRow(request.name());
-      const Result<fleet::NodeInfo> node = fleet::FindNodeByName(nodes, request.survivor());
+      const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.survivor());
       if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
       add(row->name, row->group, node->id);
       return parts;
@@ -136,7 +136,7 @@ class BackupServiceImpl final : public BackupService {
     for (const auto& [group, row] : space_context_.table().all()) {
       const bool wanted = all_spaces ? !ignored.contains(row.name) : row.name == request.name();
       if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
-      if (!fleet::IsMajorityReachable(row.voters, nodes)) {
+      if (!spaces::IsMajorityReachable(row.voters, nodes)) {
         return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
                                           (all_spaces ? ": --ignore saves the others" : ""));
       }
@@ -155,7 +155,7 @@ class BackupServiceImpl final : public BackupService {
 
   // Also one space alone: a transaction that was answered may not have written there yet.
   void PinTogether(const v1::BackupParts& parts, std::uint64_t wait_until_ns, std::uint64_t closed_ms,
-                   const fleet::Done& done) {
+                   const spaces::Done& done) {
     if (parts.parts(0).with_log()) return PinEach(parts, done);
     std::vector<GroupId> groups;
     for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
@@ -167,7 +167,7 @@ class BackupServiceImpl final : public BackupService {
                   std::min(3 * closed_ms, kLongGateMs), done);
     };
     const std::uint64_t wait_ms = (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
-    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::BackupGate>& gate) {
+    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<spaces::BackupGate>& gate) {
       if (!gate.ok()) return done(gate.status());
       PinEach(parts, [=, this](const Status& pinned) {
         transactions_.OpenGate(*gate, [=](const Status& opened) { pinned.ok() ? after_pins(opened) : done(pinned); });
@@ -175,8 +175,8 @@ class BackupServiceImpl final : public BackupService {
     });
   }
 
-  void PinEach(const v1::BackupParts& parts, fleet::Done done) {
-    const fleet::Done part_done = AfterAll(parts.parts_size(), std::move(done));
+  void PinEach(const v1::BackupParts& parts, spaces::Done done) {
+    const spaces::Done part_done = AfterAll(parts.parts_size(), std::move(done));
     for (const v1::BackupPart& part : parts.parts()) {
       relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
                  [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
@@ -190,16 +190,16 @@ class BackupServiceImpl final : public BackupService {
   }
 
   // Builds without spaces are sent nothing.
-  fleet::Nodes ReachableNodes() const {
-    fleet::Nodes nodes = manager_.repairer().nodes();
+  spaces::Nodes ReachableNodes() const {
+    spaces::Nodes nodes = manager_.repairer().nodes();
     const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
     std::erase_if(nodes,
-                  [&](const fleet::NodeInfo& node) { return !node.reachable || (!peers_support_spaces && node.id != space_context_.self); });
+                  [&](const spaces::NodeInfo& node) { return !node.reachable || (!peers_support_spaces && node.id != space_context_.self); });
     return nodes;
   }
 
   void Broadcast(MessageType type, const v1::BackupPart& part) {
-    for (const fleet::NodeInfo& node : ReachableNodes())
+    for (const spaces::NodeInfo& node : ReachableNodes())
       relay_.SendRequest(node.id, type, EncodePartRequest(part), [](const Result<std::string>&) {});
   }
 
@@ -216,11 +216,11 @@ class BackupServiceImpl final : public BackupService {
   }
 
   void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
-    const fleet::Nodes nodes = ReachableNodes();
+    const spaces::Nodes nodes = ReachableNodes();
     const auto merged = std::make_shared<v1::BackupParts>();
-    const fleet::Done node_done =
+    const spaces::Done node_done =
         AfterAll(nodes.size() + 1, [merged, reply](const Status&) { reply(merged->SerializeAsString()); });
-    for (const fleet::NodeInfo& node : nodes) {
+    for (const spaces::NodeInfo& node : nodes) {
       relay_.SendRequest(node.id, MessageType::kListDeleted, {}, [merged, node_done, node](const Result<std::string>& response) {
         v1::BackupParts node_parts;
         if (!response.ok() || !node_parts.ParseFromString(*response)) return node_done({});
@@ -277,22 +277,22 @@ class BackupServiceImpl final : public BackupService {
     reply(MalformedCall());
   }
 
-  fleet::SpaceManager& manager_;
-  fleet::SpaceContext& space_context_;
+  spaces::SpaceManager& manager_;
+  spaces::SpaceContext& space_context_;
   const SpaceAdminService& space_service_;
-  fleet::TransactionManager& transactions_;
+  spaces::TransactionManager& transactions_;
   std::function<void()> on_full_backup_ = [] {};
   BackupPins pins_{manager_};
   DeletedSpaces deleted_{manager_};
-  fleet::SpaceRestorer restorer_{manager_};
+  spaces::SpaceRestorer restorer_{manager_};
   BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
   std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // when all nodes were told that a backup goes on
 };
 
 }  // namespace
 
-std::unique_ptr<BackupService> BackupService::Make(fleet::SpaceManager& manager, const SpaceAdminService& space_service, fleet::TransactionManager& transactions) {
+std::unique_ptr<BackupService> BackupService::Make(spaces::SpaceManager& manager, const SpaceAdminService& space_service, spaces::TransactionManager& transactions) {
   return std::make_unique<BackupServiceImpl>(manager, space_service, transactions);
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -7,7 +7,7 @@
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/kv/convert.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 Result<txn::Part> ParsePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max) {
   if (wire.space_id() != 0 && wire.space_id() != space.group.value) return coord::errors::SpaceDeleted();
@@ -67,4 +67,4 @@ v1::HeldPart HeldPartToProto(const txn::PreparedPart& part) {
   return wire;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

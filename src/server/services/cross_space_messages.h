@@ -10,7 +10,7 @@
 #include "quorate/transactions.pb.h"
 #include "txn/cross_space/transaction.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 struct NamedGroup {
   std::string name;
@@ -24,4 +24,4 @@ std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<Nam
                             std::uint64_t bytes_max);
 v1::HeldPart HeldPartToProto(const txn::PreparedPart& part);  // but for the member's name
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -15,7 +15,7 @@
 #include "spaces/txn/transaction_manager.h"
 #include "txn/sql/names.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // then the caller had better ask another member
@@ -50,7 +50,7 @@ Result<txn::LedgerEntryId> ParseRecordName(const CrossSpaceRpc& call, const std:
 
 class CrossSpaceService::Impl {
  public:
-  Impl(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+  Impl(spaces::SpaceManager& manager, coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
        const frontend::etcd::Options& frontend_options)
       : manager_(manager),
         spaces_(spaces),
@@ -61,7 +61,7 @@ class CrossSpaceService::Impl {
     RegisterHandler("Transactions/Finish", &Impl::Finish);
     RegisterHandler("Transactions/ListHeld", &Impl::ListHeld);
   }
-  const fleet::TransactionCounts& counts() const { return transactions_.counts(); }
+  const spaces::TransactionCounts& counts() const { return transactions_.counts(); }
 
  private:
   using Call = std::shared_ptr<CrossSpaceRpc>;
@@ -88,7 +88,7 @@ class CrossSpaceService::Impl {
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
     call->transaction.default_last =
-        manager_.context().system_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+        manager_.context().system_group.machine().feature_level() >= coord::cross_space::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
     ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), ReplyCallback(call)); });
   }
@@ -121,7 +121,7 @@ class CrossSpaceService::Impl {
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
     const bool all_spaces = call->own_space.group == coord::kSystemGroup;
     transactions_.List(all_spaces ? std::nullopt : std::optional(call->own_space.group), [this, call, all_spaces](txn::PreparedParts held) {
-      const fleet::Nodes nodes = manager_.repairer().nodes();
+      const spaces::Nodes nodes = manager_.repairer().nodes();
       v1::ListHeldResponse response;
       for (txn::PreparedPart& part : held.parts) {
         if (!all_spaces) part.spaces = {part.space};
@@ -201,7 +201,7 @@ class CrossSpaceService::Impl {
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
-  fleet::TransactionManager::AnswerCallback ReplyCallback(const Call& call) {
+  spaces::TransactionManager::AnswerCallback ReplyCallback(const Call& call) {
     return [call,
             bytes_max = manager_.context().system_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
       if (!result.ok()) return call->reply(result.status());
@@ -209,22 +209,22 @@ class CrossSpaceService::Impl {
     };
   }
 
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   coord::SpaceProvider& spaces_;
-  fleet::TransactionManager& transactions_;
+  spaces::TransactionManager& transactions_;
   const frontend::etcd::Wiring wiring_;
   const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-CrossSpaceService::CrossSpaceService(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
                              const frontend::etcd::Options& frontend_options)
     : impl_(std::make_unique<Impl>(manager, spaces, transactions, frontend_options)) {}
 
 CrossSpaceService::~CrossSpaceService() = default;
 
 void CrossSpaceService::AddMetrics(Exposition* out) const {
-  const fleet::TransactionCounts& counts = impl_->counts();
+  const spaces::TransactionCounts& counts = impl_->counts();
   out->Counters("quorate_transactions_across_total", "transactions across spaces that this member was asked for",
                 "answer",
                 {{"committed", counts.committed},
@@ -242,4 +242,4 @@ void CrossSpaceService::AddMetrics(Exposition* out) const {
              static_cast<double>(counts.oldest_lock_ms) / 1e3);
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

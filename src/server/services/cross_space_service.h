@@ -1,4 +1,4 @@
-// AcrossService: the methods of quorate.v1.Transactions that reach several spaces, over fleet::Transactions.
+// AcrossService: the methods of quorate.v1.Transactions that reach several spaces, over spaces::Transactions.
 //
 // Owned by FleetNode; asked by frontends (frontend/etcd/transactions/cross_space_calls.h). Thread rule: the home thread.
 // Invariants:
@@ -11,10 +11,10 @@
 namespace quorate::coord {
 class SpaceProvider;
 }
-namespace quorate::fleet {
+namespace quorate::spaces {
 class SpaceManager;
 class TransactionManager;
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces
 namespace quorate::frontend::etcd {
 struct Options;
 }
@@ -22,12 +22,12 @@ namespace quorate::server {
 class Exposition;
 }
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class CrossSpaceService {
  public:
   // `ports`: what the frontends are made with, for their limits and their kind of tokens.
-  CrossSpaceService(fleet::SpaceManager& manager, coord::SpaceProvider& spaces, fleet::TransactionManager& transactions,
+  CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
                 const frontend::etcd::Options& frontend_options);
   ~CrossSpaceService();
 
@@ -38,4 +38,4 @@ class CrossSpaceService {
   const std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/quantities.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr char kDeletedFolder[] = "deleted";
@@ -38,7 +38,7 @@ std::optional<v1::BackupPart> ParseDeletedFileName(const std::string& file) {
   part.set_deleted_unix_ms(ms);
   part.set_space_id(group);
   part.set_last_index(last);
-  if (DeletedFileName(part) != file || !fleet::ValidateLabel("space", part.name()).ok()) return std::nullopt;
+  if (DeletedFileName(part) != file || !spaces::ValidateLabel("space", part.name()).ok()) return std::nullopt;
   return part;
 }
 
@@ -71,7 +71,7 @@ Status AppendChunk(env::Disk& disk, const v1::BackupPart& part, std::uint64_t of
 
 }  // namespace
 
-DeletedSpaces::DeletedSpaces(fleet::SpaceManager& manager) : manager_(manager), disk_(manager.context().node.disk) {
+DeletedSpaces::DeletedSpaces(spaces::SpaceManager& manager) : manager_(manager), disk_(manager.context().node.disk) {
   manager_.replicas().AddObserver(this);
   for (const std::string& name : ListDeletedFiles(disk_)) {
     if (name.ends_with(".part")) RemoveLater(disk_, DeletedPath(name));
@@ -89,7 +89,7 @@ void DeletedSpaces::OnTableChanged() {
   }
 }
 
-void DeletedSpaces::Save(fleet::Replica& replica, fleet::Done done) {
+void DeletedSpaces::Save(spaces::Replica& replica, spaces::Done done) {
   const GroupId group = replica.spec().group;
   const coord::Space* listed = manager_.context().table().Find(group);
   coord::Space row = listed != nullptr ? *listed : closing_[group];
@@ -144,7 +144,7 @@ v1::BackupParts DeletedSpaces::List() const {
 }
 
 Result<BackupPartStream::Chunk> DeletedSpaces::Read(const v1::ReadPartRequest& request) const {
-  RETURN_IF_ERROR(fleet::ValidateLabel("space", request.part().name()));
+  RETURN_IF_ERROR(spaces::ValidateLabel("space", request.part().name()));
   const Result<std::unique_ptr<env::File>> file = disk_.Open(DeletedPath(DeletedFileName(request.part())));
   if (!file.ok()) return file.status();
   Result<std::string> bytes = (*file)->Read(request.offset(), kDeletedChunkBytes);
@@ -162,4 +162,4 @@ void DeletedSpaces::Tick() {
   }
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -13,16 +13,16 @@
 #include "server/services/backup_part_stream.h"
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
-class DeletedSpaces final : private fleet::ReplicaSetObserver {
+class DeletedSpaces final : private spaces::ReplicaSetObserver {
  public:
-  explicit DeletedSpaces(fleet::SpaceManager& manager);
+  explicit DeletedSpaces(spaces::SpaceManager& manager);
   ~DeletedSpaces() override { manager_.replicas().RemoveObserver(this); }
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
-  void Save(fleet::Replica& replica, fleet::Done done);  // FleetOptions::keep_last
+  void Save(spaces::Replica& replica, spaces::Done done);  // FleetOptions::keep_last
   v1::BackupParts List() const;
   Result<BackupPartStream::Chunk> Read(const v1::ReadPartRequest& request) const;
   void Tick();
@@ -31,7 +31,7 @@ class DeletedSpaces final : private fleet::ReplicaSetObserver {
   struct PendingSave {
     v1::BackupPart part;
     std::unique_ptr<BackupPartStream> stream;
-    fleet::Done done;
+    spaces::Done done;
     std::uint64_t offset = 0;
   };
 
@@ -40,7 +40,7 @@ class DeletedSpaces final : private fleet::ReplicaSetObserver {
   void Finish(GroupId group, const Status& status);
   std::uint64_t NowMs() const;
 
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   env::Disk& disk_;
   std::map<GroupId, coord::Space> closing_;  // a follower saves its copy when the row has left the table
   std::map<GroupId, PendingSave> pending_saves_;
@@ -48,4 +48,4 @@ class DeletedSpaces final : private fleet::ReplicaSetObserver {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -8,7 +8,7 @@
 #include "monitor/health/finding.h"
 #include "server/services/space_messages.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::size_t kDivergencesReported = 5;
@@ -23,7 +23,7 @@ void VerifyRows(const std::shared_ptr<replica::SnapshotSource>& source, std::uin
 
 }  // namespace
 
-IntegrityGuard::IntegrityGuard(fleet::SpaceManager& manager, std::function<void(const Status&)> restart)
+IntegrityGuard::IntegrityGuard(spaces::SpaceManager& manager, std::function<void(const Status&)> restart)
     : manager_(manager),
       restart_(std::move(restart)),
       auditor_(context_, manager_.replicas(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
@@ -39,7 +39,7 @@ void IntegrityGuard::RestoreQuarantines() {
   for (const auto& [group, replica] : manager_.replicas().all()) restore(group);
 }
 
-void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comparison) {
+void IntegrityGuard::OnOutvoted(GroupId group, const spaces::HashComparison& comparison) {
   if (IsQuarantined(group)) return;
   const std::string reason = Describe(comparison);
   const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), reason);
@@ -60,13 +60,13 @@ void IntegrityGuard::Quarantine(GroupId group, std::string reason) {
            ". Run quorate doctor for the next steps");
   reasons_[group] = std::move(reason);
   if (group == coord::kSystemGroup) return context_.system_group.group().Quarantine();
-  manager_.replicas().Withdraw(group, fleet::Replica::Withdrawal::kDiverged);
+  manager_.replicas().Withdraw(group, spaces::Replica::Withdrawal::kDiverged);
 }
 
 bool IntegrityGuard::IsQuarantined(GroupId group) const {
   if (group == coord::kSystemGroup) return context_.system_group.group().quarantined();
-  const fleet::Replica* replica = manager_.replicas().Find(group);
-  return replica != nullptr && replica->withdrawal() == fleet::Replica::Withdrawal::kDiverged;
+  const spaces::Replica* replica = manager_.replicas().Find(group);
+  return replica != nullptr && replica->withdrawal() == spaces::Replica::Withdrawal::kDiverged;
 }
 
 ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
@@ -77,8 +77,8 @@ std::string IntegrityGuard::SpaceName(GroupId group) const {
   return group == coord::kSystemGroup ? std::string(coord::kDefaultSpace) : manager_.replicas().Find(group)->spec().name;
 }
 
-std::string IntegrityGuard::Describe(const fleet::HashComparison& comparison) const {
-  const fleet::Nodes nodes = manager_.repairer().nodes();
+std::string IntegrityGuard::Describe(const spaces::HashComparison& comparison) const {
+  const spaces::Nodes nodes = manager_.repairer().nodes();
   std::vector<std::string> names;
   names.reserve(comparison.differing_nodes.size());
   for (const ReplicaId node : comparison.differing_nodes) names.push_back(NameOfNode(nodes, node));
@@ -104,4 +104,4 @@ health::Integrity IntegrityGuard::Report() const {
   return report;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

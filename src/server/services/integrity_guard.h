@@ -20,13 +20,13 @@
 #include "spaces/manager/space_manager.h"
 #include "spaces/replicas/replica_auditor.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class IntegrityGuard {
  public:
   // `restart` is called when the system group's replica was quarantined, with the result of writing its marker. The
   // node must then start again: that closes all client ports and verifies the keyspace.
-  IntegrityGuard(fleet::SpaceManager& manager, std::function<void(const Status& marked)> restart);
+  IntegrityGuard(spaces::SpaceManager& manager, std::function<void(const Status& marked)> restart);
 
   // Quarantines the replicas that have a marker. REQUIRES that the replicas are open and serve nobody yet.
   void RestoreQuarantines();
@@ -35,20 +35,20 @@ class IntegrityGuard {
   health::Integrity Report() const;
 
  private:
-  void OnOutvoted(GroupId group, const fleet::HashComparison& comparison);
+  void OnOutvoted(GroupId group, const spaces::HashComparison& comparison);
   void Quarantine(GroupId group, std::string reason);
   void VerifyReplica(GroupId group);
   bool IsQuarantined(GroupId group) const;
   ReplicaId ReplicaOf(GroupId group) const;
   std::string SpaceName(GroupId group) const;
-  std::string Describe(const fleet::HashComparison& comparison) const;
+  std::string Describe(const spaces::HashComparison& comparison) const;
 
-  fleet::SpaceManager& manager_;
-  fleet::SpaceContext& context_ = manager_.context();
+  spaces::SpaceManager& manager_;
+  spaces::SpaceContext& context_ = manager_.context();
   const std::function<void(const Status&)> restart_;
   Keyspace keyspace_{context_.node.disk};
   std::map<GroupId, std::string> reasons_;  // Of the quarantines. A group stays in here after its replica has ended.
-  fleet::ReplicaAuditor auditor_;
+  spaces::ReplicaAuditor auditor_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

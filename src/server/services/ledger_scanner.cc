@@ -4,7 +4,7 @@
 
 #include "monitor/metrics/recovery_report.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kScanIntervalNs = 1'000'000'000;
@@ -27,7 +27,7 @@ void LedgerScanner::Tick() {
   if (next == replicas.end()) last_scanned_ = {};
 }
 
-void LedgerScanner::Scan(fleet::Replica& replica) {
+void LedgerScanner::Scan(spaces::Replica& replica) {
   const auto record = [this, group = replica.spec().group, space = replica.spec().name](const std::string& database) {
     problems_.erase(group);
     if (database.empty()) return;
@@ -54,4 +54,4 @@ std::vector<std::string> LedgerScanner::Problems() const {
   return lines;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -15,24 +15,24 @@
 
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class LedgerScanner {
  public:
-  explicit LedgerScanner(fleet::SpaceManager& manager) : manager_(manager) {}
+  explicit LedgerScanner(spaces::SpaceManager& manager) : manager_(manager) {}
 
   void Tick();
   // Returns lines of the form "DATABASE: problem", for at most ten spaces.
   std::vector<std::string> Problems() const;
 
  private:
-  void Scan(fleet::Replica& replica);
+  void Scan(spaces::Replica& replica);
 
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   std::uint64_t next_scan_ns_ = 0;
   GroupId last_scanned_;
   std::map<GroupId, std::string> problems_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -6,7 +6,7 @@
 
 #include "coord/errors.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kVoteBytesMax = 32 << 20;  // both branches
@@ -87,4 +87,4 @@ void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::
   estimate->Add(0);
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -11,7 +11,7 @@
 #include "coord/space_provider.h"
 #include "txn/cross_space/transaction.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 // About how many bytes, rather more; of a space that does not tell in time, none. `parts` are not looked at any more
 // once `done` is called, which is from inside unless a part reads at another node. Fails if a space refuses to visit
@@ -19,4 +19,4 @@ namespace quorate::server::spaces {
 void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
                 std::function<void(Result<std::uint64_t>)> done);
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -7,10 +7,10 @@
 #include "server/services/space_messages.h"
 #include "spaces/placement/balance.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
-Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolicy& policy, const fleet::Nodes& nodes) {
+Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolicy& policy, const spaces::Nodes& nodes) {
   constexpr std::uint32_t kMovesMax = 1'000;
   if (request.has_replace_after_ms()) policy.replace_after_ms = request.replace_after_ms();
   if (request.has_moves_at_once()) policy.moves_at_once = request.moves_at_once();
@@ -18,17 +18,17 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
     return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
   }
   if (request.node().empty() && !request.has_zone() && !request.has_drain()) return Status::Ok();
-  RETURN_IF_ERROR(fleet::FindNodeByName(nodes, request.node()).status());
+  RETURN_IF_ERROR(spaces::FindNodeByName(nodes, request.node()).status());
   if (!request.has_zone()) return Status::Ok();
   std::erase_if(policy.zones, [&](const coord::NodeZone& zone) { return zone.node == request.node(); });
   if (request.zone().empty()) return Status::Ok();
   policy.zones.push_back({request.node(), request.zone()});
-  return fleet::ValidateLabel("zone", request.zone());
+  return spaces::ValidateLabel("zone", request.zone());
 }
 
 }  // namespace
 
-SpaceAdminService::SpaceAdminService(const ServeConfig& config, fleet::SpaceManager& manager) : config_(config), manager_(manager) {
+SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager) : config_(config), manager_(manager) {
   RegisterHandler("Spaces/Create", &SpaceAdminService::Create);
   RegisterHandler("Spaces/Update", &SpaceAdminService::Update);
   RegisterHandler("Spaces/Delete", &SpaceAdminService::Delete);
@@ -62,12 +62,12 @@ Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request
   return space;
 }
 
-fleet::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn reply) {
+spaces::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn reply) {
   return [this, name = std::move(name), reply = std::move(reply)](const Status& status) {
     if (!status.ok()) return reply(status);
     const coord::Space* space = table().FindByName(name);
     if (space == nullptr) return reply(std::string());
-    manager_.status_collector().Collect(space->group, [this, reply, row = *space](const fleet::Reports& reports) {
+    manager_.status_collector().Collect(space->group, [this, reply, row = *space](const spaces::Reports& reports) {
       v1::SpaceResponse response;
       *response.mutable_space() = MakeSpaceInfo(row, manager_.repairer().nodes(), reports);
       reply(response.SerializeAsString());
@@ -112,45 +112,45 @@ void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply)
 
 void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply) {
   // Without a read barrier: if that failed, the client would be told that nothing has changed.
-  const fleet::Done list = [this, reply](const Status& status) {
+  const spaces::Done list = [this, reply](const Status& status) {
     v1::ListSpacesRequest local;
     local.set_serializable(true);
     status.ok() ? List(local, reply) : reply(status);
   };
-  const fleet::Done drain = [this, request, list](const Status& status) {
+  const spaces::Done drain = [this, request, list](const Status& status) {
     if (!status.ok() || !request.has_drain()) return list(status);
-    const Result<fleet::NodeInfo> node = fleet::FindNodeByName(manager_.repairer().nodes(), request.node());
+    const Result<spaces::NodeInfo> node = spaces::FindNodeByName(manager_.repairer().nodes(), request.node());
     node.ok() ? manager_.admin().Drain(node->id, request.drain(), list) : list(node.status());
   };
   manager_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
 }
 
 void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {
-  const auto find = [this, name = request.name()](const fleet::Done& found) {
+  const auto find = [this, name = request.name()](const spaces::Done& found) {
     found(manager_.admin().GetRow(name).status());
   };
   manager_.admin().RunWithLatestTable(find, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode) {
-  const fleet::Done collect = [this, reply, encode = std::move(encode)](const Status& barrier_status) {
+void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const spaces::Reports&)> encode) {
+  const spaces::Done collect = [this, reply, encode = std::move(encode)](const Status& barrier_status) {
     if (!barrier_status.ok()) return reply(barrier_status);
-    manager_.status_collector().Collect({}, [reply, encode](const fleet::Reports& reports) { reply(encode(reports)); });
+    manager_.status_collector().Collect({}, [reply, encode](const spaces::Reports& reports) { reply(encode(reports)); });
   };
   serializable ? collect({}) : manager_.context().system_group.backend().ReadBarrier({}, collect);
 }
 
 void SpaceAdminService::List(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
-  ReplyFromReports(request.serializable(), reply, [this](const fleet::Reports& reports) {
+  ReplyFromReports(request.serializable(), reply, [this](const spaces::Reports& reports) {
     return MakeSpaceList(table(), manager_.repairer().nodes(), reports).SerializeAsString();
   });
 }
 
 void SpaceAdminService::Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
-  ReplyFromReports(request.serializable(), reply, [this](const fleet::Reports& reports) {
-    const fleet::Nodes nodes = manager_.repairer().nodes();
+  ReplyFromReports(request.serializable(), reply, [this](const spaces::Reports& reports) {
+    const spaces::Nodes nodes = manager_.repairer().nodes();
     v1::BalanceResponse response;
-    for (const fleet::PlannedMove& planned : fleet::PlanBalance(table().all(), nodes, reports)) {
+    for (const spaces::PlannedMove& planned : spaces::PlanBalance(table().all(), nodes, reports)) {
       v1::SpaceMove& move = *response.add_moves();
       move.set_name(table().Find(planned.group)->name);
       move.set_from(NameOfNode(nodes, planned.from));
@@ -161,4 +161,4 @@ void SpaceAdminService::Balance(const v1::ListSpacesRequest& request, const Repl
   });
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -17,11 +17,11 @@ class SpaceMove;
 class SpaceRequest;
 }  // namespace quorate::v1
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceAdminService {
  public:
-  SpaceAdminService(const ServeConfig& config, fleet::SpaceManager& manager);
+  SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager);
 
   // What `asked` says of a new space, with this member's defaults for the rest.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
@@ -40,12 +40,12 @@ class SpaceAdminService {
   void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 
-  fleet::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
-  void ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode);
+  spaces::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
+  void ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const spaces::Reports&)> encode);
   const coord::SpaceTable& table() const { return manager_.context().table(); }
 
   const ServeConfig& config_;
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -5,7 +5,7 @@
 #include "quorate/spaces.pb.h"
 #include "server/services/space_overview.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::int64_t kFirstElectionMs = 3'000;
@@ -78,4 +78,4 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
   return findings;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -5,7 +5,7 @@
 #include "base/quantities.h"
 #include "env/posix/host_port.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 using Wire = coord::SpacePort::Wire;
@@ -51,14 +51,14 @@ v1::SpaceRequest MakeSettings(const coord::Space& space) {
   return settings;
 }
 
-const fleet::ReplicaReport* FindReplicaReport(const fleet::Reports& reports, GroupId group, ReplicaId replica) {
+const spaces::ReplicaReport* FindReplicaReport(const spaces::Reports& reports, GroupId group, ReplicaId replica) {
   const auto space_reports = reports.find(group);
   if (space_reports == reports.end()) return nullptr;
-  const auto found = std::ranges::find(space_reports->second, replica, &fleet::ReplicaReport::replica);
+  const auto found = std::ranges::find(space_reports->second, replica, &spaces::ReplicaReport::replica);
   return found == space_reports->second.end() ? nullptr : &*found;
 }
 
-const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeInfo* node, bool wanted, bool is_leader) {
+const char* RoleOfReplica(const spaces::ReplicaReport* report, const spaces::NodeInfo* node, bool wanted, bool is_leader) {
   if (is_leader) return "leader";
   if (!wanted) return "leaving";
   if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
@@ -67,11 +67,11 @@ const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeI
 }
 
 // The keeper lets only so many move at once.
-bool HasPendingMove(coord::Space space, fleet::Nodes nodes) {
-  return fleet::FixPlacement(space, nodes);
+bool HasPendingMove(coord::Space space, spaces::Nodes nodes) {
+  return spaces::FixPlacement(space, nodes);
 }
 
-const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool has_leader, std::size_t voting) {
+const char* StateOfSpace(const coord::Space& space, const spaces::Nodes& nodes, bool has_leader, std::size_t voting) {
   if (space.phase == coord::Space::Phase::kRestoring) return "restoring";
   if (space.phase != coord::Space::Phase::kServing) return "deleting";
   if (!has_leader) return "leaderless";
@@ -80,7 +80,7 @@ const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, b
   return HasPendingMove(space, nodes) ? "moving" : "serving";
 }
 
-const char* StateOfNode(const fleet::NodeInfo& node) {
+const char* StateOfNode(const spaces::NodeInfo& node) {
   if (node.name.empty()) return "unstarted";
   if (!node.reachable) return node.dead ? "dead" : "unreachable";
   return node.draining ? "draining" : "up";
@@ -102,18 +102,18 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) 
   return Status::Ok();
 }
 
-std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica) {
-  const fleet::NodeInfo* node = fleet::FindNode(nodes, node_or_replica);
+std::string NameOfNode(const spaces::Nodes& nodes, ReplicaId node_or_replica) {
+  const spaces::NodeInfo* node = spaces::FindNode(nodes, node_or_replica);
   return node == nullptr ? "(removed)" : node->name;
 }
 
-v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports) {
+v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& nodes, const spaces::Reports& reports) {
   v1::SpaceInfo info;
   *info.mutable_settings() = MakeSettings(space);
   info.set_id(space.group.value);
   info.set_created_unix_ms(space.created_ms);
   ReplicaId leader;
-  if (const fleet::ReplicaReport* best_report = fleet::MostAuthoritativeReport(reports, space.group)) {
+  if (const spaces::ReplicaReport* best_report = spaces::MostAuthoritativeReport(reports, space.group)) {
     if (best_report->is_leader) leader = best_report->replica;
     info.set_size_bytes(best_report->size_bytes);
     info.set_revision(best_report->revision);
@@ -124,11 +124,11 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes
   std::ranges::sort(replicas, {}, [&](ReplicaId replica) { return NameOfNode(nodes, replica); });
   std::size_t voting = 0;
   for (const ReplicaId id : replicas) {
-    const fleet::ReplicaReport* report = FindReplicaReport(reports, space.group, id);
+    const spaces::ReplicaReport* report = FindReplicaReport(reports, space.group, id);
     v1::SpaceInfo::Copy& replica = *info.add_copies();
     replica.set_node(NameOfNode(nodes, id));
     replica.set_role(
-        RoleOfReplica(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.desired, id), id == leader));
+        RoleOfReplica(report, spaces::FindNode(nodes, id), std::ranges::binary_search(space.desired, id), id == leader));
     if (report == nullptr) continue;
     replica.set_asleep(report->quiesced);
     replica.set_applied(report->applied.value);
@@ -140,17 +140,17 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes
   return info;
 }
 
-v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet::Nodes& nodes,
-                              const fleet::Reports& reports) {
+v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const spaces::Nodes& nodes,
+                              const spaces::Reports& reports) {
   v1::ListSpacesResponse list;
   list.set_replace_after_ms(table.policy().replace_after_ms);
   list.set_moves_at_once(table.policy().moves_at_once);
   std::map<std::string_view, const coord::Space*> by_name;
   for (const auto& [group, space] : table.all()) by_name[space.name] = &space;
   for (const auto& [name, space] : by_name) *list.add_spaces() = MakeSpaceInfo(*space, nodes, reports);
-  fleet::Nodes sorted = nodes;
-  std::ranges::sort(sorted, {}, &fleet::NodeInfo::name);
-  for (const fleet::NodeInfo& facts : sorted) {
+  spaces::Nodes sorted = nodes;
+  std::ranges::sort(sorted, {}, &spaces::NodeInfo::name);
+  for (const spaces::NodeInfo& facts : sorted) {
     v1::ListSpacesResponse::Node& node = *list.add_nodes();
     node.set_name(facts.name);
     node.set_zone(facts.zone);
@@ -158,7 +158,7 @@ v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet
     for (const auto& [group, space] : table.all()) {
       const ReplicaId replica = coord::ReplicaOnNode(facts.id, space.placed());
       if (replica) node.set_copies(node.copies() + 1);
-      const fleet::ReplicaReport* report = FindReplicaReport(reports, group, replica);
+      const spaces::ReplicaReport* report = FindReplicaReport(reports, group, replica);
       if (report == nullptr) continue;
       node.set_leaders(node.leaders() + (report->is_leader ? 1 : 0));
       node.set_size_bytes(node.size_bytes() + report->size_bytes);
@@ -168,4 +168,4 @@ v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet
   return list;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -7,13 +7,13 @@
 #include "spaces/placement/placement.h"
 #include "spaces/replicas/replica_report.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 // Changes what `asked` gives. Name and protocol are not among that.
 Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 
-v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
-v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
-std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica);
+v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& nodes, const spaces::Reports& reports);
+v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const spaces::Nodes& nodes, const spaces::Reports& reports);
+std::string NameOfNode(const spaces::Nodes& nodes, ReplicaId node_or_replica);
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

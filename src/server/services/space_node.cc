@@ -4,16 +4,16 @@
 
 #include "base/log.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 // Of --memory, for all spaces together.
 constexpr std::uint64_t kSpacesCacheShare = 4;
 constexpr std::uint64_t kSpacesBacklogShare = 8;
 
-fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Dependencies& deps, const host::HostOptions& system_options,
+spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Dependencies& deps, const host::HostOptions& system_options,
                                    host::OpenEtcdFile open_etcd_file) {
-  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(system_options);
+  spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
   options.machine.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
   options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = deps.config.memory_bytes / kSpacesBacklogShare;
@@ -25,7 +25,7 @@ fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::
   options.offload.space_load_min /= kSanitizerSlowdown / 2;
 #endif
   options.open_etcd_file = std::move(open_etcd_file);
-  options.save_final_snapshot = [node](fleet::Replica& replica, fleet::Done done) { node->backups().SaveFinalSnapshot(replica, std::move(done)); };
+  options.save_final_snapshot = [node](spaces::Replica& replica, spaces::Done done) { node->backups().SaveFinalSnapshot(replica, std::move(done)); };
   return options;
 }
 
@@ -46,4 +46,4 @@ Status SpaceNode::Open() {
   return Status::Ok();
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -13,7 +13,7 @@
 #include "spaces/manager/space_manager.h"
 #include "spaces/txn/transaction_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 class SpaceNode {
  public:
@@ -30,9 +30,9 @@ class SpaceNode {
   SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);
 
   Status Open();  // the copies that the log names; blocks
-  fleet::SpaceManager& manager() { return manager_; }
-  fleet::SpaceBackends& backends() { return backends_; }
-  fleet::TransactionManager& transactions() { return transactions_; }
+  spaces::SpaceManager& manager() { return manager_; }
+  spaces::SpaceBackends& backends() { return backends_; }
+  spaces::TransactionManager& transactions() { return transactions_; }
   BackupService& backups() { return *backups_; }
   SpaceOverview& overview() { return overview_; }
   IntegrityGuard& integrity() { return integrity_; }
@@ -40,9 +40,9 @@ class SpaceNode {
 
  private:
   const Dependencies deps_;
-  fleet::SpaceManager manager_;
-  fleet::SpaceBackends backends_{manager_};
-  fleet::TransactionManager transactions_{manager_, backends_};
+  spaces::SpaceManager manager_;
+  spaces::SpaceBackends backends_{manager_};
+  spaces::TransactionManager transactions_{manager_, backends_};
   SpaceOverview overview_{manager_};
   IntegrityGuard integrity_{manager_, deps_.restart};
   LedgerScanner ledgers_{manager_};
@@ -50,4 +50,4 @@ class SpaceNode {
   const std::unique_ptr<BackupService> backups_ = BackupService::Make(manager_, service_, transactions_);
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

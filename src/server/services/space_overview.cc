@@ -7,13 +7,13 @@
 #include "server/services/space_messages.h"
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 namespace {
 
 constexpr std::size_t kNamedSpacesMax = 20;
 constexpr std::uint64_t kRefreshIntervalNs = 2'000'000'000;
 
-using ReplicaStats = fleet::Replica::Stats;
+using ReplicaStats = spaces::Replica::Stats;
 
 struct SpaceMetric {
   const char* name;
@@ -28,7 +28,7 @@ constexpr SpaceMetric kSpaceMetrics[] = {
     {"quorate_space_copies", "1 where it has one", [](const ReplicaStats&) -> std::uint64_t { return 1; }},
 };
 
-bool HasCaughtUp(const fleet::Replica* replica) {
+bool HasCaughtUp(const spaces::Replica* replica) {
   const ReplicaStats stats = replica == nullptr ? ReplicaStats() : replica->stats();
   return stats.is_serving && stats.caught_up;
 }
@@ -39,15 +39,15 @@ std::string SpaceOverview::Metrics(bool by_name) const {
   const coord::SpaceTable& table = manager_.context().table();
   std::vector<ReplicaStats> replicas;
   for (const auto& [group, replica] : manager_.replicas().all()) replicas.push_back(replica->stats());
-  const auto count = [&](bool fleet::ReplicaReport::*flag) {
+  const auto count = [&](bool spaces::ReplicaReport::*flag) {
     return static_cast<double>(std::ranges::count_if(replicas, flag));
   };
-  const fleet::Nodes nodes = manager_.repairer().nodes();
+  const spaces::Nodes nodes = manager_.repairer().nodes();
   double moving = 0, without_majority = 0, behind = 0, dependent = 0;
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing) continue;
     moving += space.moving() ? 1 : 0;
-    const bool has_majority = fleet::IsMajorityReachable(space.voters, nodes);
+    const bool has_majority = spaces::IsMajorityReachable(space.voters, nodes);
     without_majority += has_majority ? 0 : 1;
     if (!has_majority || !coord::ReplicaOnNode(manager_.context().self, space.desired)) continue;
     behind += HasCaughtUp(manager_.replicas().Find(group)) ? 0 : 1;
@@ -78,15 +78,15 @@ std::string SpaceOverview::Metrics(bool by_name) const {
 }
 
 const health::Findings& SpaceOverview::Findings() {
-  const fleet::SpaceContext& context = manager_.context();
+  const spaces::SpaceContext& context = manager_.context();
   if (context.now_ns() < last_refresh_ns_ + kRefreshIntervalNs) return findings_;
   if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
   last_refresh_ns_ = context.now_ns();
-  manager_.status_collector().Collect({}, [this, &context](const fleet::Reports& reports) {
+  manager_.status_collector().Collect({}, [this, &context](const spaces::Reports& reports) {
     findings_ =
         CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports), context.node.clock.WallNs() / 1'000'000);
   });
   return findings_;
 }
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -10,20 +10,20 @@
 
 #include "monitor/health/finding.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 class SpaceManager;
 }
 namespace quorate::v1 {
 class ListSpacesResponse;
 }
 
-namespace quorate::server::spaces {
+namespace quorate::server {
 
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms);
 
 class SpaceOverview {
  public:
-  explicit SpaceOverview(fleet::SpaceManager& manager) : manager_(manager) {}
+  explicit SpaceOverview(spaces::SpaceManager& manager) : manager_(manager) {}
 
   // Of this node's copies. `by_name`: the busiest have series of their own.
   std::string Metrics(bool by_name) const;
@@ -31,9 +31,9 @@ class SpaceOverview {
   const health::Findings& Findings();
 
  private:
-  fleet::SpaceManager& manager_;
+  spaces::SpaceManager& manager_;
   health::Findings findings_;
   std::uint64_t last_refresh_ns_ = 0;
 };
 
-}  // namespace quorate::server::spaces
+}  // namespace quorate::server

@@ -70,24 +70,24 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
 // The model knows neither votes nor held keys; sim/txn checks those. It writes a part's branch when the part commits.
 coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& command,
                                                       const coord::CommandOutcome& outcome) {
-  namespace across = coord::across;
+  namespace across = coord::cross_space;
   coord::Envelope envelope;
   envelope.leader = command.envelope.leader;
   envelope.cluster_time_ns = command.envelope.cluster_time_ns;
   coord::CommandOutcome right = model_.Execute({envelope, coord::AdvanceTime{}});
   if (!outcome.status.ok()) return right;
   if (const auto* part = std::get_if<coord::PreparePart>(&command.body)) {
-    parts_[across::Decode<across::AttemptSpec>(part->spec)->attempt] = part->request;
+    parts_[cross_space::Decode<cross_space::AttemptSpec>(part->spec)->attempt] = part->request;
   }
   const auto* settle = std::get_if<coord::ApplyPartActions>(&command.body);
   if (settle == nullptr) return right;
-  const auto steps = *across::Decode<std::vector<across::PartAction>>(settle->actions);
-  const auto ends = *across::Decode<std::vector<across::PartActionResult>>(std::get<coord::PartReply>(outcome.body).bytes);
+  const auto steps = *cross_space::Decode<std::vector<cross_space::PartAction>>(settle->actions);
+  const auto ends = *cross_space::Decode<std::vector<cross_space::PartActionResult>>(std::get<coord::PartReply>(outcome.body).bytes);
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    const across::Stage stage = ends.at(i).state.stage;
-    if (!across::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;
+    const cross_space::Stage stage = ends.at(i).state.stage;
+    if (!cross_space::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;
     const auto request = std::move(parts_.extract(steps[i].attempt).mapped());
-    const auto& branch = stage == across::Stage::kCommittedSuccess ? request->success : request->failure;
+    const auto& branch = stage == cross_space::Stage::kCommittedSuccess ? request->success : request->failure;
     right = model_.Execute({envelope, coord::TxnRequest{{}, branch, {}}});
   }
   return right;

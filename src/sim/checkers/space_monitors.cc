@@ -49,10 +49,10 @@ void SpaceMonitors::OnFirstApplied(GroupId group, const coord::Machine& machine)
 
 bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
   if (replica::GroupOfPeerMessage(frame.view()) == coord::kSystemGroup) return false;
-  const std::string prefix = fleet::PeerRouter::NewFrame(fleet::Channel::kReplicas).str();
+  const std::string prefix = spaces::PeerRouter::NewFrame(spaces::Channel::kReplicas).str();
   if (!frame.view().starts_with(prefix)) return true;
-  const fleet::ReplicaFrame sent =
-      fleet::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(prefix.size()))).value();
+  const spaces::ReplicaFrame sent =
+      spaces::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(prefix.size()))).value();
   const replica::PeerMessage message = replica::DecodePeerMessage(sent.group, sent.payload).value();
   MonitorFor(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kSystemGroup, message));
   return true;

@@ -15,7 +15,7 @@ class ObservedLog final : public wal::Log {
  public:
   ObservedLog(ReplicaId member, std::unique_ptr<wal::Log> log, Monitor& monitor)
       : ids_{{coord::kSystemGroup, member}}, log_(std::move(log)), monitors_(monitor.spaces()) {
-    for (const auto& [group, spec] : log_->groups()) ids_[group] = fleet::DecodeReplicaSpec(spec).value().self;
+    for (const auto& [group, spec] : log_->groups()) ids_[group] = spaces::DecodeReplicaSpec(spec).value().self;
   }
 
   Incarnation incarnation() const override { return log_->incarnation(); }
@@ -28,7 +28,7 @@ class ObservedLog final : public wal::Log {
     return recovered;
   }
   void Begin(GroupId group, Bytes spec, std::function<void()> done) override {
-    monitors_.OnReplicaStarted(group, ids_[group] = fleet::DecodeReplicaSpec(spec).value().self);
+    monitors_.OnReplicaStarted(group, ids_[group] = spaces::DecodeReplicaSpec(spec).value().self);
     log_->Begin(group, std::move(spec), std::move(done));
   }
   void End(GroupId group, std::function<void()> done) override {

@@ -21,9 +21,9 @@ SpaceRuntime::SpaceRuntime(const Context& context, const host::HostOptions& syst
   backends_.SetWorkers(std::move(reactors));
 }
 
-fleet::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage) {
+spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage) {
   constexpr std::uint64_t kBacklogBatches = 4;
-  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(system_options);
+  spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
   options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
   options.machine.buffer.batch_bytes = storage.machine.buffer.batch_bytes;
   options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
@@ -31,7 +31,7 @@ fleet::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& sy
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_workers = context_.reactors != 0;
   options.offload = {.node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};  // clients are few here
-  options.observe = [this](const fleet::ReplicaSpec& spec, coord::Machine& machine) {
+  options.observe = [this](const spaces::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = context_.monitor.spaces().MonitorFor(spec.group);
     const store::MemoryStorage& rows = context_.storages[spec.group];
     if (open_ && machine.applied()) monitor.Report("placement", "a new copy finds the rows of a former one");
@@ -50,7 +50,7 @@ Status SpaceRuntime::Open(bool disks_intact) {
   return manager_.replicas().broken().empty() ? Status() : manager_.replicas().broken().begin()->second.error;
 }
 
-void SpaceRuntime::CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const {
+void SpaceRuntime::CheckNothingReleasedTooEarly(const spaces::Replica& local_replica) const {
   const GroupId group = local_replica.spec().group;
   if (local_replica.host().group().status().log_first.Prev() <= local_replica.host().machine().applied()) return;
   if (!replica::ListSnapshots(context_.node.disk, group).empty() ||
@@ -59,21 +59,21 @@ void SpaceRuntime::CheckNothingReleasedTooEarly(const fleet::Replica& local_repl
   context_.monitor.spaces().MonitorFor(group).Report("recovery", "a copy has released more of its log than its rows hold");
 }
 
-void SpaceRuntime::OnReplicaStarted(fleet::Replica& replica) {
+void SpaceRuntime::OnReplicaStarted(spaces::Replica& replica) {
   context_.monitor.spaces().MonitorFor(replica.spec().group).OnRecovered(replica.spec().self, replica.host().group().core());
 }
 
-void SpaceRuntime::OnApplied(fleet::Replica& replica) {
+void SpaceRuntime::OnApplied(spaces::Replica& replica) {
   context_.monitor.spaces().OnReplicaLoaded(replica.spec().group, replica.spec().self);
 }
 
 coord::Backend& SpaceRuntime::backend(GroupId space) {
   BackendEntry& entry = backend_entries_[space];
   if (entry.direct == nullptr) {
-    const fleet::SpaceBackends::Handle access = backends_.OpenHandle(space);
+    const spaces::SpaceBackends::Handle access = backends_.OpenHandle(space);
     entry.direct = access.backend;
     if (access.hub != nullptr)
-      entry.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, context_.node.executor, nullptr);
+      entry.via_worker = std::make_unique<worker::WorkerBackend>(*access.hub, access.fast_path, context_.node.executor, nullptr);
   }
   return entry.via_worker != nullptr ? *entry.via_worker : *entry.direct;
 }

@@ -16,7 +16,7 @@
 
 namespace quorate::sim {
 
-class SpaceRuntime final : private fleet::ReplicaSetObserver {
+class SpaceRuntime final : private spaces::ReplicaSetObserver {
  public:
   struct Context {
     host::NodeServices node;
@@ -34,25 +34,25 @@ class SpaceRuntime final : private fleet::ReplicaSetObserver {
 
   // `whole`: nothing on the member's disks was damaged.
   Status Open(bool disks_intact);
-  fleet::SpaceManager& manager() { return manager_; }
-  fleet::SpaceBackends& backends() { return backends_; }
-  fleet::TransactionManager& transactions() { return transactions_; }
+  spaces::SpaceManager& manager() { return manager_; }
+  spaces::SpaceBackends& backends() { return backends_; }
+  spaces::TransactionManager& transactions() { return transactions_; }
   coord::Backend& backend(GroupId space);
   bool installing();  // any copy
   void CheckInvariants();
 
  private:
-  fleet::SpaceManagerOptions MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage);
-  void OnReplicaStarted(fleet::Replica& replica) override;
-  void OnApplied(fleet::Replica& replica) override;
-  void CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const;
+  spaces::SpaceManagerOptions MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage);
+  void OnReplicaStarted(spaces::Replica& replica) override;
+  void OnApplied(spaces::Replica& replica) override;
+  void CheckNothingReleasedTooEarly(const spaces::Replica& local_replica) const;
 
   const Context context_;
   std::list<LaggingReactor> reactors_;
   store::MemoryStore store_;
-  fleet::SpaceManager manager_;
-  fleet::SpaceBackends backends_{manager_};
-  fleet::TransactionManager transactions_{manager_, backends_};
+  spaces::SpaceManager manager_;
+  spaces::SpaceBackends backends_{manager_};
+  spaces::TransactionManager transactions_{manager_, backends_};
   struct BackendEntry {
     std::shared_ptr<coord::Backend> direct;
     std::unique_ptr<coord::Backend> via_worker;  // null: it is asked in place

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kAckBytes = FairMux::kWindowBytes / 8;
@@ -114,4 +114,4 @@ void FairMux::OnLinkDown(ReplicaId node) {
   receiver_.OnNodeLost(node);
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

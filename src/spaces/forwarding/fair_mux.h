@@ -17,7 +17,7 @@
 #include "spaces/replicas/peer_router.h"
 #include "spaces/replicas/quota_pool.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class FairMux final : private ChannelListener {
  public:
@@ -76,4 +76,4 @@ class FairMux final : private ChannelListener {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

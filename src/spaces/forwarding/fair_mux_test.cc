@@ -5,7 +5,7 @@
 #include "base/testing/golden_bytes.h"
 #include "env/disk_testing.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 // A node whose link leads back to itself.
@@ -83,4 +83,4 @@ TEST(QuotaShareTest, GreedySharesLeaveCapacityForANewShare) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

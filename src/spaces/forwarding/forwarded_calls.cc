@@ -5,7 +5,7 @@
 
 #include "coord/space/errors.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kReplyGraceNs = 500'000'000;  // the desk's own word on a call that is late says more
@@ -117,4 +117,4 @@ void ForwardedCalls::DropAll() {
   std::exchange(pending_, {}).clear();
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -12,7 +12,7 @@
 
 #include "spaces/forwarding/space_route.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class ForwardedCalls {
  public:
@@ -63,4 +63,4 @@ class ForwardedCalls {
   std::uint64_t next_deadline_ns_ = UINT64_MAX;  // none is due before
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -8,7 +8,7 @@
 
 #include "spaces/forwarding/forwarded_calls.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class ForwardedDownload final : public coord::SnapshotDownload {
  public:
@@ -52,4 +52,4 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

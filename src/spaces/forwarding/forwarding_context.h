@@ -18,7 +18,7 @@
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/quota_pool.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class ForwardingServer;
 
@@ -44,4 +44,4 @@ struct ForwardingContext {
   std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

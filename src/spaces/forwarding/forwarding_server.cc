@@ -6,7 +6,7 @@
 #include "coord/errors.h"
 #include "worker/fast_path.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kCallTimeoutMaxNs = 3'600'000'000'000;
@@ -193,8 +193,8 @@ void ForwardingServer::Read(const Call& call, WireCodec& in) {
   if (!in.ok()) return;
   if (auto* wait = std::get_if<coord::AwaitTicket>(&query)) return AwaitLockTicket(call, std::move(*wait));
   CatchUp(call, barrier, IfServing(call, [this, call, if_small, query = std::move(query)]() mutable {
-            const std::uint64_t bytes = if_small ? edge::ResponseSizeEstimator(query).Estimate(backend(), call.context) : 0;
-            if (bytes > edge::kSmallResponseBytes) return call.Reply({}, Encode(bytes));
+            const std::uint64_t bytes = if_small ? worker::ResponseSizeEstimator(query).Estimate(backend(), call.context) : 0;
+            if (bytes > worker::kSmallResponseBytes) return call.Reply({}, Encode(bytes));
             if (!std::holds_alternative<coord::LeaseQuery>(query)) return ReadNow(call, std::move(query));
             replica_->WithFreshClock(IfServing(call, [this, call, query] { ReadNow(call, query); }));
           }));
@@ -251,9 +251,9 @@ void ForwardingServer::Propose(const Call& call, WireCodec& in) {
   bool if_small = false;
   if (!in.Get(&if_small, &proposal.command)) return;
   if (if_small) {
-    const Result<std::uint64_t> bytes = edge::EstimateResponseBytes(backend(), call.context, proposal.command.body);
+    const Result<std::uint64_t> bytes = worker::EstimateResponseBytes(backend(), call.context, proposal.command.body);
     if (!bytes.ok()) return call.Reply(bytes.status());
-    if (*bytes > edge::kSmallResponseBytes) return call.Reply({}, Encode(*bytes));
+    if (*bytes > worker::kSmallResponseBytes) return call.Reply({}, Encode(*bytes));
   }
   queued_proposals_.push_back(std::move(proposal));
   if (!waiting_for_quota_) ProposeNext();
@@ -315,4 +315,4 @@ void ForwardingServer::ScheduleQuotaGrant() {
   });
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -17,7 +17,7 @@
 
 #include "spaces/forwarding/remote_subscriber.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class ForwardingServer {
  public:
@@ -101,4 +101,4 @@ class ForwardingServer {
 Status MalformedMessageError();
 Status SnapshotInterruptedError();
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

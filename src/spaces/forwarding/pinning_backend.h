@@ -13,13 +13,13 @@
 #include "coord/backend.h"
 #include "worker/strand.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class PinningBackend final : public coord::Backend {
  public:
   using Context = coord::RequestContext;
 
-  PinningBackend(edge::Strand& strand, std::shared_ptr<coord::Backend> space)
+  PinningBackend(worker::Strand& strand, std::shared_ptr<coord::Backend> space)
       : strand_(strand), space_(std::move(space)) {}
 
   void Propose(const Context& context, coord::Command command,
@@ -66,9 +66,9 @@ class PinningBackend final : public coord::Backend {
     return [pin = strand_.Pin(), done = std::move(done)](Value value) { done(std::move(value)); };
   }
 
-  edge::Strand& strand_;
+  worker::Strand& strand_;
   const std::shared_ptr<coord::Backend> space_;
   std::shared_ptr<const void> pin_;
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -5,7 +5,7 @@
 
 #include "coord/lock/reader.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen_revision,
                       coord::WatchSink* sink) {
@@ -107,4 +107,4 @@ void RemoteSubscriber::AwaitLockTicket(std::uint64_t id, const coord::RequestCon
   if (waits_.contains(id)) Send(Encode(MessageType::kLockWaitAccepted, id));
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

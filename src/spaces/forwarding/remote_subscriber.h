@@ -14,7 +14,7 @@
 #include "spaces/forwarding/space_channel.h"
 #include "spaces/forwarding/wire_codec.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 inline constexpr std::uint64_t kWatchWindowBytes = 256 << 10;
 
@@ -71,4 +71,4 @@ class RemoteSubscriber {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -6,7 +6,7 @@
 #include "coord/space/errors.h"
 #include "spaces/forwarding/forwarded_download.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kUnusedTicks = 30;
@@ -96,14 +96,14 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
 void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
                                   std::function<void(SmallProposeResult)> done) {
   if (Replica* replica = route_.local_replica()) {
-    const Result<std::uint64_t> bytes = edge::EstimateResponseBytes(replica->host().backend(), context, command.body);
-    if (bytes.ok() && *bytes <= edge::kSmallResponseBytes) return Propose(context, std::move(command), std::move(done));
+    const Result<std::uint64_t> bytes = worker::EstimateResponseBytes(replica->host().backend(), context, command.body);
+    if (bytes.ok() && *bytes <= worker::kSmallResponseBytes) return Propose(context, std::move(command), std::move(done));
   }
   std::string encoded = Encode(true, command);
   calls_.Add({MessageType::kPropose, std::move(context), std::move(encoded),
               [body = std::move(command.body), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
                 const std::uint64_t bytes = DecodeOversizeBytes(status, in);
-                if (bytes != 0) return done(edge::TooLarge<coord::CommandBody>{body, bytes});
+                if (bytes != 0) return done(worker::TooLarge<coord::CommandBody>{body, bytes});
                 done(DecodeOutcomeReply(status, in, body.index()));
               }});
 }
@@ -168,7 +168,7 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
     calls_.Add({MessageType::kRead, std::move(context), std::move(encoded),
                 [query = std::move(query), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
                   const std::uint64_t bytes = DecodeOversizeBytes(status, in);
-                  if (bytes != 0) return done(edge::TooLarge<coord::Query>{query, bytes});
+                  if (bytes != 0) return done(worker::TooLarge<coord::Query>{query, bytes});
                   done(DecodeAnswerReply(status, in, query.index()));
                 }});
   } else if (!serializable) {
@@ -177,8 +177,8 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
                   if (!barrier_status.ok()) return done(Result<coord::Answer>(barrier_status));
                   ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
                 });
-  } else if (const std::uint64_t bytes = edge::ResponseSizeEstimator(query).Estimate(*local, context); bytes > edge::kSmallResponseBytes) {
-    done(edge::TooLarge<coord::Query>{std::move(query), bytes});
+  } else if (const std::uint64_t bytes = worker::ResponseSizeEstimator(query).Estimate(*local, context); bytes > worker::kSmallResponseBytes) {
+    done(worker::TooLarge<coord::Query>{std::move(query), bytes});
   } else {
     ReadLocally(*local, context, std::move(query), std::move(done));
   }
@@ -248,7 +248,7 @@ std::shared_ptr<coord::Backend> SpaceBackend::NewReference() {
   return {self_, this};
 }
 
-edge::MainThreadHub& SpaceBackend::hub() {
+worker::MainThreadHub& SpaceBackend::hub() {
   if (!hub_) hub_.emplace(*this, strand().executor());
   return *hub_;
 }
@@ -330,4 +330,4 @@ bool SpaceBackend::Tick() {
   return ticks_ < last_used_tick_ + kUnusedTicks;
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

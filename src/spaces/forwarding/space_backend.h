@@ -16,9 +16,9 @@
 #include "worker/main_thread_hub.h"
 #include "worker/fast_path.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
-class SpaceBackend final : public coord::Backend, public edge::FastPath {
+class SpaceBackend final : public coord::Backend, public worker::FastPath {
  public:
   SpaceBackend(ForwardingContext& context, GroupId group) : context_(context), group_(group) {}
   ~SpaceBackend() override { *self_ = nullptr; }
@@ -50,9 +50,9 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
 
   // ---- from the home thread, lent or not
   std::shared_ptr<coord::Backend> NewReference();
-  edge::Strand& strand() const { return channel_.strand(); }
+  worker::Strand& strand() const { return channel_.strand(); }
   SpaceChannel& channel() { return channel_; }
-  edge::MainThreadHub& hub();  // it has one when it is lent
+  worker::MainThreadHub& hub();  // it has one when it is lent
 
   void OnMessage(ReplicaId node, const Bytes& message);
   void OnSilent(ReplicaId node);
@@ -89,10 +89,10 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   ForwardedCalls calls_{channel_, route_, request_quota_, watch_quota_};
   SpaceWatches watches_{context_, route_, calls_, watch_quota_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
-  std::optional<edge::MainThreadHub> hub_;
+  std::optional<worker::MainThreadHub> hub_;
   Revision progress_revision_ = 0, progress_compact_revision_ = 0;
   std::uint64_t ticks_ = 0, last_used_tick_ = 0;
   const std::shared_ptr<SpaceBackend*> self_ = std::make_shared<SpaceBackend*>(this);  // held by all who use it
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

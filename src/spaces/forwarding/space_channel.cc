@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 LinkId SpaceChannel::LinkOf(ReplicaId node) const {
   return context_.space_context.router.LinkOf(node);
@@ -45,4 +45,4 @@ bool SpaceChannel::IsCongested(ReplicaId node) const {
   return *in_flight_bytes_ >= FairMux::kWindowBytes || (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -12,7 +12,7 @@
 
 #include "spaces/forwarding/forwarding_context.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class SpaceChannel {
  public:
@@ -23,7 +23,7 @@ class SpaceChannel {
 
   ForwardingContext& context() const { return context_; }
   GroupId group() const { return group_; }
-  edge::Strand& strand() const { return *strand_; }
+  worker::Strand& strand() const { return *strand_; }
   LinkId LinkOf(ReplicaId node) const;
 
   void Post(std::function<void()> task) const;
@@ -40,10 +40,10 @@ class SpaceChannel {
 
   ForwardingContext& context_;
   const GroupId group_;
-  const std::shared_ptr<edge::Strand> strand_;
+  const std::shared_ptr<worker::Strand> strand_;
   const Receiver receiver_;
   // Bytes on their way to home. Tasks hold it weakly, and so know whether this is there.
   const std::shared_ptr<std::atomic<std::uint64_t>> in_flight_bytes_ = std::make_shared<std::atomic<std::uint64_t>>(0);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -5,7 +5,7 @@
 
 #include "base/bug.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kTimeoutTicks = 10;
@@ -130,4 +130,4 @@ void SpaceRoute::Tick() {
   Refresh();
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -14,7 +14,7 @@
 
 #include "spaces/forwarding/forwarding_server.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class SpaceRoute {
  public:
@@ -63,4 +63,4 @@ class SpaceRoute {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

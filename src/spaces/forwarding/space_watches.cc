@@ -6,7 +6,7 @@
 #include "base/bug.h"
 #include "coord/space/errors.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 void SpaceWatches::Watch::AdvancePast(Revision revision) {
   if (revision >= request.start_revision && revision < INT64_MAX) request.start_revision = revision + 1;
@@ -178,4 +178,4 @@ void SpaceWatches::RequestProgress(const std::vector<coord::WatchHandle>& handle
               }});
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

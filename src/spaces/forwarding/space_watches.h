@@ -16,7 +16,7 @@
 
 #include "spaces/forwarding/forwarded_calls.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class SpaceWatches {
  public:
@@ -72,4 +72,4 @@ class SpaceWatches {
   std::set<coord::WatchHandle> paused_;
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -8,7 +8,7 @@
 
 #include "coord/checks.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 // ---- by their form
 
@@ -315,4 +315,4 @@ coord::Answer EmptyAnswerFor(std::size_t query_index) {
   return {0, kFactories.at(query_index)()};
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -16,7 +16,7 @@
 #include "coord/backend.h"
 #include "coord/fields.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 // A message is this, an id that its asker has chosen, and what is named here.
 enum class MessageType : std::uint8_t {
@@ -121,4 +121,4 @@ void Serialize(WireCodec& wire, coord::WatchEvent& event);
 // With the type of body that the query of this index is answered with.
 coord::Answer EmptyAnswerFor(std::size_t query_index);
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

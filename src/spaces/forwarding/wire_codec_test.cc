@@ -5,7 +5,7 @@
 #include "base/testing/golden_bytes.h"
 #include "coord/errors.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 // It is written so and read so; no beginning of it is taken for the whole, and no changed byte does harm.
@@ -70,4 +70,4 @@ TEST(WireCodecTest, RejectsInvalidQueriesAndDeepNesting) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -14,7 +14,7 @@
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class SpaceManager {
  public:
@@ -58,4 +58,4 @@ class SpaceManager {
   SpaceAdmin admin_{context_, repairer_, status_collector_};
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

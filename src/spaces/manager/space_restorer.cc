@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "replica/snapshot_file.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kRestoreTimeoutNs = 30'000'000'000;
@@ -235,4 +235,4 @@ void SpaceRestorer::StartServing(coord::Space space, bool old_has_leader) {
   put(std::move(space));
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

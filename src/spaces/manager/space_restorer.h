@@ -17,7 +17,7 @@
 
 #include "spaces/manager/space_manager.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 // Under which a space that was replaced is listed until it is gone.
 std::string ReplacedName(const std::string& name, GroupId group);
@@ -51,4 +51,4 @@ class SpaceRestorer {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

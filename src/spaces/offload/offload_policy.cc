@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kImbalanceDivisor = 5;  // reactors that differ by less than one in so many are even
@@ -66,4 +66,4 @@ void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::si
   if (best != nullptr) best->reactor = least_loaded;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -1,7 +1,7 @@
 // Lending: which busy spaces run on which reactors. A reactor does all for such a space, sockets too, so a small one
 // is best there and a large one at home, where all edges feed it.
 //
-// Used by remote::Lender. A plain function of its arguments, no thread rule.
+// Used by forwarding::Lender. A plain function of its arguments, no thread rule.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,7 @@
 
 #include "spaces/replicas/offload_options.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct OffloadCounts {
   std::vector<std::size_t> spaces_per_reactor;  // now
@@ -29,4 +29,4 @@ void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint6
 // Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
 void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 class OffloadPolicyTest : public testing::Test {
@@ -85,4 +85,4 @@ TEST_F(OffloadPolicyTest, RebalancingConvergesToNearlyEqualLoads) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -6,7 +6,7 @@
 #include "base/probe.h"
 #include "spaces/txn/intent_resolver.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kSchedulerTicksPerSecond = 1'000'000'000 / kTickNs;
@@ -126,7 +126,7 @@ void SpaceScheduler::TickOnWorker(GroupId group, SpaceState& state) {
 bool SpaceScheduler::IsSteady(SpaceBackend& space) const {
   const Replica* replica = space.route().local_replica();
   return replica != nullptr && space.route().steady() && !space.server().waiting_for_quota() && replica->IsSteady() &&
-         !across::NeedsResolver(replica->host(), context_.space_context.node.clock);
+         !cross_space::NeedsResolver(replica->host(), context_.space_context.node.clock);
 }
 
 OffloadCounts SpaceScheduler::counts() const {
@@ -137,4 +137,4 @@ OffloadCounts SpaceScheduler::counts() const {
   return counts;
 }
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

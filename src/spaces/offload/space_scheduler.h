@@ -15,7 +15,7 @@
 #include "spaces/forwarding/space_backend.h"
 #include "spaces/offload/offload_policy.h"
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 class SpaceScheduler {
  public:
@@ -59,4 +59,4 @@ class SpaceScheduler {
   std::uint64_t ticks_ = 0, offload_count_ = 0;
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 // A fleet that has less is taken to have this much: the difference between next to nothing and nothing moves nobody.
@@ -120,4 +120,4 @@ std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spac
   return moves;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

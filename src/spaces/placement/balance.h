@@ -11,7 +11,7 @@
 #include "spaces/placement/placement.h"
 #include "spaces/replicas/replica_report.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct PlannedMove {
   GroupId group;
@@ -22,4 +22,4 @@ struct PlannedMove {
 std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
                                      const Reports& reports);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 // Another order of the nodes for each space, so that those which are placed at one moment do not choose alike.
@@ -148,4 +148,4 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   return true;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -14,7 +14,7 @@
 #include "base/result.h"
 #include "coord/space/types.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct NodeInfo {
   ReplicaId id;
@@ -43,4 +43,4 @@ void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
 // Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
 bool FixPlacement(coord::Space& space, Nodes& nodes);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

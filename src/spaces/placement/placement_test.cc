@@ -6,7 +6,7 @@
 #include "spaces/placement/balance.h"
 #include "spaces/replicas/replica_spec.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 using namespace std::string_literals;
@@ -152,4 +152,4 @@ TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

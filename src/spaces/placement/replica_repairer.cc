@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
@@ -117,4 +117,4 @@ Done ReplicaRepairer::TrackProposal() {
   };
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

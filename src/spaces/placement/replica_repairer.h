@@ -12,7 +12,7 @@
 #include "spaces/placement/placement.h"
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class ReplicaRepairer {
  public:
@@ -37,4 +37,4 @@ class ReplicaRepairer {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

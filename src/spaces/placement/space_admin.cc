@@ -5,7 +5,7 @@
 
 #include "coord/space/errors.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::size_t kLabelMax = 63;
@@ -193,7 +193,7 @@ void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, c
       return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
     }
     RETURN_IF_ERROR(CheckEligible(space, *target, replica, nodes));
-    fleet::MoveReplica(space, replica, target->id);
+    spaces::MoveReplica(space, replica, target->id);
     return Status::Ok();
   };
   UpdateRow(name, move, std::move(done));
@@ -256,4 +256,4 @@ Status SpaceAdmin::DrainBeforeRemoval(ReplicaId node) {
                                     std::to_string(replica_count) + "): ask again when `quorate space nodes` shows none");
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

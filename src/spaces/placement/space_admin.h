@@ -11,7 +11,7 @@
 #include "spaces/placement/status_collector.h"
 #include "spaces/placement/replica_repairer.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 // Names of spaces and zones are labels as DNS has them: a server name in TLS begins with one.
 Status ValidateLabel(std::string_view kind, std::string_view name);
@@ -50,4 +50,4 @@ class SpaceAdmin {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

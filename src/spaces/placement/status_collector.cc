@@ -5,13 +5,13 @@
 #include "coord/fields.h"
 
 template <>
-inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaReport> = [] {
-  using R = fleet::ReplicaReport;
+inline constexpr auto quorate::coord::kFields<quorate::spaces::ReplicaReport> = [] {
+  using R = spaces::ReplicaReport;
   return std::tuple(&R::group, &R::replica, &R::is_leader, &R::is_serving, &R::quiesced, &R::alarmed, &R::term, &R::applied,
                     &R::revision, &R::size_bytes, &R::load, &R::problem);
 }();
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kStatusTimeoutNs = 1'000'000'000;
@@ -115,4 +115,4 @@ void StatusCollector::Finish(std::uint64_t round) {
   finished.done(std::move(finished.reports));
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

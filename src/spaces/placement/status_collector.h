@@ -12,7 +12,7 @@
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/replica_report.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class StatusCollector final : private ChannelListener {
  public:
@@ -46,4 +46,4 @@ class StatusCollector final : private ChannelListener {
   std::uint64_t last_round_ = 0;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

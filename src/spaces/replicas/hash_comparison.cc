@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 const replica::HashPoint* PointAt(const PeerHashes& peer, LogIndex index) {
@@ -43,4 +43,4 @@ HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId,
   return result;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -9,7 +9,7 @@
 #include "base/ids.h"
 #include "replica/hash_history.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct LocalHashes {
   std::vector<replica::HashPoint> points;  // Newest first. Empty while the replica loads a snapshot.
@@ -33,4 +33,4 @@ struct HashComparison {
 // `peers` is keyed by node. Each peer is compared at the newest index that it shares with the local replica.
 HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId, PeerHashes>& peers);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

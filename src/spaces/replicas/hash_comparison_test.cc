@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kNeverDiverges = UINT64_MAX;
@@ -63,4 +63,4 @@ TEST(HashComparisonTest, NoReplicaIsOutvotedWithoutVoterMajorityOnSameBuild) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 // Loads are requests a second. What was lent comes back at half of either bound.
 struct OffloadOptions {
@@ -13,4 +13,4 @@ struct OffloadOptions {
   std::uint64_t cooldown_ticks = 10;     // at home, after it was needed there
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -5,7 +5,7 @@
 
 #include "replica/peer_message.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
@@ -117,4 +117,4 @@ void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   system_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -19,7 +19,7 @@
 #include "coord/space/types.h"
 #include "env/transport.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 // On the wire: never used for anything else.
 enum class Channel : std::uint8_t {
@@ -94,4 +94,4 @@ class PeerRouter final : public env::TransportListener {
   std::map<coord::NodeTag, Peer> peers_;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

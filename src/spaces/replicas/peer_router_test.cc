@@ -7,7 +7,7 @@
 #include "replica/idle_group_testing.h"
 #include "replica/peer_message.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 class PeerRouterTest : public ::testing::Test, public env::Transport {
@@ -87,4 +87,4 @@ TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
 }
 
 }  // namespace
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

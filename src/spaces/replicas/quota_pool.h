@@ -8,7 +8,7 @@
 #include <atomic>
 #include <cstdint>
 
-namespace quorate::fleet::remote {
+namespace quorate::spaces::forwarding {
 
 struct QuotaPool {
   const std::uint64_t size;
@@ -39,4 +39,4 @@ class QuotaShare {
   std::uint64_t used_ = 0;
 };
 
-}  // namespace quorate::fleet::remote
+}  // namespace quorate::spaces::forwarding

@@ -9,7 +9,7 @@
 #include "coord/txn/participant.h"
 #include "spaces/replicas/replica.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kSaveRetryNs = 60'000'000'000;  // each try may fill the disk
@@ -164,4 +164,4 @@ Done Reconciler::TrackStep(std::function<void()> on_success) {
   };
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -17,7 +17,7 @@
 #include "host/membership/reconfiguration.h"
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class Reconciler {
  public:
@@ -63,4 +63,4 @@ class Reconciler {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -9,7 +9,7 @@
 #include "coord/errors.h"
 #include "coord/znode/tree.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kClockFreshnessNs = 1'000'000'000;
@@ -262,4 +262,4 @@ std::uint64_t Replica::load() const {
   return load_sum_ / kLoadSeconds;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

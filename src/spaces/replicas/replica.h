@@ -19,7 +19,7 @@
 #include "spaces/replicas/space_context.h"
 #include "spaces/replicas/reconciler.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class Replica {
  public:
@@ -75,7 +75,7 @@ class Replica {
 
   // ---- at home. Of one that is lent, the figures are those of its last report
   const ReplicaSpec& spec() const { return spec_; }
-  edge::Strand& strand() const { return *strand_; }
+  worker::Strand& strand() const { return *strand_; }
   void OnRowChanged(const coord::Space& space);                                 // recalls it
   void RunOnHost(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
   void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }  // its proposals wait
@@ -99,7 +99,7 @@ class Replica {
 
   SpaceContext& context_;
   const ReplicaSpec spec_;
-  const std::shared_ptr<edge::Strand> strand_ = context_.StrandOf(spec_.group);
+  const std::shared_ptr<worker::Strand> strand_ = context_.StrandOf(spec_.group);
   ReplicaLog log_{context_.node.log, *strand_};
   ReplicaLinks links_{context_.router, *strand_, spec_.self};
   std::unique_ptr<store::Engine> engine_;
@@ -123,4 +123,4 @@ class Replica {
 std::uint64_t RequestCount(host::GroupHost& host);  // entries and read barriers, since its start
 LocalHashes LocalHashesOf(const replica::Group& group);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

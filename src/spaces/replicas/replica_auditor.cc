@@ -5,7 +5,7 @@
 
 #include "coord/fields.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kAuditIntervalNs = 1'000'000'000;
@@ -34,16 +34,16 @@ struct ReplicaAuditor::AuditResponse {
   std::vector<GroupId> deleted;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces
 
 template <>
 inline constexpr auto quorate::coord::kFields<quorate::replica::HashPoint> =
     std::tuple(&replica::HashPoint::index, &replica::HashPoint::hash);
 template <>
-inline constexpr auto quorate::coord::kFields<quorate::fleet::AuditedReplica> =
-    std::tuple(&fleet::AuditedReplica::group, &fleet::AuditedReplica::replica, &fleet::AuditedReplica::points);
+inline constexpr auto quorate::coord::kFields<quorate::spaces::AuditedReplica> =
+    std::tuple(&spaces::AuditedReplica::group, &spaces::AuditedReplica::replica, &spaces::AuditedReplica::points);
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 template <class... Fields>
@@ -225,4 +225,4 @@ void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes
   if (comparison.outvoted) on_outvoted_(group, comparison);
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

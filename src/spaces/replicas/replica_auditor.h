@@ -23,7 +23,7 @@
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/hash_comparison.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver {
  public:
@@ -77,4 +77,4 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   std::uint64_t next_round_ns_ = 0;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

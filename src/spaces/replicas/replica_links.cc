@@ -4,7 +4,7 @@
 
 #include "replica/peer_message.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body) {
   Reader in(body.view());
@@ -92,4 +92,4 @@ std::set<ReplicaId> ReplicaLinks::LinkedReplicas() const {
   return linked;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -17,7 +17,7 @@
 #include "spaces/replicas/peer_router.h"
 #include "worker/strand.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 // On Channel::kCopies: the generations of sender and receiver, then the group's own frame.
 struct ReplicaFrame {
@@ -29,7 +29,7 @@ std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to
 
 class ReplicaLinks final : public env::Transport {
  public:
-  ReplicaLinks(PeerRouter& router, edge::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
+  ReplicaLinks(PeerRouter& router, worker::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
 
   void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
@@ -51,11 +51,11 @@ class ReplicaLinks final : public env::Transport {
   void DeliverOnStrand(ReplicaFrame frame);
 
   PeerRouter& router_;
-  edge::Strand& strand_;
+  worker::Strand& strand_;
   const ReplicaId self_;
   env::TransportListener* listener_ = nullptr;
   std::vector<PeerLink> peer_links_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -11,13 +11,13 @@
 #include "wal/log.h"
 #include "worker/strand.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class ReplicaLog final : public wal::Journal {
  public:
   using Entries = std::vector<consensus::Entry>;
 
-  ReplicaLog(wal::Log& log, edge::Strand& strand) : log_(log), strand_(strand) {}
+  ReplicaLog(wal::Log& log, worker::Strand& strand) : log_(log), strand_(strand) {}
 
   Incarnation incarnation() const override { return log_.incarnation(); }
   consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }  // it opens at home
@@ -45,7 +45,7 @@ class ReplicaLog final : public wal::Journal {
 
  private:
   wal::Log& log_;
-  edge::Strand& strand_;
+  worker::Strand& strand_;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

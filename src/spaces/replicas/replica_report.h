@@ -8,7 +8,7 @@
 
 #include "base/ids.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct ReplicaReport {
   GroupId group;
@@ -39,4 +39,4 @@ inline const ReplicaReport* MostAuthoritativeReport(const Reports& reports, Grou
   return best;
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

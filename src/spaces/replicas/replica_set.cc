@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "replica/snapshot_directory.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kDropRetryNs = 1'000'000'000;
@@ -262,4 +262,4 @@ void ReplicaSet::OnSilent(ReplicaId node) {
   for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -16,7 +16,7 @@
 #include "spaces/replicas/replica.h"
 #include "spaces/replicas/space_context.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class ReplicaSetObserver {
  public:
@@ -110,4 +110,4 @@ class ReplicaSet final : private ChannelListener {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

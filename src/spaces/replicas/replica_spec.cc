@@ -6,11 +6,11 @@
 #include "coord/rows.h"
 
 template <>
-inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaSpec> =
-    std::tuple(&fleet::ReplicaSpec::group, &fleet::ReplicaSpec::name, &fleet::ReplicaSpec::protocol, &fleet::ReplicaSpec::self,
-               &fleet::ReplicaSpec::voters);
+inline constexpr auto quorate::coord::kFields<quorate::spaces::ReplicaSpec> =
+    std::tuple(&spaces::ReplicaSpec::group, &spaces::ReplicaSpec::name, &spaces::ReplicaSpec::protocol, &spaces::ReplicaSpec::self,
+               &spaces::ReplicaSpec::voters);
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica) {
   ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.initial_voters};
@@ -30,4 +30,4 @@ std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded) {
   return coord::DecodeFieldsRow<ReplicaSpec>(encoded.view());
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

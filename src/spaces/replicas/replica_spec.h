@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "coord/space/types.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 struct ReplicaSpec {
   GroupId group;
@@ -25,4 +25,4 @@ ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica);
 Bytes EncodeReplicaSpec(const ReplicaSpec& spec);
 std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kTicksPerSecond = 10;
@@ -114,4 +114,4 @@ void ResourceBudget::OnFlushed(GroupId group, bool release_log) {
   if (release_log) RunOnHost(group, [](host::GroupHost& host) { host.group().ReleaseAll(); });
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

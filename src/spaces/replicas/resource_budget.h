@@ -14,7 +14,7 @@
 
 #include "spaces/replicas/replica_set.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class ResourceBudget final : private ReplicaSetObserver {
  public:
@@ -48,4 +48,4 @@ class ResourceBudget final : private ReplicaSetObserver {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

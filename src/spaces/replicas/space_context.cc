@@ -5,7 +5,7 @@
 
 #include "coord/space/rows.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options) {
   constexpr std::uint64_t kMiB = 1 << 20;
@@ -33,14 +33,14 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options) {
   return options;
 }
 
-std::shared_ptr<edge::Strand> SpaceContext::StrandOf(GroupId group) {
+std::shared_ptr<worker::Strand> SpaceContext::StrandOf(GroupId group) {
   if (strands.size() > 2 * strands_after_sweep) {
     std::erase_if(strands, [](const auto& entry) { return entry.second.expired(); });
     strands_after_sweep = strands.size();
   }
-  std::shared_ptr<edge::Strand> strand = strands[group].lock();
+  std::shared_ptr<worker::Strand> strand = strands[group].lock();
   if (!strand)
-    strands[group] = strand = std::make_shared<edge::Strand>(node.executor, node.clock, options.has_workers);
+    strands[group] = strand = std::make_shared<worker::Strand>(node.executor, node.clock, options.has_workers);
   return strand;
 }
 
@@ -73,4 +73,4 @@ void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done
                   });
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -20,7 +20,7 @@
 #include "store/engine.h"
 #include "worker/strand.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class Replica;
 struct ReplicaSpec;
@@ -54,15 +54,15 @@ struct SpaceContext {
   host::GroupHost& system_group;
   PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // Census::Take
-  std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
+  std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
   std::size_t strands_after_sweep = 0;               // how many were left then
   std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
-  std::shared_ptr<edge::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
+  std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
 
   // As this node has it, which may be behind. Not to be kept.
   const coord::SpaceTable& table() const {
-    CHECK(!edge::Strand::CallerIsOffloaded());
+    CHECK(!worker::Strand::CallerIsOffloaded());
     return system_group.machine().spaces();
   }
   // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
@@ -83,4 +83,4 @@ struct SpaceContext {
 // Proposes in the server's name, and tells whether it was executed without a refusal.
 void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done);
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

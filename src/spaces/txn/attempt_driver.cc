@@ -1,6 +1,6 @@
 #include "spaces/txn/attempt_driver.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 void AttemptDriver::Advance() {
   for (const txn::Attempt::Request& request : attempt_.TakeRequests()) Send(request);
@@ -27,4 +27,4 @@ void AttemptDriver::Send(const txn::Attempt::Request& request) {
                });
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

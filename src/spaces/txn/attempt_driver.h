@@ -10,7 +10,7 @@
 #include "spaces/txn/outbox.h"
 #include "txn/cross_space/attempt.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 class AttemptDriver : public std::enable_shared_from_this<AttemptDriver> {
  public:
@@ -37,4 +37,4 @@ class AttemptDriver : public std::enable_shared_from_this<AttemptDriver> {
   bool outcome_reported_ = false, finish_reported_ = false;
 };
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -8,7 +8,7 @@
 
 #include "spaces/txn/ledger_participant.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::uint64_t kDrainPollNs = 20 * kMs;
@@ -192,4 +192,4 @@ void OpenGate(TransactionContext& context, const BackupGate& gate, Done done) {
   SetGates(context, gate, 0, std::move(done));
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

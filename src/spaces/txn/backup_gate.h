@@ -11,9 +11,9 @@
 
 #include "spaces/txn/transaction_context.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done);
 void OpenGate(TransactionContext& context, const BackupGate& gate, Done done);
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -6,7 +6,7 @@
 #include "spaces/txn/attempt_driver.h"
 #include "txn/sql/names.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr int kReadRetriesMax = 3;
@@ -189,4 +189,4 @@ void RunTransaction(const PendingTransactionPtr& pending) {
   terms.mode == CommitMode::kSingleSpace ? RunSingleSpace(pending) : StartAttempt(pending);
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

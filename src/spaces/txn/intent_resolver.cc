@@ -7,7 +7,7 @@
 #include "spaces/txn/attempt_driver.h"
 #include "spaces/txn/ledger_participant.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::size_t kOrphanedTicks = 3;   // its asker is gone, or a record decides it
@@ -132,4 +132,4 @@ void IntentResolver::ForgetOutcomes(GroupId group, std::uint64_t grace_ms) {
                 });
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

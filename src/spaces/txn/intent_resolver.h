@@ -11,7 +11,7 @@
 #include "spaces/replicas/replica_set.h"
 #include "spaces/txn/outbox.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 // Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
 bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
@@ -48,4 +48,4 @@ class IntentResolver final : private ReplicaSetObserver {
   std::set<GroupId> forgetting_;
 };
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -5,7 +5,7 @@
 
 #include "txn/sql/fields.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 struct LedgerRecord {
@@ -150,4 +150,4 @@ void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::Le
       });
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -11,7 +11,7 @@
 
 #include "spaces/txn/pending_transaction.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction);  // its guards and writes
 txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms);
@@ -20,4 +20,4 @@ void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactio
 void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record, std::vector<GroupId> groups,
                  std::function<void(Result<txn::Outcome>)> done);
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::uint64_t kLingerNs = 300'000;  // in which a client that has its answer is back with the next
@@ -71,4 +71,4 @@ void Outbox::Propose(GroupId group, const std::shared_ptr<const Batch>& batch, s
   context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::ApplyPartActions{Encode(batch->steps)}}, on_reply);
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -12,7 +12,7 @@
 
 #include "spaces/txn/transaction_context.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 class Outbox {
  public:
@@ -41,4 +41,4 @@ class Outbox {
   bool flush_posted_ = false, flush_timer_armed_ = false;
 };
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -10,7 +10,7 @@
 #include "base/codec.h"
 #include "txn/sql/names.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::uint64_t kDefaultTimeoutNs = 7'000 * kMs;
@@ -147,4 +147,4 @@ void PendingTransaction::Fail(const Status& reason) {
   context.After(0, [callback = std::exchange(done, nullptr), error] { callback(error); });
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -11,7 +11,7 @@
 
 #include "spaces/txn/outbox.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 struct PendingTransaction {
   struct Part {
@@ -60,4 +60,4 @@ Status SpaceUnreachableError(const Status& cause);
 // Runs it, by as many attempts as it takes.
 void RunTransaction(const PendingTransactionPtr& pending);
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -8,7 +8,7 @@
 #include "coord/txn/precheck.h"
 #include "spaces/txn/pending_transaction.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::uint64_t kPrecheckRetryNs = 20 * kMs;
@@ -57,4 +57,4 @@ void PrecheckParts(TransactionContext& context, const txn::Transaction& transact
       finish);
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

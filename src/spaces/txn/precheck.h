@@ -6,9 +6,9 @@
 
 #include "spaces/txn/transaction_context.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
 // See Transactions::Precheck.
 void PrecheckParts(TransactionContext& context, const txn::Transaction& transaction, Done done);
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::size_t kSpacesAtOnce = 128;
@@ -117,4 +117,4 @@ Result<std::string> ReplyBytes(const Result<coord::Answer>& answer) {
   return reply == nullptr ? std::string() : reply->bytes;
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

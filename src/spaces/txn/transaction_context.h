@@ -17,9 +17,9 @@
 #include "spaces/txn/transaction_manager.h"
 #include "txn/sql/limit_timers.h"
 
-namespace quorate::fleet::across {
+namespace quorate::spaces::cross_space {
 
-using namespace coord::across;
+using namespace coord::cross_space;
 
 inline constexpr std::uint64_t kMs = 1'000'000;
 inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // with one request to one space
@@ -84,4 +84,4 @@ Result<Message> DecodeReply(const Result<std::string>& reply) {
   return *std::move(message);
 }
 
-}  // namespace quorate::fleet::across
+}  // namespace quorate::spaces::cross_space

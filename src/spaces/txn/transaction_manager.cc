@@ -11,38 +11,38 @@
 #include "spaces/txn/ledger_participant.h"
 #include "spaces/txn/intent_resolver.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kPendingBytesMax = 1 << 30;
 constexpr std::uint64_t kTransactionOverheadBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
 
 // No single one shuts all others out.
-std::uint64_t CostOfTransaction(const across::PendingTransaction& pending, std::uint64_t reads_bytes) {
+std::uint64_t CostOfTransaction(const cross_space::PendingTransaction& pending, std::uint64_t reads_bytes) {
   std::uint64_t bytes = kTransactionOverheadBytes + reads_bytes;
-  for (const across::PendingTransaction::Part& part : pending.parts) bytes += 2 * part.encoded.size();
+  for (const cross_space::PendingTransaction::Part& part : pending.parts) bytes += 2 * part.encoded.size();
   return std::min(bytes, kPendingBytesMax / 4);
 }
 
-txn::PreparedPart DescribeLockedPart(const across::TransactionContext& context, GroupId group, const across::PreparedPartInfo& locked) {
-  const across::AttemptSpec& terms = locked.spec;
-  const txn::LedgerEntryId name = across::RecordNameOf(terms);
-  txn::PreparedPart part{context.SpaceName(group), name.id,       name.attempt, terms.mode == across::CommitMode::kClassic,
+txn::PreparedPart DescribeLockedPart(const cross_space::TransactionContext& context, GroupId group, const cross_space::PreparedPartInfo& locked) {
+  const cross_space::AttemptSpec& terms = locked.spec;
+  const txn::LedgerEntryId name = cross_space::RecordNameOf(terms);
+  txn::PreparedPart part{context.SpaceName(group), name.id,       name.attempt, terms.mode == cross_space::CommitMode::kClassic,
                      terms.attempt.node, locked.since_ms, {},           {}};
   for (const GroupId other : terms.groups) part.spaces.push_back(context.SpaceName(other));
-  for (const across::IntentLock& lock : locked.keys) part.keys.push_back({lock.key, lock.end, lock.exclusive});
+  for (const cross_space::IntentLock& lock : locked.keys) part.keys.push_back({lock.key, lock.end, lock.exclusive});
   return part;
 }
 
 }  // namespace
 
 struct TransactionManager::Impl {
-  using Shares = std::map<std::vector<GroupId>, remote::QuotaShare>;
+  using Shares = std::map<std::vector<GroupId>, forwarding::QuotaShare>;
 
   Impl(SpaceManager& manager, coord::SpaceProvider& spaces) : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
 
   void ScheduleTick() {
-    context.After(across::IntentResolver::kTickNs, [this] {
+    context.After(cross_space::IntentResolver::kTickNs, [this] {
       resolver.Tick();
       outbox.Tick();
       context.ReleaseUnusedBackends();
@@ -51,9 +51,9 @@ struct TransactionManager::Impl {
   }
 
   // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
-  across::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
+  cross_space::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
     const std::uint64_t reads_bytes = transaction.read_bytes;
-    across::PendingTransactionPtr pending = across::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
+    cross_space::PendingTransactionPtr pending = cross_space::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
     if (pending == nullptr) return nullptr;
     const std::uint64_t bytes = CostOfTransaction(*pending, reads_bytes);
     const auto share = shares.try_emplace(pending->terms.groups, quota_pool).first;
@@ -75,10 +75,10 @@ struct TransactionManager::Impl {
     if (share->second.used() == 0) shares.erase(share);
   }
 
-  across::TransactionContext context;
-  across::Outbox outbox{context};
-  across::IntentResolver resolver;
-  remote::QuotaPool quota_pool{kPendingBytesMax};  // of the orders without an answer
+  cross_space::TransactionContext context;
+  cross_space::Outbox outbox{context};
+  cross_space::IntentResolver resolver;
+  forwarding::QuotaPool quota_pool{kPendingBytesMax};  // of the orders without an answer
   Shares shares;
 };
 
@@ -89,25 +89,25 @@ TransactionManager::TransactionManager(SpaceManager& manager, coord::SpaceProvid
 TransactionManager::~TransactionManager() = default;
 
 void TransactionManager::Precheck(const txn::Transaction& transaction, std::function<void(Status)> done) {
-  across::PrecheckParts(impl_->context, transaction, std::move(done));
+  cross_space::PrecheckParts(impl_->context, transaction, std::move(done));
 }
 
 void TransactionManager::Run(txn::Transaction transaction, AnswerCallback done) {
-  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) across::RunTransaction(pending);
+  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) cross_space::RunTransaction(pending);
 }
 
 void TransactionManager::Prepare(const txn::LedgerEntryId& record, txn::Transaction transaction, AnswerCallback done) {
   transaction.id = record.id;
-  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) across::PrepareWithRecord(record, pending);
+  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) cross_space::PrepareWithRecord(record, pending);
 }
 
 void TransactionManager::Finish(const txn::LedgerEntryId& record, std::vector<GroupId> groups,
                           std::function<void(Result<txn::Outcome>)> done) {
-  across::FinishWithRecord(impl_->context, impl_->outbox, record, std::move(groups), std::move(done));
+  cross_space::FinishWithRecord(impl_->context, impl_->outbox, record, std::move(groups), std::move(done));
 }
 
 void TransactionManager::List(std::optional<GroupId> group_filter, std::function<void(txn::PreparedParts)> done) {
-  across::TransactionContext& context = impl_->context;
+  cross_space::TransactionContext& context = impl_->context;
   std::vector<GroupId> groups{group_filter.value_or(coord::kSystemGroup)};
   for (const auto& [group, space] : context.space_context.table().all()) {
     if (!group_filter && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kDeleting))
@@ -115,12 +115,12 @@ void TransactionManager::List(std::optional<GroupId> group_filter, std::function
   }
   const auto result = std::make_shared<txn::PreparedParts>();
   const auto query_space = [&context, groups, result](std::size_t i, const Done& next) {
-    context.ReadLocally(groups[i], context.ServerRequestContext(), coord::PartQuery{across::Encode(across::PartReadRequest())},
+    context.ReadLocally(groups[i], context.ServerRequestContext(), coord::PartQuery{cross_space::Encode(cross_space::PartReadRequest())},
                      [&context, group = groups[i], result, next](const Result<coord::Answer>& answer) {
-                       const auto locked = across::DecodeReply<std::vector<across::PreparedPartInfo>>(across::ReplyBytes(answer));
+                       const auto locked = cross_space::DecodeReply<std::vector<cross_space::PreparedPartInfo>>(cross_space::ReplyBytes(answer));
                        if (locked.ok()) {
-                         for (const across::PreparedPartInfo& entry : *locked) result->parts.push_back(DescribeLockedPart(context, group, entry));
-                       } else if (!across::IsDeleted(locked.status())) {
+                         for (const cross_space::PreparedPartInfo& entry : *locked) result->parts.push_back(DescribeLockedPart(context, group, entry));
+                       } else if (!cross_space::IsDeleted(locked.status())) {
                          result->unreachable_spaces.push_back(context.SpaceName(group));
                        }
                        next({});
@@ -137,11 +137,11 @@ const TransactionCounts& TransactionManager::counts() const {
 }
 
 void TransactionManager::CloseGate(std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done) {
-  across::CloseGate(impl_->context, std::move(groups), limits, std::move(done));
+  cross_space::CloseGate(impl_->context, std::move(groups), limits, std::move(done));
 }
 
 void TransactionManager::OpenGate(const BackupGate& gate, std::function<void(Status)> done) {
-  across::OpenGate(impl_->context, gate, std::move(done));
+  cross_space::OpenGate(impl_->context, gate, std::move(done));
 }
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

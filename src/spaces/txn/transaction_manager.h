@@ -16,7 +16,7 @@
 #include "txn/cross_space/transaction.h"
 #include "txn/sql/ledger.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 
 class SpaceManager;
 
@@ -83,4 +83,4 @@ class TransactionManager {
   std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace quorate::fleet
+}  // namespace quorate::spaces

@@ -24,10 +24,10 @@ namespace quorate::txn {
 
 class Attempt {
  public:
-  using Stage = coord::across::Stage;
-  using ParticipantState = coord::across::ParticipantState;
-  using Action = coord::across::Action;
-  using ParticipantMask = coord::across::ParticipantMask;
+  using Stage = coord::cross_space::Stage;
+  using ParticipantState = coord::cross_space::ParticipantState;
+  using Action = coord::cross_space::Action;
+  using ParticipantMask = coord::cross_space::ParticipantMask;
 
   struct Request {
     std::uint8_t round = 0, participant = 0;

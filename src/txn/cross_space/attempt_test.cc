@@ -1,4 +1,4 @@
-// Every state that the shipped halves of the protocol, txn::Attempt and coord::across::After, can reach for one
+// Every state that the shipped halves of the protocol, txn::Attempt and coord::cross_space::After, can reach for one
 // attempt: requests in any order, refused, or unanswered and then executed at any later time and any number of times;
 // resolvers that begin whenever there is a row; a space that is deleted by force and still answers some. From each
 // state in which all have died, one more resolver must end it.

@@ -1,6 +1,6 @@
 // Transaction: one request that compares, reads and writes in several spaces, and what it is told.
 //
-// Made by frontends and the simulator, run by fleet::Transactions. Plain values, no thread rule.
+// Made by frontends and the simulator, run by spaces::Transactions. Plain values, no thread rule.
 #pragma once
 
 #include <cstddef>
@@ -35,7 +35,7 @@ struct Transaction {
   bool classic = false;           // two rounds, and it blocks while the node that was asked is away
   std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = in 7 s
   std::uint64_t read_bytes = 0;  // about what its parts will answer
-  bool default_last = false;      // set from coord::across::kDefaultLastLevel on
+  bool default_last = false;      // set from coord::cross_space::kDefaultLastLevel on
 };
 
 struct PartResult {

@@ -41,13 +41,13 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
                              "the spaces were not looked at: " + list.status().message(),
                              {{"Ask a client port, as root", "quorate doctor --user root"}}}};
   }
-  if (selected_space.empty()) return server::spaces::CheckSpaces(*list, facts.wall_ms);
+  if (selected_space.empty()) return server::CheckSpaces(*list, facts.wall_ms);
   v1::ListSpacesResponse selected;
   for (const v1::SpaceInfo& space : list->spaces()) {
     if (space.settings().name() == selected_space) *selected.add_spaces() = space;
   }
   if (selected.spaces().empty()) return coord::errors::NoSuchSpace(selected_space);
-  return server::spaces::CheckSpaces(selected, facts.wall_ms);
+  return server::CheckSpaces(selected, facts.wall_ms);
 }
 
 }  // namespace quorate::cli::doctor

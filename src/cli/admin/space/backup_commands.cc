@@ -47,7 +47,7 @@ struct RestoreSource {
 };
 
 v1::SpaceRequest OriginalSettings(const coord::Space& row) {
-  v1::SpaceRequest settings = server::spaces::MakeSpaceInfo(row, {}, {}).settings();
+  v1::SpaceRequest settings = server::MakeSpaceInfo(row, {}, {}).settings();
   if (row.version == 0) settings.clear_quota_bytes();  // only name and protocol were known
   return settings;
 }
@@ -239,7 +239,7 @@ class BackupCommand {
     if (!space.ok()) return space.status();
     // Until it has closed, it takes writes through a node whose table is behind.
     if (existing.ok() && !existing->leader().empty()) {
-      const std::string replaced_name = fleet::ReplacedName(name, GroupId(existing->id()));
+      const std::string replaced_name = spaces::ReplacedName(name, GroupId(existing->id()));
       if (!spaces.WaitForDeletion(replaced_name, existing->id()))
         std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", replaced_name.c_str());
     }

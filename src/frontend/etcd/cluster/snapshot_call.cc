@@ -24,7 +24,7 @@ void SnapshotCall::OnMessage(std::string_view message) {
   // A transaction across spaces is answered before it has written. One that does not end in time is no reason to
   // refuse: a snapshot is needed most where there is no quorum.
   wiring_.backend.Read({call_->deadline_ns(), coord::ServerIdentity()},
-                       coord::PartQuery{coord::across::Encode(coord::across::PartReadRequest{.since = 1})},
+                       coord::PartQuery{coord::cross_space::Encode(coord::cross_space::PartReadRequest{.since = 1})},
                        [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::Answer>&) {
                          if (!alive.expired() && call_ != nullptr) Open();
                        });

@@ -70,12 +70,12 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
 template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
   if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
-  if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
+  if (worker::FastPath* shortcuts = wiring_.options.shortcuts) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
     if (!reply.ShowFences(&command.envelope)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
       if (!reply.live()) return;
-      if (auto* large = std::get_if<edge::TooLarge<coord::CommandBody>>(&result)) {
+      if (auto* large = std::get_if<worker::TooLarge<coord::CommandBody>>(&result)) {
         return ProposeWithCapacity(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
       }
       const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
@@ -105,10 +105,10 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     const Answer answer;
   };
   auto pending = std::make_shared<PendingRead>(std::move(query), reply, std::move(answer));
-  if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
+  if (worker::FastPath* shortcuts = wiring_.options.shortcuts) {
     return shortcuts->ReadIfSmall(
         reply.context(), serializable, std::move(pending->query), [this, pending](auto&& result) {
-          auto* large = std::get_if<edge::TooLarge<coord::Query>>(&result);
+          auto* large = std::get_if<worker::TooLarge<coord::Query>>(&result);
           if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(result));
           WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
             wiring_.backend.Read(pending->reply.context(), retry_query, [pending](const auto& read) { pending->Done(read); });

@@ -65,7 +65,7 @@ inline bool GroupIsApart() {
 
 // The way from an edge to `group`, whose executor is `there`.
 struct OverAnEdge {
-  OverAnEdge(FakeBackend& group, ManualExecutor& there, ManualExecutor& here, edge::SocketHooks intake = {})
+  OverAnEdge(FakeBackend& group, ManualExecutor& there, ManualExecutor& here, worker::SocketHooks intake = {})
       : home(group, there), backend(home, here, std::move(intake)) {
     group.on_view = [this] { home.Publish(); };
   }
@@ -74,8 +74,8 @@ struct OverAnEdge {
     return options;
   }
 
-  edge::MainThreadHub home;
-  edge::WorkerBackend backend;
+  worker::MainThreadHub home;
+  worker::WorkerBackend backend;
 };
 
 class FrontendTest : public testing::Test {

@@ -20,7 +20,7 @@ namespace quorate::frontend::etcd {
 class TestMainThread final : private ManualExecutor::Companion {
  public:
   // `there` is the group's executor, `here` the frontend's.
-  TestMainThread(edge::MainThreadHub& hub, ManualExecutor& main_executor, ManualExecutor& worker_executor)
+  TestMainThread(worker::MainThreadHub& hub, ManualExecutor& main_executor, ManualExecutor& worker_executor)
       : hub_(hub), main_executor_(main_executor), worker_executor_(worker_executor), thread_([this] { Run(); }) {
     worker_executor_.JoinWith(this);
   }
@@ -59,7 +59,7 @@ class TestMainThread final : private ManualExecutor::Companion {
     return state_;
   }
 
-  edge::MainThreadHub& hub_;
+  worker::MainThreadHub& hub_;
   ManualExecutor& main_executor_;
   ManualExecutor& worker_executor_;
   std::uint64_t advance_ns_ = 0;

@@ -80,7 +80,7 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
-               [&backend, query = coord::across::MakePrecheckQuery(permission_probe, {}), reply, prepare = std::move(prepare)] {
+               [&backend, query = coord::cross_space::MakePrecheckQuery(permission_probe, {}), reply, prepare = std::move(prepare)] {
                  ReadThen<coord::PartReply>(backend, query, reply, prepare);
                });
 }

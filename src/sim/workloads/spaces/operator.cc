@@ -27,7 +27,7 @@ bool IsRemoved(Cluster& cluster, ReplicaId replica) {
 
 std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica_id) {
   Member& node = NodeOf(cluster, replica_id);
-  const fleet::Replica* local_replica = node.running() ? node.spaces().manager().replicas().Find(group) : nullptr;
+  const spaces::Replica* local_replica = node.running() ? node.spaces().manager().replicas().Find(group) : nullptr;
   if (local_replica == nullptr || local_replica->spec().self != replica_id) return std::nullopt;
   return local_replica->HostUnchecked().group().status();
 }
@@ -68,7 +68,7 @@ bool Operator::LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool co
   };
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
-    const fleet::Replica* replica = member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
+    const spaces::Replica* replica = member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
     if (replica != nullptr && replica->is_voter()) views.push_back(replica->HostUnchecked().group().membership());
   }
   return std::ranges::any_of(views, [&](const auto& view) { return lacks_majority(view.voters) || lacks_majority(view.outgoing); });
@@ -78,7 +78,7 @@ std::uint32_t Operator::DrawReplicaCount() {
   return random_.Pick(std::vector<std::uint32_t>{1, 2, 3, 3, 3, 3, 3, 4});
 }
 
-void Operator::DoRandomAction(fleet::SpaceAdmin& admin) {
+void Operator::DoRandomAction(spaces::SpaceAdmin& admin) {
   std::map<std::string, const coord::Space*> listed;
   for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
     if (!space.listed) continue;
@@ -104,7 +104,7 @@ void Operator::DoRandomAction(fleet::SpaceAdmin& admin) {
   if (chosen != listed.end()) ChangeSpace(admin, *chosen->second);
 }
 
-void Operator::MoveOffLeavingNodes(fleet::SpaceAdmin& admin, const coord::Space& space) {
+void Operator::MoveOffLeavingNodes(spaces::SpaceAdmin& admin, const coord::Space& space) {
   if (space.desired.size() >= 3) return;  // It keeps a majority without any one node.
   for (const ReplicaId node : leaving_) {
     if (IsRemoved(cluster_, node) || !coord::ReplicaOnNode(node, space.desired)) continue;
@@ -113,7 +113,7 @@ void Operator::MoveOffLeavingNodes(fleet::SpaceAdmin& admin, const coord::Space&
   }
 }
 
-void Operator::ChangeSpace(fleet::SpaceAdmin& admin, const coord::Space& space) {
+void Operator::ChangeSpace(spaces::SpaceAdmin& admin, const coord::Space& space) {
   if (space.desired.empty()) return;
   const std::string source = NodeName(random_.Pick(space.desired));
   const ReplicaId node = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
@@ -129,7 +129,7 @@ void Operator::ChangeSpace(fleet::SpaceAdmin& admin, const coord::Space& space) 
   }
   if (draw < 85) return admin.Drain(node, true, IgnoreStatus);
   if (draw < 95) {
-    const auto set = [after_ms = random_.Between(500, 5'000)](coord::PlacementPolicy& policy, const fleet::Nodes&) {
+    const auto set = [after_ms = random_.Between(500, 5'000)](coord::PlacementPolicy& policy, const spaces::Nodes&) {
       policy.replace_after_ms = after_ms;
       policy.draining.clear();
       return Status();

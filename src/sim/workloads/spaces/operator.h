@@ -12,7 +12,7 @@
 #include "sim/checkers/space_monitors.h"
 #include "sim/world/cluster.h"
 
-namespace quorate::fleet {
+namespace quorate::spaces {
 class SpaceAdmin;
 }
 
@@ -39,9 +39,9 @@ class Operator {
  private:
   bool LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool count_damaged) const;
   void ScheduleNextStep();
-  void DoRandomAction(fleet::SpaceAdmin& admin);
-  void ChangeSpace(fleet::SpaceAdmin& admin, const coord::Space& space);
-  void MoveOffLeavingNodes(fleet::SpaceAdmin& admin, const coord::Space& space);
+  void DoRandomAction(spaces::SpaceAdmin& admin);
+  void ChangeSpace(spaces::SpaceAdmin& admin, const coord::Space& space);
+  void MoveOffLeavingNodes(spaces::SpaceAdmin& admin, const coord::Space& space);
   std::uint32_t DrawReplicaCount();
 
   const Options options_;

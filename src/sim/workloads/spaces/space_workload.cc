@@ -12,11 +12,11 @@ constexpr std::uint64_t kSpaceHealTimeoutNs = 60 * kSecond;
 constexpr std::uint64_t kQuiescedElectionTimeoutNs = 10 * kSecond;
 constexpr std::uint64_t kSpacePollIntervalNs = 200 * kMillisecond;
 
-std::vector<fleet::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) {
-  std::vector<fleet::Replica*> replicas;
+std::vector<spaces::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) {
+  std::vector<spaces::Replica*> replicas;
   for (Member* member : cluster.WithStanding(Standing::kMember)) {
     if (!member->running()) continue;
-    if (fleet::Replica* replica = member->spaces().manager().replicas().Find(group)) replicas.push_back(replica);
+    if (spaces::Replica* replica = member->spaces().manager().replicas().Find(group)) replicas.push_back(replica);
   }
   return replicas;
 }
@@ -92,7 +92,7 @@ std::string SpaceWorkload::PlacementProblem(const MonitoredSpace& space) const {
 
 std::string SpaceWorkload::QuiescenceProblem(const MonitoredSpace& space) const {
   if (!space.monitor->model().leases().empty()) return "a lease does not end";
-  for (const fleet::Replica* replica : ReplicasOf(space.row.group, cluster_)) {
+  for (const spaces::Replica* replica : ReplicasOf(space.row.group, cluster_)) {
     if (replica->HostUnchecked().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
     if (!replica->HostUnchecked().group().status().asleep) return "a copy does not sleep";
   }
@@ -154,12 +154,12 @@ bool SpaceWorkload::CheckQuiescedSpacesElect() {
   const std::uint64_t deadline_ns = cluster_.scheduler().now() + kQuiescedElectionTimeoutNs + kSecond;
   if (paused_node.running()) paused_node.Pause(deadline_ns);
   const auto election_problem = [&](const MonitoredSpace& space) {
-    std::vector<fleet::Replica*> live_voters = ReplicasOf(space.row.group, cluster_);
-    std::erase_if(live_voters, [&](const fleet::Replica* replica) {
+    std::vector<spaces::Replica*> live_voters = ReplicasOf(space.row.group, cluster_);
+    std::erase_if(live_voters, [&](const spaces::Replica* replica) {
       return coord::ReplicaOnNode(paused_node.id(), {replica->spec().self}) || !replica->is_voter();
     });
     const bool has_quorum = 2 * live_voters.size() > space.monitor->members().voters.size();
-    return !has_quorum || std::ranges::any_of(live_voters, &fleet::Replica::is_leader) ? "" : "nobody notices that its leader is silent";
+    return !has_quorum || std::ranges::any_of(live_voters, &spaces::Replica::is_leader) ? "" : "nobody notices that its leader is silent";
   };
   return Await("sleep", kQuiescedElectionTimeoutNs, election_problem) && cluster_.RunUntil(deadline_ns);
 }
@@ -192,7 +192,7 @@ void SpaceWorkload::CheckAtEnd() {
     const History& history = clients->workload().history();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
-    for (const fleet::Replica* replica : ReplicasOf(group, cluster_)) {
+    for (const spaces::Replica* replica : ReplicasOf(group, cluster_)) {
       monitor.Report(CheckDurability(history, replica->spec().self, replica->HostUnchecked().machine()));
     }
   }
@@ -204,7 +204,7 @@ std::string SpaceWorkload::DescribeReplicas(const MonitoredSpace& space) const {
   out << "\n    table: phase " << static_cast<int>(space.row.phase) << " generation " << space.row.generation
       << " voters" << ReplicaNames(space.row.voters) << " wanted" << ReplicaNames(space.row.desired) << " leaving"
       << ReplicaNames(space.row.leaving);
-  for (const fleet::Replica* local_replica : ReplicasOf(space.row.group, cluster_)) {
+  for (const spaces::Replica* local_replica : ReplicasOf(space.row.group, cluster_)) {
     const replica::GroupStatus status = local_replica->HostUnchecked().group().status();
     const consensus::Membership& members = local_replica->HostUnchecked().group().membership();
     out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role " << static_cast<int>(status.leadership.role)

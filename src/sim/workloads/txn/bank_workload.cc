@@ -4,7 +4,7 @@
 
 #include "sim/world/space_runtime.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 namespace {
 
 constexpr std::uint64_t kAccountsPerSpace = 3;
@@ -85,13 +85,13 @@ void BankWorkload::BackUp() {
   driver_.AtAnyNode([this, groups](Member& member) {
     member.spaces().transactions().CloseGate(groups,
                                              {driver_.random.Below(5'000), driver_.random.Between(100, 2'500)},
-                                             [this](const Result<fleet::BackupGate>& gate) {
+                                             [this](const Result<spaces::BackupGate>& gate) {
                                                if (gate.ok() && driver_.random.Chance(900)) BackUpSpace(*gate, 0, 0);
                                              });
   });
 }
 
-void BankWorkload::BackUpSpace(const fleet::BackupGate& gate, std::size_t space, std::int64_t sum) {
+void BankWorkload::BackUpSpace(const spaces::BackupGate& gate, std::size_t space, std::int64_t sum) {
   driver_.AtAnyNode([=, this](Member& member) {
     if (space == gate.groups.size()) {
       return member.spaces().transactions().OpenGate(gate, [this, sum](const Status& was_closed) {
@@ -112,4 +112,4 @@ void BankWorkload::BackUpSpace(const fleet::BackupGate& gate, std::size_t space,
   });
 }
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

@@ -1,7 +1,7 @@
 // Bank: transfers between accounts in the spaces s1 to s3 and `default`, by both commit protocols. Their sum is 0 for
 // every reader (`bank`), and in every backup that reads one space after the other behind the gate (`backup`).
 //
-// Owned by across::Clients. Thread rule: one thread.
+// Owned by cross_space::Clients. Thread rule: one thread.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 #include "sim/workloads/txn/transaction_driver.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
 class BankWorkload {
  public:
@@ -24,9 +24,9 @@ class BankWorkload {
  private:
   std::vector<txn::Part> ReadAllAccounts() const;  // of all accounts; empty: its spaces are not there yet
   void AddToBalance(const txn::PartResult& audit, std::int64_t amount, txn::Part* part);
-  void BackUpSpace(const fleet::BackupGate& gate, std::size_t space, std::int64_t sum);
+  void BackUpSpace(const spaces::BackupGate& gate, std::size_t space, std::int64_t sum);
 
   TransactionDriver& driver_;
 };
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

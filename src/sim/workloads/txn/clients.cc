@@ -11,7 +11,7 @@
 #include "sim/world/space_runtime.h"
 #include "txn/sql/names.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 namespace {
 
 constexpr std::uint64_t kClientTimeoutNs = 2 * kSecond;  // a client goes on then, and still listens
@@ -244,4 +244,4 @@ bool Clients::StopAndCheck() {
   return !impl_ || impl_->StopAndCheck();
 }
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

@@ -14,7 +14,7 @@
 #include "sim/faults/scenario.h"
 #include "sim/world/cluster.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
 class Clients {
  public:
@@ -29,4 +29,4 @@ class Clients {
   std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

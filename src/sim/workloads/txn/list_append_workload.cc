@@ -5,7 +5,7 @@
 #include "base/prefix.h"
 #include "coord/errors.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 namespace {
 
 using ListOutcome = ListTransaction::Outcome;
@@ -169,4 +169,4 @@ void ListAppendWorkload::CheckAtEnd(const TransactionObserver& observer) {
     monitor.Report("serializability", std::move(anomaly));
 }
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

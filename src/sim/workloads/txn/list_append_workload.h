@@ -2,7 +2,7 @@
 // list is the keys below a prefix in the order of their making; each append also writes the prefix itself. The branch
 // that must not run appends what nobody may see. Ids are repeated at other nodes, and must be told the same (`repeat`).
 //
-// Owned by across::Clients. Thread rule: one thread.
+// Owned by cross_space::Clients. Thread rule: one thread.
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@
 #include "sim/workloads/txn/transaction_driver.h"
 #include "sim/workloads/txn/transaction_observer.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
 class ListAppendWorkload {
  public:
@@ -48,4 +48,4 @@ class ListAppendWorkload {
   bool stopped_ = false;
 };
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

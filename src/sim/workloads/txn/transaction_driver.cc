@@ -7,7 +7,7 @@
 #include "spaces/txn/ledger_participant.h"
 #include "txn/sql/names.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 namespace {
 
 txn::TransactionResult AsAnswer(const coord::TxnResponse& response, Revision revision) {
@@ -70,7 +70,7 @@ void TransactionDriver::RunSingleSpace(const txn::Part& part, const AnswerCallba
 
 void TransactionDriver::WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest user_request,
                         const std::function<void(bool)>& done) {
-  const coord::TxnRequest ledger = fleet::across::ToTxnRequest(ledger_write);
+  const coord::TxnRequest ledger = spaces::cross_space::ToTxnRequest(ledger_write);
   std::ranges::copy(ledger.compares, std::back_inserter(user_request.compares));
   std::ranges::copy(ledger.success, std::back_inserter(user_request.success));
   RunSingleSpace({{}, coord::kSystemGroup, std::move(user_request)}, [done](const Result<txn::TransactionResult>& answer) {
@@ -107,4 +107,4 @@ void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const
   });
 }
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

@@ -1,6 +1,6 @@
 // Callers: how the clients of transactions reach the fleet: at any node, and in each of the ways that there are.
 //
-// Owned by across::Clients. Thread rule: one thread. Nobody is answered whose node dies.
+// Owned by cross_space::Clients. Thread rule: one thread. Nobody is answered whose node dies.
 #pragma once
 
 #include <functional>
@@ -10,7 +10,7 @@
 #include "sim/world/cluster.h"
 #include "spaces/txn/transaction_manager.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
 using DoneCallback = std::function<void()>;
 using AnswerCallback = std::function<void(const Result<txn::TransactionResult>&)>;
@@ -45,4 +45,4 @@ class TransactionDriver {
   std::uint64_t wall_ms_ = 0;  // of the node that was asked last
 };
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

@@ -8,7 +8,7 @@
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
 TransactionObserver::TransactionObserver(Cluster& cluster) : cluster_(cluster) {
   cluster_.monitor().spaces().on_applied = std::bind_front(&TransactionObserver::OnApplied, this);
@@ -115,4 +115,4 @@ void TransactionObserver::CheckAtEnd() {
   }
 }
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space

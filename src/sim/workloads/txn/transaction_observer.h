@@ -2,7 +2,7 @@
 // and an attempt that commits does so in all its spaces with the same branch (`atomicity`). It tells the trace what was
 // held.
 //
-// Owned by across::Clients. Thread rule: one thread.
+// Owned by cross_space::Clients. Thread rule: one thread.
 #pragma once
 
 #include <functional>
@@ -13,9 +13,9 @@
 #include "coord/txn/messages.h"
 #include "sim/world/cluster.h"
 
-namespace quorate::sim::across {
+namespace quorate::sim::cross_space {
 
-using namespace coord::across;
+using namespace coord::cross_space;
 
 class TransactionObserver {
  public:
@@ -54,4 +54,4 @@ class TransactionObserver {
   std::map<AttemptId, FinalStages> final_stages_;
 };
 
-}  // namespace quorate::sim::across
+}  // namespace quorate::sim::cross_space
