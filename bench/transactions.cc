@@ -45,8 +45,9 @@ class Account {
 
   // A round begins with sessions as the databases make them: the floor pays for no timeout.
   void Reset(quorate::Timeouts timeouts) {
-    ExecuteOnBoth("RESET ALL",
-         "SET idle_transaction_timeout = DEFAULT, lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT");
+    ExecuteOnBoth(
+        "RESET ALL",
+        "SET idle_transaction_timeout = DEFAULT, lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT");
     orders_.emplace(pg_, timeouts);
     stock_.emplace(my_, timeouts);
   }
@@ -72,7 +73,7 @@ class Account {
  private:
   void UpdateBalances() {
     ExecuteOnBoth("UPDATE account SET amount = amount - 1 WHERE id = " + number_,
-         "UPDATE account SET amount = amount + 1 WHERE id = " + number_);
+                  "UPDATE account SET amount = amount + 1 WHERE id = " + number_);
   }
   // Side by side.
   void ExecuteOnBoth(const std::string& postgresql, const std::string& mariadb) {
@@ -93,8 +94,8 @@ class Account {
   std::optional<quorate::MariaDb> stock_;
 };
 
-void RunRound(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds, void (Account::*operation)(),
-           quorate::Timeouts timeouts = {}) {
+void RunRound(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds,
+              void (Account::*operation)(), quorate::Timeouts timeouts = {}) {
   for (const auto& account : accounts) account->Reset(timeouts);
   std::vector<std::vector<double>> latencies_ms(accounts.size());
   std::vector<std::thread> threads;
@@ -111,9 +112,11 @@ void RunRound(const char* name, std::vector<std::unique_ptr<Account>>& accounts,
   }
   for (std::thread& thread : threads) thread.join();
   std::vector<double> all_latencies_ms;
-  for (const std::vector<double>& client_latencies_ms : latencies_ms) all_latencies_ms.insert(all_latencies_ms.end(), client_latencies_ms.begin(), client_latencies_ms.end());
+  for (const std::vector<double>& client_latencies_ms : latencies_ms)
+    all_latencies_ms.insert(all_latencies_ms.end(), client_latencies_ms.begin(), client_latencies_ms.end());
   std::sort(all_latencies_ms.begin(), all_latencies_ms.end());
-  std::printf("%s %.1f %.3f\n", name, static_cast<double>(all_latencies_ms.size()) / seconds, all_latencies_ms[all_latencies_ms.size() / 2]);
+  std::printf("%s %.1f %.3f\n", name, static_cast<double>(all_latencies_ms.size()) / seconds,
+              all_latencies_ms[all_latencies_ms.size() / 2]);
   std::fflush(stdout);
 }
 
@@ -128,7 +131,8 @@ int main(int argc, char** argv) {
   for (int round = std::stoi(argv[6]); round > 0; --round) {
     RunRound("alone", accounts, std::stod(argv[5]), &Account::UncoordinatedTransfer);
     RunRound("session", accounts, std::stod(argv[5]), &Account::CoordinatedTransfer, quorate::Timeouts::kOfSession);
-    RunRound("transaction", accounts, std::stod(argv[5]), &Account::CoordinatedTransfer, quorate::Timeouts::kOfTransaction);
+    RunRound("transaction", accounts, std::stod(argv[5]), &Account::CoordinatedTransfer,
+             quorate::Timeouts::kOfTransaction);
     RunRound("put", accounts, std::stod(argv[5]) / 4, &Account::Put);
   }
 }

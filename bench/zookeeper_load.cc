@@ -53,8 +53,8 @@ std::string RandomValue() {
 }
 
 std::string EncodeCreate(const std::string& path, int flags) {
-  return Int(kCreate) + LengthPrefixed(path) + RandomValue() + Int(1) + Int(kAllRights) + LengthPrefixed("world") + LengthPrefixed("anyone") +
-         Int(flags);
+  return Int(kCreate) + LengthPrefixed(path) + RandomValue() + Int(1) + Int(kAllRights) + LengthPrefixed("world") +
+         LengthPrefixed("anyone") + Int(flags);
 }
 
 std::string EncodeRequest(std::string_view operation, const std::string& path) {
@@ -87,7 +87,8 @@ struct Client {
     output = LengthPrefixed(Int(0) + zeros + Int(kTimeoutMs) + zeros + LengthPrefixed(zeros + zeros));
     Flush();
     std::array<char, 40> connect_response{};
-    Require(recv(socket, connect_response.data(), connect_response.size(), MSG_WAITALL) == std::ssize(connect_response), "no session");
+    Require(recv(socket, connect_response.data(), connect_response.size(), MSG_WAITALL) == std::ssize(connect_response),
+            "no session");
   }
 
   void Flush() {

@@ -69,7 +69,8 @@ void OnListed(int result, const String_vector* nodes, const void* context) {
 }
 
 void ListWaiters(Client& client) {
-  RequireOk(zoo_aget_children(client.handle, client.lock.substr(0, client.lock.size() - 1).c_str(), 0, OnListed, &client));
+  RequireOk(
+      zoo_aget_children(client.handle, client.lock.substr(0, client.lock.size() - 1).c_str(), 0, OnListed, &client));
 }
 
 void Create(Client& client, const std::string& path, int flags, string_completion_t then) {
@@ -82,11 +83,12 @@ void AcquireLock(Client& client) {
     return;
   }
   client.lock = prefix + std::to_string(std::rand() % locks) + "/";
-  Create(client, client.lock + "n", ZOO_EPHEMERAL | ZOO_SEQUENCE, [](int result, const char* path, const void* callback_context) {
-    RequireOk(result);
-    ClientFromContext(callback_context).node = path + ClientFromContext(callback_context).lock.size();
-    ListWaiters(ClientFromContext(callback_context));
-  });
+  Create(client, client.lock + "n", ZOO_EPHEMERAL | ZOO_SEQUENCE,
+         [](int result, const char* path, const void* callback_context) {
+           RequireOk(result);
+           ClientFromContext(callback_context).node = path + ClientFromContext(callback_context).lock.size();
+           ListWaiters(ClientFromContext(callback_context));
+         });
 }
 
 void Run(std::vector<Client>& clients, double seconds) {

@@ -18,30 +18,30 @@ constexpr std::uint64_t kBytesMax = INT64_MAX;
 
 using Unit = std::pair<std::string_view, std::uint64_t>;
 constexpr std::array<Unit, 9> kDurationUnits{{{"ns", 1},
-                                      {"us", 1'000},
-                                      {"µs", 1'000},  // U+00B5, and U+03BC below: Go reads both
-                                      {"μs", 1'000},
-                                      {"ms", 1'000'000},
-                                      {"s", kNsPerSecond},
-                                      {"m", 60 * kNsPerSecond},
-                                      {"h", 3'600 * kNsPerSecond},
-                                      {"d", 86'400 * kNsPerSecond}}};
+                                              {"us", 1'000},
+                                              {"µs", 1'000},  // U+00B5, and U+03BC below: Go reads both
+                                              {"μs", 1'000},
+                                              {"ms", 1'000'000},
+                                              {"s", kNsPerSecond},
+                                              {"m", 60 * kNsPerSecond},
+                                              {"h", 3'600 * kNsPerSecond},
+                                              {"d", 86'400 * kNsPerSecond}}};
 // Without "M" and "G": half the world's programs mean the one by them, half the other.
 constexpr std::array<Unit, 15> kSizeUnits{{{"", 1},
-                                       {"B", 1},
-                                       {"kB", 1'000},
-                                       {"KB", 1'000},
-                                       {"MB", 1'000'000},
-                                       {"GB", 1'000'000'000},
-                                       {"TB", 1'000'000'000'000},
-                                       {"KiB", 1 << 10},
-                                       {"MiB", 1 << 20},
-                                       {"GiB", 1 << 30},
-                                       {"TiB", std::uint64_t{1} << 40},
-                                       {"Ki", 1 << 10},
-                                       {"Mi", 1 << 20},
-                                       {"Gi", 1 << 30},
-                                       {"Ti", std::uint64_t{1} << 40}}};
+                                           {"B", 1},
+                                           {"kB", 1'000},
+                                           {"KB", 1'000},
+                                           {"MB", 1'000'000},
+                                           {"GB", 1'000'000'000},
+                                           {"TB", 1'000'000'000'000},
+                                           {"KiB", 1 << 10},
+                                           {"MiB", 1 << 20},
+                                           {"GiB", 1 << 30},
+                                           {"TiB", std::uint64_t{1} << 40},
+                                           {"Ki", 1 << 10},
+                                           {"Mi", 1 << 20},
+                                           {"Gi", 1 << 30},
+                                           {"Ti", std::uint64_t{1} << 40}}};
 
 std::string_view ConsumeDigits(std::string_view* text) {
   const std::string_view digits = text->substr(0, std::min(text->find_first_not_of(kDigits), text->size()));

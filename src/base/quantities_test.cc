@@ -41,7 +41,8 @@ TEST(QuantitiesTest, ParsesGoDurationsAndRejectsMalformedOnes) {
        {"", "24", "h", "24 h", "-1h", "300000d", "1h30", ".", ".s", "5x", "+", "1e3s", "99999999999999999999s"}) {
     const Status status = ParseDuration(invalid).status();
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << invalid;
-    EXPECT_TRUE(status.message().starts_with("\"" + std::string(invalid) + "\" is not a time like")) << status.message();
+    EXPECT_TRUE(status.message().starts_with("\"" + std::string(invalid) + "\" is not a time like"))
+        << status.message();
   }
 }
 
@@ -85,17 +86,17 @@ TEST(QuantitiesTest, ParsesGoBooleansAndListsWithWhitespace) {
 
 TEST(NormalizeTextTest, StripsBomAndCrLfAndRejectsUtf16) {
   EXPECT_EQ(*NormalizeText("\xEF\xBB\xBF"
-                       "a\r\nb\r\n",
-                       "it"),
+                           "a\r\nb\r\n",
+                           "it"),
             "a\nb\n");
   EXPECT_EQ(*NormalizeText("a\rb\r", "it"), "a\nb\n");
   EXPECT_EQ(*NormalizeText("a\rb\r\r\n", "it"), "a\rb\r\n");
   using namespace std::string_literals;
   for (const std::string& utf16 : {"\xFF\xFE"
-                                  "a\0\r\0\n\0"s,
-                                  "\xFE\xFF"
-                                  "\0a"s,
-                                  "a\0b\0"s}) {
+                                   "a\0\r\0\n\0"s,
+                                   "\xFE\xFF"
+                                   "\0a"s,
+                                   "a\0b\0"s}) {
     const Status status = NormalizeText(utf16, "file.toml").status();
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument);
     EXPECT_TRUE(status.message().starts_with("file.toml")) << status.message();

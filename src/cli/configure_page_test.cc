@@ -35,8 +35,8 @@ std::string FlagTablesMarkdown() {
       group = title;
     }
     const std::string_view value = spec.kind == server::FlagKind::kSwitch ? "true or false" : spec.value_name;
-    out += "|" + MarkdownCell(spec.name, "`") + MarkdownCell(value) + MarkdownCell(spec.default_value, "`") + MarkdownCell(spec.unit) +
-           MarkdownCell(EnvVariableName(spec.name), "`") + MarkdownCell(spec.help) + "\n";
+    out += "|" + MarkdownCell(spec.name, "`") + MarkdownCell(value) + MarkdownCell(spec.default_value, "`") +
+           MarkdownCell(spec.unit) + MarkdownCell(EnvVariableName(spec.name), "`") + MarkdownCell(spec.help) + "\n";
   }
   return out + "\n";
 }
@@ -55,7 +55,8 @@ TEST(ConfigurePageTest, PageMatchesCurrentServeFlags) {
     return;
   }
   EXPECT_TRUE(page.substr(begin, to - begin) == FlagTablesMarkdown())
-      << kConfigurePagePath << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* writes it anew.";
+      << kConfigurePagePath
+      << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* writes it anew.";
 }
 
 }  // namespace

@@ -14,10 +14,12 @@ namespace {
 void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const std::string& server_description,
                        ServerPoolArguments* servers) {
   servers->connection.endpoints.clear();
-  command.add_option(flag_prefix + "token-file", servers->token_file, "a file with the ACL token to show to " + server_description);
+  command.add_option(flag_prefix + "token-file", servers->token_file,
+                     "a file with the ACL token to show to " + server_description);
   command.add_option(flag_prefix + "cacert", servers->connection.cacert,
                      "PEM certificates of the CAs of " + server_description + ", for TLS");
-  command.add_option(flag_prefix + "cert", servers->connection.cert, "PEM certificate to show to " + server_description);
+  command.add_option(flag_prefix + "cert", servers->connection.cert,
+                     "PEM certificate to show to " + server_description);
   command.add_option(flag_prefix + "key", servers->connection.key, "its key");
 }
 
@@ -28,9 +30,11 @@ void AddAgent(CLI::App& app, Action* action) {
   const auto arguments = std::make_shared<AgentArguments>();
   command->add_option("--servers", arguments->servers.connection.endpoints, "the members' Consul ports: host:port,...");
   command->add_option("--data-dir", arguments->data_dir, "where it remembers its checks");
-  command->add_option("--listen", arguments->listen, "its own port: host:port or unix://PATH,...")->capture_default_str();
+  command->add_option("--listen", arguments->listen, "its own port: host:port or unix://PATH,...")
+      ->capture_default_str();
   command->add_option("--node", arguments->node, "its name in the catalogue; without it, the host's");
-  command->add_option("--advertise", arguments->advertise, "its address there; without it, the one that reaches the servers");
+  command->add_option("--advertise", arguments->advertise,
+                      "its address there; without it, the one that reaches the servers");
   command->add_option("--node-meta", arguments->node_meta, "KEY=VALUE; once for each")->allow_extra_args(false);
   command
       ->add_option("--config-dir,--config-file", arguments->definitions,
@@ -42,7 +46,8 @@ void AddAgent(CLI::App& app, Action* action) {
       ->capture_default_str();
   command->add_option("--check-networks", arguments->check_networks,
                       "whom checks may call; without it, all but link-local addresses");
-  command->add_option("--from-dir", arguments->from_dir, "the data directory of the Consul agent whose checks it takes over");
+  command->add_option("--from-dir", arguments->from_dir,
+                      "the data directory of the Consul agent whose checks it takes over");
   command->add_option("--default-token-file", arguments->default_token_file,
                       "a file with the token for requests that have none");
   AddServersOptions(*command, "--", "the members", &arguments->servers);
@@ -59,7 +64,9 @@ void AddImport(CLI::App& parent, Action* action) {
   const auto arguments = std::make_shared<ImportArguments>();
   command->add_option("SERVERS", arguments->from.connection.endpoints, "HTTP ports of the old servers: host:port,...")
       ->required();
-  command->add_option("--to", arguments->to.connection.endpoints, "Consul ports of the cluster that takes it: host:port,...")
+  command
+      ->add_option("--to", arguments->to.connection.endpoints,
+                   "Consul ports of the cluster that takes it: host:port,...")
       ->required();
   command
       ->add_option("--from-dir", arguments->directories,

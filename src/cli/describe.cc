@@ -87,8 +87,8 @@ std::string Synopsis(const CLI::App& app, const std::vector<std::string>& words)
 }
 
 std::string ManEntry(const FlagInfo& facts) {
-  return ".TP\n\\fB" + Roff(Join(facts.names, ", ")) + "\\fR" + (facts.value_name.empty() ? "" : " " + Roff(facts.value_name)) +
-         "\n" + Roff(facts.FullDescription()) + "\n";
+  return ".TP\n\\fB" + Roff(Join(facts.names, ", ")) + "\\fR" +
+         (facts.value_name.empty() ? "" : " " + Roff(facts.value_name)) + "\n" + Roff(facts.FullDescription()) + "\n";
 }
 
 void AppendManSection(const CLI::App& app, const std::vector<std::string>& words, std::string* page) {
@@ -184,7 +184,8 @@ std::string FishCompletion(const CLI::App& root) {
       out += "complete -c quorate -n " + quoted(when);
       for (const std::string& name : option->get_snames()) out += " -s " + name;
       for (const std::string& name : option->get_lnames()) out += " -l " + name;
-      out += std::string(TakesValue(*option) ? " -r" : "") + " -d " + quoted(GetFlagInfo(app, *option).FullDescription()) + "\n";
+      out += std::string(TakesValue(*option) ? " -r" : "") + " -d " +
+             quoted(GetFlagInfo(app, *option).FullDescription()) + "\n";
     }
   });
   return out;

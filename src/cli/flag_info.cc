@@ -54,9 +54,11 @@ std::string WithUnit(std::string_view number, std::string_view unit) {
 }
 
 std::string FlagSectionTitle(const CLI::App& command, const CLI::Option& option) {
-  if (const FlagSpec* const spec = FindServeFlagSpec(command, option)) return std::string(server::FlagGroupTitle(spec->group));
+  if (const FlagSpec* const spec = FindServeFlagSpec(command, option))
+    return std::string(server::FlagGroupTitle(spec->group));
   const std::string padded_name = option.get_lnames().empty() ? "" : " --" + option.get_lnames().front() + " ";
-  if (kConnectionFlagNames.find(padded_name) != std::string_view::npos && !padded_name.empty()) return std::string(kConnectionSection);
+  if (kConnectionFlagNames.find(padded_name) != std::string_view::npos && !padded_name.empty())
+    return std::string(kConnectionSection);
   return option.get_group() == "Options" ? "Flags" : option.get_group();
 }
 
@@ -69,8 +71,8 @@ bool IsServeCommand(const CLI::App& command) {
 
 std::string FlagInfo::FullDescription() const {
   std::string notes;
-  for (const std::string& note :
-       {default_value.empty() ? "" : "default " + default_value, unit.empty() ? "" : "a number alone: " + unit, env_variable}) {
+  for (const std::string& note : {default_value.empty() ? "" : "default " + default_value,
+                                  unit.empty() ? "" : "a number alone: " + unit, env_variable}) {
     if (!note.empty()) notes.append(notes.empty() ? "" : "; ").append(note);
   }
   if (notes.empty()) return description;
@@ -96,7 +98,8 @@ FlagInfo GetFlagInfo(const CLI::App& command, const CLI::Option& option) {
     return info;
   }
   info.value_name = FlagValueName(option);
-  info.default_value = info.value_name.empty() ? "" : WithUnit(option.get_default_str(), info.value_name == "TIME" ? "s" : "");
+  info.default_value =
+      info.value_name.empty() ? "" : WithUnit(option.get_default_str(), info.value_name == "TIME" ? "s" : "");
   info.env_variable = option.get_envname();
   info.description = option.get_description();
   return info;
@@ -107,7 +110,8 @@ std::vector<FlagSection> FlagSections(const CLI::App& command) {
   for (const CLI::Option* option : command.get_options()) {
     if (option->get_group().empty() || !option->nonpositional()) continue;
     const std::string title = FlagSectionTitle(command, *option);
-    auto section = std::find_if(sections.begin(), sections.end(), [&](const FlagSection& candidate) { return candidate.title == title; });
+    auto section = std::find_if(sections.begin(), sections.end(),
+                                [&](const FlagSection& candidate) { return candidate.title == title; });
     if (section == sections.end()) section = sections.insert(sections.end(), {title, {}});
     section->flags.push_back(option);
   }

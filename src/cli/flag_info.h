@@ -18,10 +18,10 @@ bool IsServeCommand(const CLI::App& command);
 
 struct FlagInfo {
   std::vector<std::string> names;  // with their dashes; of an argument its name alone
-  std::string value_name;               // what it takes: "HOST:PORT"; empty: nothing, a switch
-  std::string default_value;            // what holds without it, with its unit; empty: nothing
+  std::string value_name;          // what it takes: "HOST:PORT"; empty: nothing, a switch
+  std::string default_value;       // what holds without it, with its unit; empty: nothing
   std::string unit;                // of a number that stands alone
-  std::string env_variable;            // of the environment
+  std::string env_variable;        // of the environment
   std::string description;
   bool common = true;  // of the server's many: --help explains it
 

@@ -76,7 +76,8 @@ void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
   if (single_value) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // as etcd's own
   if (kind == FlagKind::kTime) {
     const bool whole_seconds = option.get_type_name().find("INT") != std::string::npos;
-    option.transform(CLI::Validator([whole_seconds](std::string& text) { return ConvertToSeconds(text, whole_seconds); }, ""));
+    option.transform(
+        CLI::Validator([whole_seconds](std::string& text) { return ConvertToSeconds(text, whole_seconds); }, ""));
     option.type_name("TIME");
   } else if (kind == FlagKind::kSize) {
     option.transform(CLI::Validator(ConvertToBytes, ""));
@@ -107,7 +108,8 @@ void InstallFlagParsers(CLI::App& app) {
   const bool is_serve = IsServeCommand(app);  // server::Validate reads its texts, those of --config among them
   for (CLI::Option* option : app.get_options()) {
     const std::optional<FlagKind> kind = FlagKindOf(*option);
-    const bool is_key_value_list = option->check_lname("zookeeper") || option->check_lname("consul") || option->check_lname("dns");
+    const bool is_key_value_list =
+        option->check_lname("zookeeper") || option->check_lname("consul") || option->check_lname("dns");
     if (kind) InstallFlagParsers(*option, is_serve && !is_key_value_list ? FlagKind::kText : *kind);
   }
   for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) InstallFlagParsers(*command);

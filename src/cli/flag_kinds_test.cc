@@ -20,7 +20,8 @@ struct FlagKindsTest : ::testing::Test {
   // Calls with each option of each command.
   static void ForEachOption(CLI::App& parent, const std::function<void(const CLI::App&, CLI::Option&)>& visit) {
     for (CLI::Option* option : parent.get_options()) visit(parent, *option);
-    for (CLI::App* command : parent.get_subcommands([](const CLI::App*) { return true; })) ForEachOption(*command, visit);
+    for (CLI::App* command : parent.get_subcommands([](const CLI::App*) { return true; }))
+      ForEachOption(*command, visit);
   }
   // Why the command line is refused; empty when it is not.
   std::string RefusalMessage(std::vector<std::string> args) {
@@ -59,7 +60,8 @@ TEST_F(FlagKindsTest, TimeAndSizeFlagsAcceptUnitsInEveryCommand) {
 }
 
 TEST_F(FlagKindsTest, InvalidTimeErrorQuotesValueAndShowsFormat) {
-  EXPECT_EQ(RefusalMessage({"get", "k", "--timeout", "5x"}), "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
+  EXPECT_EQ(RefusalMessage({"get", "k", "--timeout", "5x"}),
+            "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
   EXPECT_EQ(RefusalMessage({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not in whole seconds");
   EXPECT_EQ(RefusalMessage({"lease", "grant", "1h"}), "");
 }
@@ -72,7 +74,8 @@ TEST_F(FlagKindsTest, TrailingNewlineIsStrippedOnlyFromFlagsWithEnvVariable) {
 }
 
 TEST_F(FlagKindsTest, RepeatedFlagKeepsLastValueAndJoinsLists) {
-  EXPECT_EQ(RefusalMessage({"get", "k", "--endpoints", "a:1,b:1", "--endpoints", "c:1", "--limit", "1", "--limit", "2"}), "");
+  EXPECT_EQ(
+      RefusalMessage({"get", "k", "--endpoints", "a:1,b:1", "--endpoints", "c:1", "--limit", "1", "--limit", "2"}), "");
   const CLI::App* get = app.get_subcommand("get");
   EXPECT_EQ(get->get_option("--endpoints")->as<std::string>(), "a:1,b:1,c:1");
   EXPECT_EQ(get->get_option("--limit")->as<int>(), 2);

@@ -70,9 +70,10 @@ std::vector<const CLI::App*> VisibleSubcommands(const CLI::App& app) {
 
 std::string FlagRow(const CLI::App& command, const CLI::Option& flag, bool all) {
   const FlagInfo info = GetFlagInfo(command, flag);
-  const std::string text = info.description + (info.default_value.empty() ? "" : " (default " + info.default_value + ")");
+  const std::string text =
+      info.description + (info.default_value.empty() ? "" : " (default " + info.default_value + ")");
   return HelpRow(JoinWithCommas(info.names) + (info.value_name.empty() ? "" : " " + info.value_name),
-             WithProgramName(all ? info.FullDescription() : text));
+                 WithProgramName(all ? info.FullDescription() : text));
 }
 
 std::string FlagsText(const CLI::App& command, bool all) {
@@ -125,12 +126,14 @@ class HelpFormatter final : public CLI::FormatterBase {
  public:
   std::string make_help(const CLI::App* app, std::string /*name*/, CLI::AppFormatMode mode) const override {
     const bool root = app->get_parent() == nullptr;
-    std::string text = WrapText(WithProgramName(app->get_description()), 0, 0) + "Usage: " + CommandUsageLine(*app) + "\n";
+    std::string text =
+        WrapText(WithProgramName(app->get_description()), 0, 0) + "Usage: " + CommandUsageLine(*app) + "\n";
     if (root) {
       text += "\nCommands:\n" + CommandGroupsText(*app);
     } else {
       for (const CLI::Option* argument : PositionalArguments(*app)) {
-        if (!argument->get_description().empty()) text += HelpRow(argument->get_name(true), argument->get_description());
+        if (!argument->get_description().empty())
+          text += HelpRow(argument->get_name(true), argument->get_description());
       }
       if (!VisibleSubcommands(*app).empty()) text += "\nCommands:\n";
       for (const CLI::App* command : VisibleSubcommands(*app)) {

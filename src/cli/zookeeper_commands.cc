@@ -49,7 +49,8 @@ void AddZnode(CLI::App& app, Action* action) {
   set->add_option_function<std::string>("VALUE", set_value, "without it, standard input");
   create->add_flag("--sequential", arguments->sequential, "append the parent's next number to the path");
   watch->add_option("--count", arguments->count, "end after so many changes");
-  for (CLI::App* const command : {ls, watch}) command->add_flag("-R,--recursive", arguments->recursive, "and all below it");
+  for (CLI::App* const command : {ls, watch})
+    command->add_flag("-R,--recursive", arguments->recursive, "and all below it");
   for (CLI::App* const command : {set, rm}) {
     command->add_option("--if-version", arguments->version, "only if its data has this version")
         ->check(CLI::Range(0, INT32_MAX));
@@ -70,16 +71,21 @@ void AddImport(CLI::App& parent, Action* action) {
   CLI::App* const command = parent.add_subcommand("zookeeper", "Take over a ZooKeeper ensemble, with its sessions.");
   const auto arguments = std::make_shared<ImportArguments>();
   arguments->from.endpoints.clear();
-  command->add_option("SERVERS", arguments->from.endpoints, "all old servers: host:port,...; without them, the files alone");
+  command->add_option("SERVERS", arguments->from.endpoints,
+                      "all old servers: host:port,...; without them, the files alone");
   command
       ->add_option(
           "--from-dir", arguments->directories,
           "DATADIR or DATADIR:DATALOGDIR of an old server, read at the switch; once for each, of a majority at least")
       ->allow_extra_args(false)
       ->required();
-  command->add_option("--voters", arguments->voters, "the myid of every old voter, like 1,2,3, unless a live one tells them");
-  command->add_flag("--stopped", arguments->stopped, "SERVERS are stopped already: make sure of that, and switch at once");
-  command->add_option("--to,--endpoints", arguments->to.endpoints, "etcd ports of the cluster that takes it: host:port,...")
+  command->add_option("--voters", arguments->voters,
+                      "the myid of every old voter, like 1,2,3, unless a live one tells them");
+  command->add_flag("--stopped", arguments->stopped,
+                    "SERVERS are stopped already: make sure of that, and switch at once");
+  command
+      ->add_option("--to,--endpoints", arguments->to.endpoints,
+                   "etcd ports of the cluster that takes it: host:port,...")
       ->envname("QUORATE_ENDPOINTS")
       ->capture_default_str();
   command->add_option("--patience", arguments->unavailable_timeout_seconds, "how long that cluster may be away")

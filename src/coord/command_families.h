@@ -3,7 +3,8 @@
 //
 // How to add a kind of command: all of it is in its family's folder.
 //  1. types.h: its body, and what it answers.
-//  2. commands.h: its row in the family's table (coord/command_kind.h) with a number that was never used; its fields, in the
+//  2. commands.h: its row in the family's table (coord/command_kind.h) with a number that was never used; its fields,
+//  in the
 //     order in which they are written (coord/fields.h); an Execute. It needs a feature level of its own, unless it
 //     comes with others: kFeatureLevelMax and what stands there.
 //  3. commands.cc: Execute (coord/execution.h), and AddTouches if it reads or writes keys (coord/plan.h), AddsBytes if

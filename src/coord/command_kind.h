@@ -1,5 +1,5 @@
-// Kind and KindRules: what there is to know of one kind of command, in one row. The families (coord/command_families.h) put
-// their rows together to a table; CommandBody, the encoding and the judge (coord/admission.h) are made from it.
+// Kind and KindRules: what there is to know of one kind of command, in one row. The families (coord/command_families.h)
+// put their rows together to a table; CommandBody, the encoding and the judge (coord/admission.h) are made from it.
 //
 // Constants and types only, no thread rule.
 #pragma once
@@ -15,9 +15,9 @@ namespace quorate::coord {
 
 // Who may have it executed, once there are users.
 enum class AuthRule : std::uint8_t {
-  kInternal,   // it is no request of a client's. What a client says in it, a frontend has established before
-  kAdmin,    // who has the role root
-  kAuthenticated,     // whoever is known, and may touch what the command touches (coord/plan.h), if that is anything
+  kInternal,       // it is no request of a client's. What a client says in it, a frontend has established before
+  kAdmin,          // who has the role root
+  kAuthenticated,  // whoever is known, and may touch what the command touches (coord/plan.h), if that is anything
   kKeyPermission,  // who may touch what the command touches, which is something in any case
 };
 
@@ -28,7 +28,7 @@ inline constexpr std::tuple<> kFields{};
 struct KindRules {
   std::uint8_t number = 0;  // in the encoding: on disk, never used again for something else
   AuthRule auth_rule = AuthRule::kAdmin;
-  std::uint32_t level = 1;              // the feature level from which on there is such a command
+  std::uint32_t level = 1;                // the feature level from which on there is such a command
   bool blocked_by_corrupt_alarm = false;  // refused while an alarm says that their keyspaces differ
 };
 
@@ -46,9 +46,9 @@ struct VariantUnion {
 };
 template <class... Existing, class First, class... Rest>
 struct VariantUnion<std::variant<Existing...>, First, Rest...>
-    : VariantUnion<
-          std::conditional_t<(std::is_same_v<Existing, First> || ...), std::variant<Existing...>, std::variant<Existing..., First>>,
-          Rest...> {};
+    : VariantUnion<std::conditional_t<(std::is_same_v<Existing, First> || ...), std::variant<Existing...>,
+                                      std::variant<Existing..., First>>,
+                   Rest...> {};
 
 template <class... KindList>
 struct Kinds {

@@ -232,13 +232,14 @@ inline CommandBody TransactionBody() {
   const cross_space::AttemptId attempt{ReplicaId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
   const auto mode = static_cast<cross_space::CommitMode>(*rc::gen::inRange(1, 6));
   const cross_space::Action action{static_cast<cross_space::Action::Type>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
-                          static_cast<cross_space::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};
+                                   static_cast<cross_space::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};
   const int which = *rc::gen::inRange(0, 8);
   if (which == 7) return SetPrepareGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
   if (which == 6) return ForgetOutcomes{attempt.number + 1};
   if (which >= 3) return ApplyPartActions{Encode(std::vector<cross_space::PartAction>{{attempt, action}})};
-  return PreparePart{Encode(cross_space::AttemptSpec{attempt, mode, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
-                     std::make_shared<const TxnRequest>(Txn(1))};
+  return PreparePart{
+      Encode(cross_space::AttemptSpec{attempt, mode, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
+      std::make_shared<const TxnRequest>(Txn(1))};
 }
 inline Envelope Sender() {
   Envelope envelope;

@@ -62,7 +62,7 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
 
 // A range may be of any length: the log only finds a revision at which none of it is held.
 void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
-                        const RangeQuery& query, const AnswerCallback& done) {
+                            const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
   count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});
   ReadInLog(backend, context, std::move(count), [=, &backend](const Result<Answer>& counted) {
@@ -104,7 +104,8 @@ Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
 
 MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credential, Privilege right) {
   const auto* token = std::get_if<TokenCredential>(&credential);
-  const bool token_not_applied = token != nullptr && token->index > machine().applied();  // it was given out a moment ago
+  const bool token_not_applied =
+      token != nullptr && token->index > machine().applied();  // it was given out a moment ago
   if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
   const Result<Identity> identity = Identify(credential);
   if (!identity.ok()) return {identity.status(), !token_not_applied};
@@ -130,7 +131,7 @@ void MachineBackend::Propose(const RequestContext& context, Command command, Don
 }
 
 void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& command, int attempts, bool caught_up,
-                                  Done&& done) {
+                                      Done&& done) {
   const Result<Identity> identity = Identify(context.who);
   if (!identity.ok()) return Post([done = std::move(done), status = identity.status()] { done(status); });
   Status refusal = CheckPermissionsEarly(machine(), *identity, command);
@@ -170,7 +171,7 @@ void MachineBackend::Read(const RequestContext& context, Query query, std::funct
     done = [this, context, query, start_index = machine().applied(), done = std::move(done),
             alive = std::weak_ptr<const bool>(alive_)](Result<Answer> answer) mutable {
       const bool newly_locked = answer.ok() && !alive.expired() && machine().applied() != start_index &&
-                             !machine().participant().BlockersOf(ServerIdentity(), query).empty();
+                                !machine().participant().BlockersOf(ServerIdentity(), query).empty();
       if (!newly_locked) return done(std::move(answer));
       if (auto* txn = std::get_if<TxnQuery>(&query))
         return ReadInLog(*this, context, std::move(txn->txn), std::move(done));
@@ -186,10 +187,11 @@ void MachineBackend::ReadWhenUnlocked(const RequestContext& context, Query&& que
   if (!identity.ok()) return done(identity.status());
   const std::vector<cross_space::AttemptId> holders = machine().participant().BlockersOf(*identity, query);
   if (holders.empty()) return ReadNow(*identity, std::move(query), std::move(done));
-  WaitForTransactions(holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
-          [this, context, query = std::move(query), done = std::move(done)](const Status& wait_status) mutable {
-            wait_status.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(wait_status);
-          });
+  WaitForTransactions(
+      holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
+      [this, context, query = std::move(query), done = std::move(done)](const Status& wait_status) mutable {
+        wait_status.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(wait_status);
+      });
 }
 
 void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCallback&& done) {
@@ -230,11 +232,12 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
     if (query.single_page_only) return done(Answer{machine().revision(), RangeAnswer{{}, std::move(next_key)}});
     query.range.end = next_key;
   }
-  machine().ReadRange(identity, query.range,
-                      [this, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
-                        if (!read.ok()) return done(read.status());
-                        done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}});
-                      });
+  machine().ReadRange(
+      identity, query.range,
+      [this, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
+        if (!read.ok()) return done(read.status());
+        done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}});
+      });
 }
 
 void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done) {
@@ -257,7 +260,7 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const
   const Access& access = machine().access();
   if (const auto* request = std::get_if<RangeQuery>(&query.request)) {
     const bool reads_nothing = !access.CheckRead(identity, request->range.key, request->range.end).ok() ||
-                         (request->single_page_only && !PageEndOf(*request).empty());
+                               (request->single_page_only && !PageEndOf(*request).empty());
     return AnswerBody(reads_nothing ? 0 : machine().ReadBytes(request->range));
   }
   const CommandBody& body = *std::get<std::shared_ptr<const CommandBody>>(query.request);
@@ -358,7 +361,8 @@ WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest re
                                   std::function<void(Result<Revision>)> created) {
   if (machine().auth().enabled()) {
     const Result<Identity> identity = Identify(context.who);
-    const Status permission = identity.ok() ? machine().access().CheckRead(*identity, request.key, request.end) : identity.status();
+    const Status permission =
+        identity.ok() ? machine().access().CheckRead(*identity, request.key, request.end) : identity.status();
     if (!permission.ok()) {
       created(permission);
       return 0;
@@ -374,7 +378,8 @@ WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest re
 
 void MachineBackend::AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) {
   const WatchHub& hub = machine().watches();
-  const bool all_synced = std::all_of(watches.begin(), watches.end(), [&hub](WatchHandle watch) { return hub.Synced(watch); });
+  const bool all_synced =
+      std::all_of(watches.begin(), watches.end(), [&hub](WatchHandle watch) { return hub.Synced(watch); });
   done(all_synced ? std::optional(machine().revision()) : std::nullopt);
 }
 

@@ -34,7 +34,9 @@ class MachineBackend : public Backend {
   // Who answers the NodeCalls of `method`. It judges who asks, unless the frontend has.
   using CallHandler = std::function<void(const RequestContext&, const std::string& request,
                                          std::function<void(Result<std::string>)> done)>;
-  void RegisterCallHandler(const std::string& method, CallHandler handler) { call_handlers_[method] = std::move(handler); }
+  void RegisterCallHandler(const std::string& method, CallHandler handler) {
+    call_handlers_[method] = std::move(handler);
+  }
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // also before there is a table
@@ -46,8 +48,9 @@ class MachineBackend : public Backend {
   virtual void ProposeAs(const Identity& identity, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
   // `go` once these transactions have ended, or with `why`.
-  virtual void WaitForTransactions(const std::vector<cross_space::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
-                       const Status& error, const std::function<void(Status)>& resume) {
+  virtual void WaitForTransactions(const std::vector<cross_space::AttemptId>& /*holders*/,
+                                   std::uint64_t /*deadline_ns*/, const Status& error,
+                                   const std::function<void(Status)>& resume) {
     resume(error);
   }
   // It is good, and a tenth of its life of `ttl_ms` has passed: it is to be prolonged.

@@ -22,11 +22,11 @@ namespace quorate::coord {
 struct KeyAccess {
   enum class Type : std::uint8_t {
     kReads,
-    kWrites,       // or deletes; may read them as well
-    kCompares,     // reads them, unless `key` stands for a lock (coord/lock/fencing.h)
-    kGuards,       // has a say in who writes the keys that begin with `key`
-    kKeepsSessionKeys,  // has a say in when the keys attached to `session` end, and leaves them as they are
-    kDeletesSessionKeys,   // deletes the keys attached to `session`
+    kWrites,              // or deletes; may read them as well
+    kCompares,            // reads them, unless `key` stands for a lock (coord/lock/fencing.h)
+    kGuards,              // has a say in who writes the keys that begin with `key`
+    kKeepsSessionKeys,    // has a say in when the keys attached to `session` end, and leaves them as they are
+    kDeletesSessionKeys,  // deletes the keys attached to `session`
   };
   Type type = Type::kReads;
   std::string_view key, end;  // as in RangeRequest
@@ -37,10 +37,16 @@ class KeyAccesses {
  public:
   void Reads(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kReads, key, end}); }
   void Writes(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kWrites, key, end}); }
-  void Compares(std::string_view key, std::string_view end) { accesses_.push_back({KeyAccess::Type::kCompares, key, end}); }
+  void Compares(std::string_view key, std::string_view end) {
+    accesses_.push_back({KeyAccess::Type::kCompares, key, end});
+  }
   void Guards(std::string_view prefix) { accesses_.push_back({KeyAccess::Type::kGuards, prefix, {}}); }
-  void KeepsSessionKeys(std::int64_t session) { accesses_.push_back({KeyAccess::Type::kKeepsSessionKeys, {}, {}, session}); }
-  void DeletesSessionKeys(std::int64_t session) { accesses_.push_back({KeyAccess::Type::kDeletesSessionKeys, {}, {}, session}); }
+  void KeepsSessionKeys(std::int64_t session) {
+    accesses_.push_back({KeyAccess::Type::kKeepsSessionKeys, {}, {}, session});
+  }
+  void DeletesSessionKeys(std::int64_t session) {
+    accesses_.push_back({KeyAccess::Type::kDeletesSessionKeys, {}, {}, session});
+  }
 
   auto begin() const { return accesses_.begin(); }
   auto end() const { return accesses_.end(); }
@@ -59,7 +65,7 @@ class Plan {
   const KindRules& kind() const { return kind_; }
   // In all branches: which one is taken may be known only after keys were read.
   KeyAccesses accesses() const;
-  bool reads_values() const;         // whether it may, without a look at the state
+  bool reads_values() const;          // whether it may, without a look at the state
   std::uint64_t added_bytes() const;  // at most, to the keyspace, as etcd estimates
   // Of values, in all branches; of a range without its keys.
   std::uint64_t read_bytes(const store::Keyspace& keys) const;

@@ -46,7 +46,7 @@ struct TxnQuery {  // TxnResponse. REQUIRES IsReadOnly(txn)
 struct SizeQuery {  // std::uint64_t
   std::variant<RangeQuery, std::shared_ptr<const CommandBody>> request;
 };
-struct HashQuery {  // HashKv
+struct HashQuery {        // HashKv
   Revision revision = 0;  // 0 = latest
 };
 struct HashKv {

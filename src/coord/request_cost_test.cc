@@ -290,7 +290,9 @@ TEST(RequestCostTest, FindingAndEndingALongDeadlockIsLinear) {
 }
 
 struct CountingSink final : WatchSink {
-  void OnEvents(std::int64_t id, Revision, std::vector<WatchEvent> events) override { event_counts.at(id) += events.size(); }
+  void OnEvents(std::int64_t id, Revision, std::vector<WatchEvent> events) override {
+    event_counts.at(id) += events.size();
+  }
   void OnCompacted(std::int64_t, Revision) override {}
   bool CanTake() const override { return true; }
 

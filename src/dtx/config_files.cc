@@ -123,8 +123,8 @@ std::vector<DatabaseHost> ReadHosts(TomlReader& reader, const toml::table& table
 
 DatabaseConfig ReadDatabase(TomlReader& reader, std::string name, const toml::table& table) {
   DatabaseConfig config;
-  reader.CheckKnownKeys(table,
-                   {"kind", "host", "port", "user", "password-file", "database", "ca-file", "cert-file", "key-file"});
+  reader.CheckKnownKeys(
+      table, {"kind", "host", "port", "user", "password-file", "database", "ca-file", "cert-file", "key-file"});
   config.name = std::move(name);
   config.kind = reader.GetString(table, "kind");
   config.user = reader.GetString(table, "user");
@@ -188,8 +188,8 @@ std::string ReadDecimal(TomlReader& reader, const toml::node& node) {
   if (point == std::string::npos || text.find_first_not_of("-.0123456789") != std::string::npos ||
       text.size() - (text.starts_with('-') ? 2 : 1) > kDigitsMax || text.size() - point - 1 > kScaleMax) {
     reader.Fail(node,
-                 "a decimal parameter has no exponent, at most 65 digits, and at most 38 of them after the point; "
-                 "put any other number in quotes");
+                "a decimal parameter has no exponent, at most 65 digits, and at most 38 of them after the point; "
+                "put any other number in quotes");
   }
   return text;
 }
@@ -231,7 +231,8 @@ void ReadStatement(TomlReader& reader, const toml::table& table, const std::vect
     statement.expected_rows = static_cast<std::uint64_t>(count);
   }
   auto& by_database = steps->databases;
-  auto database_steps = std::find_if(by_database.begin(), by_database.end(), [&name](const auto& entry) { return entry.database == name; });
+  auto database_steps = std::find_if(by_database.begin(), by_database.end(),
+                                     [&name](const auto& entry) { return entry.database == name; });
   if (database_steps == by_database.end()) database_steps = by_database.insert(by_database.end(), {name, {}});
   database_steps->statements.push_back(std::move(statement));
 }
@@ -263,7 +264,8 @@ void ReadKeyStep(TomlReader& reader, std::string_view kind, const toml::table& t
 }
 
 auto FindSpace(Steps& steps, const std::string& name) {
-  return std::ranges::find_if(steps.spaces, [&name](const Steps::SpaceSteps& entry) { return entry.part.space() == name; });
+  return std::ranges::find_if(steps.spaces,
+                              [&name](const Steps::SpaceSteps& entry) { return entry.part.space() == name; });
 }
 
 v1::Part* FindOrAddPart(TomlReader& reader, const toml::table& step, const std::string& default_space, Steps* steps) {
@@ -306,9 +308,11 @@ std::vector<const toml::table*> StepsOfKind(TomlReader& reader, std::string_view
 constexpr std::string_view kKeySteps[] = {"compare", "get", "delete", "put"};  // in the order in which they run
 
 bool MentionsDefaultSpace(TomlReader& reader) {
-  const auto mentions_default = [&reader](const toml::table* step) { return reader.GetString(*step, "space") == "default"; };
-  return std::ranges::any_of(kKeySteps,
-                             [&](auto kind) { return std::ranges::any_of(StepsOfKind(reader, kind), mentions_default); });
+  const auto mentions_default = [&reader](const toml::table* step) {
+    return reader.GetString(*step, "space") == "default";
+  };
+  return std::ranges::any_of(
+      kKeySteps, [&](auto kind) { return std::ranges::any_of(StepsOfKind(reader, kind), mentions_default); });
 }
 
 // The keys of the space that has the ledger need no vote: they are written with the decision.
@@ -345,10 +349,12 @@ Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path) {
   return databases;
 }
 
-Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases, const std::string& default_space) {
+Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases,
+                        const std::string& default_space) {
   Result<TomlReader> reader = TomlReader::Open(path);
   if (!reader.ok()) return reader.status();
-  const std::string implicit_space = default_space.empty() && (!databases.empty() || MentionsDefaultSpace(*reader)) ? "default" : default_space;
+  const std::string implicit_space =
+      default_space.empty() && (!databases.empty() || MentionsDefaultSpace(*reader)) ? "default" : default_space;
   Steps steps;
   reader->CheckKnownKeys(reader->table(), {"compare", "get", "put", "delete", "statement", "space"});
   for (const std::string_view kind : kKeySteps) {
@@ -359,7 +365,8 @@ Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfi
   }
   for (const toml::table* const table : StepsOfKind(*reader, "statement"))
     ReadStatement(*reader, *table, databases, &steps);
-  const bool no_key_operations = std::ranges::all_of(steps.spaces, [](const auto& entry) { return entry.part.success().empty(); });
+  const bool no_key_operations =
+      std::ranges::all_of(steps.spaces, [](const auto& entry) { return entry.part.success().empty(); });
   if (!databases.empty()) ExtractLedgerSpaceKeys(implicit_space, &steps);
   for (const toml::table* const table : StepsOfKind(*reader, "space")) ReadSpace(*reader, *table, &steps);
   if (!reader->status().ok()) return reader->status();

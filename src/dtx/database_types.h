@@ -32,8 +32,8 @@ struct Parameter {
 };
 
 struct Statement {
-  std::string sql;                        // with the database's own marks for parameters: $1 or ?
-  std::vector<Parameter> parameters = {};  // never part of the text
+  std::string sql;                                  // with the database's own marks for parameters: $1 or ?
+  std::vector<Parameter> parameters = {};           // never part of the text
   std::optional<std::uint64_t> expected_rows = {};  // the number of rows that it must match
 };
 

@@ -54,7 +54,8 @@ class DiskFaults {
   static constexpr std::uint64_t kForever = ~std::uint64_t{0};
 
   // The calls `skip` + 1 to `skip` + `times` from now of this kind fail, of paths that have `part` in them.
-  void Fail(DiskCall call, int error, std::uint64_t times = kForever, std::string path_substring = "", std::uint64_t skip = 0) {
+  void Fail(DiskCall call, int error, std::uint64_t times = kForever, std::string path_substring = "",
+            std::uint64_t skip = 0) {
     const std::lock_guard<std::mutex> lock(mutex_);
     fault_ = {call, error, times, std::move(path_substring), skip};
     hits_ = 0;
@@ -111,7 +112,9 @@ class FailingDisk final : public Disk {
     RETURN_IF_ERROR(MaybeFail(DiskCall::kCreate, path));
     return Wrap(path, real_.Create(path));
   }
-  bool Exists(const std::string& path) const override { return MaybeFail(DiskCall::kStat, path).ok() && real_.Exists(path); }
+  bool Exists(const std::string& path) const override {
+    return MaybeFail(DiskCall::kStat, path).ok() && real_.Exists(path);
+  }
   Status Rename(const std::string& from, const std::string& to) override {
     RETURN_IF_ERROR(MaybeFail(DiskCall::kRename, to));
     return real_.Rename(from, to);

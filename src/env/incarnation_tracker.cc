@@ -38,7 +38,8 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
   if (info.incarnation < known.incarnation) return PeerVerdict::kStale;
   if (!info.start_position) return PeerVerdict::kAccepted;
   if (info.incarnation == known.incarnation) {  // the same start, or one that happens to have its number
-    const bool same = !known.start_position || (*known.start_position == *info.start_position && known.nonce == info.nonce);
+    const bool same =
+        !known.start_position || (*known.start_position == *info.start_position && known.nonce == info.nonce);
     return same ? PeerVerdict::kAccepted : PeerVerdict::kRolledBack;
   }
   // By the first start after the life that is known: a member that was set back writes by itself, too.

@@ -26,14 +26,14 @@ namespace quorate::env {
 struct IncarnationInfo {
   Incarnation incarnation;
   std::optional<std::uint64_t> start_position;  // the last write in its log at its start; empty: its build does not say
-  std::uint64_t nonce = 0;             // random: tells two starts from the same state apart, should they get one number
-  StartHistory starts = {};              // this one last
+  std::uint64_t nonce = 0;   // random: tells two starts from the same state apart, should they get one number
+  StartHistory starts = {};  // this one last
 };
 
 struct KnownPeer {
-  Incarnation incarnation;             // the highest that was linked
+  Incarnation incarnation;                      // the highest that was linked
   std::optional<std::uint64_t> start_position;  // of that life
-  std::uint64_t position = 0;          // the highest that it has said is durable, in any life
+  std::uint64_t position = 0;                   // the highest that it has said is durable, in any life
   bool rolled_back = false;
   std::uint64_t nonce = 0;  // of the highest life
   friend bool operator==(const KnownPeer&, const KnownPeer&) = default;
@@ -42,7 +42,7 @@ using KnownPeers = std::map<ReplicaId, KnownPeer>;
 
 enum class PeerVerdict : std::uint8_t {
   kAccepted,
-  kStale,     // a life before the one that is known: its last call comes late, or it was set back and lives
+  kStale,       // a life before the one that is known: its last call comes late, or it was set back and lives
   kRolledBack,  // it has less than it had said is durable
 };
 PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info);

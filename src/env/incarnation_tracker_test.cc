@@ -18,9 +18,9 @@ class IncarnationTrackerTest : public ::testing::Test {
   KnownPeers persisted_;
   int persist_count_ = 0;
   IncarnationTracker tracker_{{}, [this](const KnownPeers& known) {
-                       persisted_ = known;
-                       ++persist_count_;
-                     }};
+                                persisted_ = known;
+                                ++persist_count_;
+                              }};
 };
 
 TEST_F(IncarnationTrackerTest, PeerThatRestartsAtReportedPositionIsAccepted) {
@@ -47,10 +47,12 @@ TEST_F(IncarnationTrackerTest, IsolatedRestartsDoNotHideRollback) {
   const auto with_history = [](StartHistory starts) {
     return IncarnationInfo{starts.back().incarnation, starts.back().log_position, 0, std::move(starts)};
   };
-  EXPECT_EQ(Verdict(with_history({{Incarnation(3), 10}, {Incarnation(4), 20}, {Incarnation(6), 30}})), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(with_history({{Incarnation(3), 10}, {Incarnation(4), 20}, {Incarnation(6), 30}})),
+            PeerVerdict::kRolledBack);
   EXPECT_EQ(Verdict(with_history({{Incarnation(2), 5}, {Incarnation(4), 30}})), PeerVerdict::kRolledBack)
       << "it has no third life";
-  EXPECT_EQ(Verdict(with_history({{Incarnation(3), 10}, {Incarnation(4), 25}, {Incarnation(6), 30}})), PeerVerdict::kAccepted);
+  EXPECT_EQ(Verdict(with_history({{Incarnation(3), 10}, {Incarnation(4), 25}, {Incarnation(6), 30}})),
+            PeerVerdict::kAccepted);
   EXPECT_EQ(Verdict(with_history({{Incarnation(4), 25}, {Incarnation(6), 30}})), PeerVerdict::kAccepted)
       << "older ones are gone";
 }

@@ -2,8 +2,8 @@
 //
 // A member that was set back writes by itself too, if only that it started. After some lonely starts its log may be as
 // long as it had told the others, so what the present start found says too little: they look at the first start after
-// the last life that they know (env/incarnation_tracker.h). Noted by server/ and sim/ once the log is open and before anybody
-// is called; a copy of the directory has the copy's starts. Thread rule: blocking, at a start.
+// the last life that they know (env/incarnation_tracker.h). Noted by server/ and sim/ once the log is open and before
+// anybody is called; a copy of the directory has the copy's starts. Thread rule: blocking, at a start.
 #pragma once
 
 #include <cstdint>

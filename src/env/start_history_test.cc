@@ -15,7 +15,8 @@ TEST(StartHistoryTest, KeepsMostRecentStartsOldestFirst) {
   ManualExecutor executor;
   MemoryDisk disk(executor, 1);
   StartHistory starts;
-  for (std::uint64_t i = 1; i <= kStartHistoryMax + 3; ++i) starts = RecordStart(disk, {Incarnation(i), 10 * i}).value();
+  for (std::uint64_t i = 1; i <= kStartHistoryMax + 3; ++i)
+    starts = RecordStart(disk, {Incarnation(i), 10 * i}).value();
   ASSERT_EQ(starts.size(), kStartHistoryMax);
   EXPECT_EQ(starts.front(), (StartRecord{Incarnation(4), 40}));
   EXPECT_EQ(starts.back(), (StartRecord{Incarnation(kStartHistoryMax + 3), 10 * (kStartHistoryMax + 3)}));

@@ -59,7 +59,8 @@ void BlockedRequests::Poll() {
       continue;
     }
     if (!expired) request.error = {};
-    if (!unblocked && request.blockers.back().node) request.error = machine_.participant().LockedError(request.blockers.back());
+    if (!unblocked && request.blockers.back().node)
+      request.error = machine_.participant().LockedError(request.blockers.back());
     bytes_ -= request.bytes;
     finished.push_back(std::move(request));
     it = by_deadline_.erase(it);

@@ -13,8 +13,8 @@ class BlockedRequestsTest : public ::testing::Test, protected TestMember {
 
   BlockedRequestsTest() {
     const coord::cross_space::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
-    EXPECT_EQ(ProposeAndWait(coord::PreparePart{Encode(terms),
-                                     std::make_shared<coord::TxnRequest>(coord::TxnRequest{{}, {Put("k", 3)}, {}})}),
+    EXPECT_EQ(ProposeAndWait(coord::PreparePart{
+                  Encode(terms), std::make_shared<coord::TxnRequest>(coord::TxnRequest{{}, {Put("k", 3)}, {}})}),
               "ok");
   }
   void Commit() {
@@ -27,7 +27,7 @@ class BlockedRequestsTest : public ::testing::Test, protected TestMember {
     auto result = std::make_shared<std::string>("not answered");
     backend.Read({deadline_ns, {}}, coord::RangeQuery{{"k", ""}, {}}, [result](const Result<coord::Answer>& read) {
       *result = read.ok() ? std::get<coord::RangeAnswer>(read->body).range.kvs.at(0).value.ToString()
-                        : read.status().message();
+                          : read.status().message();
     });
     return result;
   }

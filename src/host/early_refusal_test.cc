@@ -37,7 +37,8 @@ TEST(EarlyRefusalTest, UnauthorizedCommandsDoNotEnterTheLog) {
   for (const coord::CommandBody& command : commands) {
     EXPECT_EQ(member.ProposeAndWait(command, member.ann), coord::errors::PermissionDenied().message());
   }
-  EXPECT_EQ(member.ProposeAndWait(coord::LeaseRenewRequest{1}, coord::Identity()), coord::errors::UserNameEmpty().message());
+  EXPECT_EQ(member.ProposeAndWait(coord::LeaseRenewRequest{1}, coord::Identity()),
+            coord::errors::UserNameEmpty().message());
   EXPECT_EQ(member.group.proposals, 0);
 }
 

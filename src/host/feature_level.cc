@@ -13,7 +13,8 @@ namespace {
 std::vector<coord::InitialMember> InitialMembers(const HostOptions& options) {
   std::vector<coord::InitialMember> initial_members;
   if (!options.follows_member_table) return initial_members;
-  for (const coord::MemberInfo& member : options.startup_members) initial_members.push_back({member.id, member.name, member.peer_urls});
+  for (const coord::MemberInfo& member : options.startup_members)
+    initial_members.push_back({member.id, member.name, member.peer_urls});
   return initial_members;
 }
 
@@ -65,7 +66,8 @@ Status FeatureLevelRaiser::ValidateRaise(std::uint32_t level) const {
 void FeatureLevelRaiser::Tick() {
   const coord::Machine& machine = backend_.machine();
   const std::uint32_t current_level = machine.feature_level();
-  const bool unknown_members = current_level >= coord::kMembersLevel && !initial_members_.empty() && machine.members().empty();
+  const bool unknown_members =
+      current_level >= coord::kMembersLevel && !initial_members_.empty() && machine.members().empty();
   if (current_level >= coord::kFeatureLevelMax && !unknown_members) return;
   const auto [common_level, linked] = get_support_();
   restored_ = unknown_members || (restored_ && (common_level == 0 || common_level > current_level));

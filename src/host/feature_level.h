@@ -23,7 +23,7 @@ class FeatureLevelRaiser {
   // Of all members of the group.
   struct MemberSupport {
     std::uint32_t level = 0;  // the highest that they understand; 0 while that of one is not known
-    bool all_linked = true;       // one that is away may be about to start with an older build
+    bool all_linked = true;   // one that is away may be about to start with an older build
   };
   FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, const env::Clock& clock,
                      std::function<MemberSupport()> get_support);
@@ -31,7 +31,7 @@ class FeatureLevelRaiser {
 
   // Whether a person may have it rise to `level` now.
   Status ValidateRaise(std::uint32_t level) const;
-  std::uint32_t max_level() const { return max_level_; }   // the highest that this member goes to
+  std::uint32_t max_level() const { return max_level_; }  // the highest that this member goes to
   std::optional<std::uint64_t> TimeUntilRaiseNs() const;  // nothing: no rise waits
 
  private:
@@ -45,7 +45,7 @@ class FeatureLevelRaiser {
   GroupBackend& backend_;
   const env::Clock& clock_;
   const std::function<MemberSupport()> get_support_;
-  bool restored_ = false;      // its table was empty, and it has yet to reach the level of all its members
+  bool restored_ = false;            // its table was empty, and it has yet to reach the level of all its members
   std::uint32_t pending_level_ = 0;  // the level whose time runs; 0 = none
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;

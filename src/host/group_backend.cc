@@ -8,8 +8,8 @@
 #include "base/probe.h"
 #include "consensus/quorum/quorum.h"
 #include "coord/errors.h"
-#include "coord/txn/participant.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/participant.h"
 #include "host/blocked_requests.h"
 
 namespace quorate::host {
@@ -41,8 +41,8 @@ Status FromFate(replica::Fate fate) {
 
 constexpr std::uint64_t kRemovalPollIntervalNs = 20'000'000;
 constexpr std::uint64_t kLevelPollIntervalNs = 20'000'000;
-constexpr int kLevelPollsMax = 100;  // two seconds: etcdctl waits for five
-constexpr int kRemovalPollsMax = 200;     // four seconds, within the clients' patience
+constexpr int kLevelPollsMax = 100;    // two seconds: etcdctl waits for five
+constexpr int kRemovalPollsMax = 200;  // four seconds, within the clients' patience
 
 std::uint32_t RequiredFeatureLevel(const coord::Command& command) {
   const bool fenced = !command.envelope.fences.empty() || command.envelope.force;
@@ -88,8 +88,8 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
         Propose({}, coord::Command{{}, coord::RenewTokens{std::move(used)}}, [](const auto&) {});
       }) {}
 
-void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
-                             Done&& done) {
+void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::RequestContext& context,
+                             coord::Command&& command, Done&& done) {
   command.envelope.group = group_id_;
   command.envelope.principal = identity.principal;
   command.envelope.auth_revision = identity.auth_revision;
@@ -105,11 +105,12 @@ bool GroupBackend::SupportsLevel(std::uint32_t level) const {
 // A cluster begins at the lowest level and rises as soon as all first members were linked, which takes a moment after
 // the first start: what needs more waits for that, and is refused when it does not come. Changes of members
 // also wait until this member knows who they are now.
-void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done) {
+void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left,
+                                        Done&& done) {
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
   if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
-  executor_.After(kLevelPollIntervalNs, [this, deadline_ns, command = std::move(command), polls_left, done = std::move(done),
-                                   alive = std::weak_ptr<const bool>(alive_)]() mutable {
+  executor_.After(kLevelPollIntervalNs, [this, deadline_ns, command = std::move(command), polls_left,
+                                         done = std::move(done), alive = std::weak_ptr<const bool>(alive_)]() mutable {
     if (!alive.expired()) ProposeWhenSupported(deadline_ns, std::move(command), polls_left - 1, std::move(done));
   });
 }
@@ -117,7 +118,8 @@ void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Comman
 // What every released build can read is left to apply. Anything newer must stay out of the log: an older member would
 // halt at it, or pass over its fence. This member may merely be behind, so it asks first.
 void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  if (RequiredFeatureLevel(command) <= coord::kAuthLevel) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  if (RequiredFeatureLevel(command) <= coord::kAuthLevel)
+    return ProposeNow(deadline_ns, std::move(command), std::move(done));
   group_.ReadBarrier(deadline_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
                                    alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) mutable {
     if (alive.expired() || fate != replica::Fate::kApplied) return done(coord::errors::NoLeader());
@@ -134,7 +136,8 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   if (const ReplicaId leaving = LeavingMember(command.body); leaving && leaving != self_.id) {
     done = [this, leaving, done = std::move(done)](Result<coord::CommandOutcome> outcome) {
       if (!outcome.ok() || !outcome->status.ok()) return done(std::move(outcome));
-      WaitUntilRemoved(leaving, kRemovalPollsMax, [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
+      WaitUntilRemoved(leaving, kRemovalPollsMax,
+                       [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
   }
   if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
@@ -167,10 +170,10 @@ void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::funct
   const consensus::Membership& membership = group_.membership();
   const bool removed = membership.outgoing.empty() && !consensus::IsVoter(membership, member);
   if (removed || polls_left == 0) return done();
-  executor_.After(kRemovalPollIntervalNs,
-                  [this, member, polls_left, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)]() mutable {
-                    if (!alive.expired()) WaitUntilRemoved(member, polls_left - 1, std::move(done));
-                  });
+  executor_.After(kRemovalPollIntervalNs, [this, member, polls_left, done = std::move(done),
+                                           alive = std::weak_ptr<const bool>(alive_)]() mutable {
+    if (!alive.expired()) WaitUntilRemoved(member, polls_left - 1, std::move(done));
+  });
 }
 
 bool GroupBackend::OverQuota(std::uint64_t cost) const {
@@ -222,7 +225,8 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
 }
 
 void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done) {
-  auto rejection = *coord::cross_space::Decode<coord::cross_space::BlockedCommand>(std::get<coord::PartReply>(refused.body).bytes);
+  auto rejection =
+      *coord::cross_space::Decode<coord::cross_space::BlockedCommand>(std::get<coord::PartReply>(refused.body).bytes);
   const Bytes command(std::move(rejection.command));
   if (options.wait_deadline_ns == 0) options.wait_deadline_ns = blocked_requests().WaitDeadline(options.deadline_ns);
   auto resume = [this, options, command, done = std::move(done)](const Status& wait_status) mutable {
@@ -231,11 +235,13 @@ void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::Comm
     retry.envelope.leader = {};  // who leads now stamps it
     Submit(options, std::move(retry), std::move(done));
   };
-  blocked_requests().Add(options.wait_deadline_ns, {{rejection.blocker}, refused.status, std::move(resume), command.size()});
+  blocked_requests().Add(options.wait_deadline_ns,
+                         {{rejection.blocker}, refused.status, std::move(resume), command.size()});
 }
 
-void GroupBackend::WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders, std::uint64_t deadline_ns,
-                           const Status& blocked_status, const std::function<void(Status)>& resume) {
+void GroupBackend::WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders,
+                                       std::uint64_t deadline_ns, const Status& blocked_status,
+                                       const std::function<void(Status)>& resume) {
   blocked_requests().Add(blocked_requests().WaitDeadline(deadline_ns), {holders, blocked_status, resume});
 }
 
@@ -308,7 +314,8 @@ std::vector<coord::MemberInfo> GroupBackend::members() const {
 // Until its table was once of the present, a member has something newer: what it was told at its start.
 std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
-  if (catch_up_state_.caught_up_once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
+  if (catch_up_state_.caught_up_once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty())
+    return table;
   std::vector<coord::MemberInfo> out;
   for (coord::MemberInfo info : startup_members_) {
     for (const coord::MemberInfo& published : table) {
@@ -328,8 +335,9 @@ void GroupBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
   const Status bad_transferee = coord::errors::BadTransferee();
   if (!IsLeader()) return post_result(coord::errors::NotLeader());
   const std::vector<coord::MemberInfo> all_members = members();
-  const bool is_voter = std::any_of(all_members.begin(), all_members.end(),
-                               [to](const coord::MemberInfo& member) { return member.id == to && !member.learner; });
+  const bool is_voter = std::any_of(all_members.begin(), all_members.end(), [to](const coord::MemberInfo& member) {
+    return member.id == to && !member.learner;
+  });
   if (!is_voter) return post_result(bad_transferee);
   if (to == self_.id) return post_result(Status::Ok());
   group_.TransferLeadership(to, context.deadline_ns, [done = std::move(done), bad_transferee](replica::Fate fate) {

@@ -29,9 +29,9 @@ class BlockedRequests;
 
 class GroupBackend final : public coord::MachineBackend {
  public:
-  GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine, members::CatchUpState& catch_up_state,
-               env::Executor& executor, const env::Clock& clock, std::function<std::vector<std::string>()> problems,
-               QuorumGuards& guards, SnapshotDownloads& downloads);
+  GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
+               members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
+               std::function<std::vector<std::string>()> problems, QuorumGuards& guards, SnapshotDownloads& downloads);
   // Delivers what watches are due, soon.
   void SetWatchPump(std::function<void()> pump) { pump_watches_ = std::move(pump); }
   // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
@@ -66,14 +66,14 @@ class GroupBackend final : public coord::MachineBackend {
   struct SubmitOptions {  // of a command on its way
     std::uint64_t deadline_ns = 0;
     std::uint64_t wait_deadline_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
-    bool uses_quota = false;           // to what the quota counts
+    bool uses_quota = false;             // to what the quota counts
   };
 
   void ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
                  Done&& done) override;
   void Post(std::function<void()> task) override { executor_.Post(std::move(task)); }
-  void WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders, std::uint64_t deadline_ns, const Status& blocked_status,
-               const std::function<void(Status)>& resume) override;
+  void WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders, std::uint64_t deadline_ns,
+                           const Status& blocked_status, const std::function<void(Status)>& resume) override;
   void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.RecordUse(token, ttl_ms); }
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // to the cluster

@@ -79,7 +79,8 @@ TEST(GroupBackendTest, WithAuthEnabledClientsAreCheckedAndInternalCommandsPass) 
   EXPECT_EQ(member.ProposeAndWait(coord::AuthEnable{}), "ok");
   const std::uint64_t revision = member.machine->auth().revision();
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity()), "etcdserver: user name is empty");
-  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity{"ann", revision}), "etcdserver: permission denied");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity{"ann", revision}),
+            "etcdserver: permission denied");
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity{"root", revision - 1}),
             "etcdserver: revision of auth store is old");
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 90'000), coord::Identity{"root", revision}), "ok");

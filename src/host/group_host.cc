@@ -24,8 +24,7 @@ namespace {
 
 class GroupHostImpl final : public GroupHost {
  public:
-  GroupHostImpl(HostOptions options, GroupServices node, HostHooks hooks,
-                std::unique_ptr<coord::Machine> machine)
+  GroupHostImpl(HostOptions options, GroupServices node, HostHooks hooks, std::unique_ptr<coord::Machine> machine)
       : options_(std::move(options)),
         node_(node),
         hooks_(std::move(hooks)),

@@ -30,7 +30,8 @@ class RecordingSink final : public coord::WatchSink {
 
 struct HousekeepingFixture {
   explicit HousekeepingFixture(TestMember& member, const HostOptions& options = ThreeMemberOptions())
-      : housekeeping(options, member.backend, member.catch_up_state, member.executor, member.clock, [this] { ++periodic_task_runs; }) {}
+      : housekeeping(options, member.backend, member.catch_up_state, member.executor, member.clock,
+                     [this] { ++periodic_task_runs; }) {}
   int periodic_task_runs = 0;
   Housekeeping housekeeping;
 };

@@ -106,7 +106,8 @@ struct TestMember {
     group.ApplyCommand(coord::EncodeCommand({{}, raise}));
   }
   // Its end is where the answer comes; "not answered" until then.
-  std::shared_ptr<std::string> ProposeAsync(coord::CommandBody body, coord::Credential credential = coord::ServerIdentity()) {
+  std::shared_ptr<std::string> ProposeAsync(coord::CommandBody body,
+                                            coord::Credential credential = coord::ServerIdentity()) {
     auto result = std::make_shared<std::string>("not answered");
     coord::RequestContext context;
     context.who = std::move(credential);
@@ -154,8 +155,8 @@ struct TestMember {
   HostHooks hooks = MakeHooks();
   QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
-  GroupBackend backend{ThreeMemberOptions(),      group,  *machine, catch_up_state, executor, clock,
-                       hooks.problems, guards, downloads};
+  GroupBackend backend{ThreeMemberOptions(), group,  *machine, catch_up_state, executor, clock,
+                       hooks.problems,       guards, downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {

@@ -33,8 +33,8 @@ struct HostOptions {
   // Its number, protocol, first voters and amounts, and what the node does when something fails. `make_snapshots`,
   // `on_applied` and `on_wake` are the host's, and it adds its reasons to `hold` and `may_sleep`.
   replica::GroupOptions group;
-  coord::PublishMember self;  // what the cluster is to know of this member
-  members::MemberList startup_members;   // who the members are, this one too, as the data directory has it
+  coord::PublishMember self;            // what the cluster is to know of this member
+  members::MemberList startup_members;  // who the members are, this one too, as the data directory has it
   // The group's members follow the member table. Without, somebody else changes them (Group::ChangeMembers).
   bool follows_member_table = true;
   std::int64_t quota_bytes = 0;                               // of the keyspace; 0 = no limit
@@ -73,15 +73,18 @@ using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
     std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)>;
 
 struct HostHooks {
-  std::function<std::set<ReplicaId>()> linked_members;          // the members that can be reached now
-  std::function<std::uint32_t(ReplicaId)> max_feature_level;  // up to which feature level its build does; 0: nobody can say
+  std::function<std::set<ReplicaId>()> linked_members;  // the members that can be reached now
+  std::function<std::uint32_t(ReplicaId)>
+      max_feature_level;  // up to which feature level its build does; 0: nobody can say
   std::function<Status()> before_add_member = [] { return Status::Ok(); };  // before the first other member is added
-  std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };  // before one is removed
+  std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) {
+    return Status::Ok();
+  };  // before one is removed
   std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };  // status names them
-  std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
-  std::function<void()> on_caught_up = [] {};  // the tables say what is so now (host/membership/catch_up_state.h)
-  std::function<void()> periodic_tasks = [] {};      // about every 100 ms, while the group is awake
-  OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
+  std::function<void()> on_applied = [] {};      // after each turn in which entries were applied
+  std::function<void()> on_caught_up = [] {};    // the tables say what is so now (host/membership/catch_up_state.h)
+  std::function<void()> periodic_tasks = [] {};  // about every 100 ms, while the group is awake
+  OpenEtcdFile open_etcd_file;                   // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.
   std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> wrap_machine;
 };

@@ -12,14 +12,16 @@ namespace quorate::host {
 namespace {
 
 // Copies end with their member's id, and only a majority of a space's can make new ones.
-Status CheckSpacesKeepQuorum(ReplicaId leaving, const std::vector<coord::MemberInfo>& members, const coord::SpaceTable& table) {
+Status CheckSpacesKeepQuorum(ReplicaId leaving, const std::vector<coord::MemberInfo>& members,
+                             const coord::SpaceTable& table) {
   const auto loses_quorum = [&](const std::vector<ReplicaId>& replicas) {
-    const auto remaining =
-        std::ranges::count_if(members, [&](const auto& m) { return m.id != leaving && coord::ReplicaOnNode(m.id, replicas); });
+    const auto remaining = std::ranges::count_if(
+        members, [&](const auto& m) { return m.id != leaving && coord::ReplicaOnNode(m.id, replicas); });
     return coord::ReplicaOnNode(leaving, replicas) && 2 * remaining <= std::ssize(replicas);
   };
   for (const auto& [group, space] : table.all()) {
-    if (space.phase != coord::Space::Phase::kServing || (!loses_quorum(space.voters) && !loses_quorum(space.desired))) continue;
+    if (space.phase != coord::Space::Phase::kServing || (!loses_quorum(space.voters) && !loses_quorum(space.desired)))
+      continue;
     return Status::FailedPrecondition(
         "quorate: space " + space.name +
         " has no majority without this member: let its moves end, or empty the member "

@@ -21,11 +21,13 @@ namespace quorate::host {
 class QuorumGuards {
  public:
   // `caught_up`: the learners that could vote; asked on the leader only.
-  QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine,
-               const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up);
+  QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine, const HostHooks& hooks,
+               std::function<std::set<ReplicaId>()> caught_up);
 
   // For a rise of the feature level that names no members, as a person's does.
-  void SetLevelRaiseValidator(std::function<Status(std::uint32_t level)> validator) { validate_raise_ = std::move(validator); }
+  void SetLevelRaiseValidator(std::function<Status(std::uint32_t level)> validator) {
+    validate_raise_ = std::move(validator);
+  }
 
   std::set<ReplicaId> LinkedMembers() const { return hooks_.linked_members(); }
 

@@ -17,7 +17,7 @@ class StreamDownload final : public coord::SnapshotDownload {
   std::uint64_t size_estimate_bytes() const override { return stream_->size_estimate_bytes(); }
   void Next(std::function<void(Result<Piece>)> done) override {
     stream_->Read(offset_, [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](
-                           const Result<replica::SnapshotStream::Piece>& chunk) {
+                               const Result<replica::SnapshotStream::Piece>& chunk) {
       if (alive.expired()) return;
       if (!chunk.ok()) return done(chunk.status());
       offset_ += chunk->bytes.size();

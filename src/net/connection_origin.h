@@ -16,8 +16,9 @@ struct ListenAddress {  // of Listener::Add
 
 struct ConnectionOrigin {
   std::shared_ptr<const ListenAddress> address = nullptr;  // null: one of Listener::Bind
-  std::string server_name = {};                      // that the client has named in TLS
-  std::shared_ptr<const void> connection_slot = nullptr;       // among the listener's connections, of one that it does not serve
+  std::string server_name = {};                            // that the client has named in TLS
+  std::shared_ptr<const void> connection_slot =
+      nullptr;  // among the listener's connections, of one that it does not serve
 };
 
 }  // namespace quorate::net

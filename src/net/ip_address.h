@@ -20,7 +20,7 @@ class IpAddress {
  public:
   static std::optional<IpAddress> Parse(std::string_view text);
   static std::optional<IpAddress> FromBytes(std::string_view bytes);  // 4 or 16
-  static IpAddress FromSockaddr(const sockaddr& socket);                // "::" if it is none of IP
+  static IpAddress FromSockaddr(const sockaddr& socket);              // "::" if it is none of IP
 
   bool v4() const;
   std::string_view bytes() const;  // 4 or 16

@@ -29,14 +29,15 @@ TEST(PeerBytes, PeerMessagesMatchGoldenBytes) {
 
 TEST(PeerBytes, SnapshotMessagesMatchGoldenBytes) {
   const consensus::SnapshotMeta meta{300, LogIndex(301), {302, ReplicaId(2)}, kGoldenMembers};
-  ExpectGoldenBytes<SnapshotMessage>({{SnapshotWanted{}, "01"},
-                                 {SnapshotOffer{meta, 303, 304, true}, "02ac02ad02ae02020201ac0201040103af02b00201"},
-                                 {SnapshotAccept{300, 1000}, "03ac02e807"},
-                                 {SnapshotRefused{300, "why"}, "04ac0203776879"},
-                                 {SnapshotData{300, 1000, true, Bytes("rows")}, "05ac02e80701726f7773"},
-                                 {SnapshotProgress{300, 1000, true}, "06ac02e80701"},
-                                 {SnapshotStopped{300, "why"}, "07ac0203776879"}},
-                                EncodeSnapshotMessage, DecodeSnapshotMessage);
+  ExpectGoldenBytes<SnapshotMessage>(
+      {{SnapshotWanted{}, "01"},
+       {SnapshotOffer{meta, 303, 304, true}, "02ac02ad02ae02020201ac0201040103af02b00201"},
+       {SnapshotAccept{300, 1000}, "03ac02e807"},
+       {SnapshotRefused{300, "why"}, "04ac0203776879"},
+       {SnapshotData{300, 1000, true, Bytes("rows")}, "05ac02e80701726f7773"},
+       {SnapshotProgress{300, 1000, true}, "06ac02e80701"},
+       {SnapshotStopped{300, "why"}, "07ac0203776879"}},
+      EncodeSnapshotMessage, DecodeSnapshotMessage);
 }
 
 }  // namespace

@@ -14,8 +14,8 @@
 #include "replica/peer_message.h"
 #include "replica/peers.h"
 #include "replica/proposals.h"
-#include "replica/reads.h"
 #include "replica/quiescer.h"
+#include "replica/reads.h"
 #include "replica/snapshots.h"
 #include "replica/ticker.h"
 

@@ -36,9 +36,9 @@ void Quiescer::OnQuiesceRequest(ReplicaId from) {
 void Quiescer::FinishAttempt() {
   const Attempt attempt = std::exchange(attempt_, Attempt::kNone);
   const std::optional<ReplicaId>& leader = group_.leadership().leader;
-  const bool may_quiesce = attempt == Attempt::kIsolated      ? !leader && !HasLinksToQuorum()
-                   : attempt == Attempt::kAsLeader ? core_agreed_ && leader == self_ && HasLinksToQuorum()
-                                                : core_agreed_;
+  const bool may_quiesce = attempt == Attempt::kIsolated   ? !leader && !HasLinksToQuorum()
+                           : attempt == Attempt::kAsLeader ? core_agreed_ && leader == self_ && HasLinksToQuorum()
+                                                           : core_agreed_;
   if (!may_quiesce || !group_.IsIdle()) {
     if (attempt == Attempt::kAsFollower) WakeLeader();
     return;

@@ -69,7 +69,7 @@ class Quiescer {
   QuiescerHost& group_;
   std::uint64_t idle_ticks_ = 0;
   Attempt attempt_ = Attempt::kNone;  // in this turn
-  bool core_agreed_ = false;           // the core has, with its last word
+  bool core_agreed_ = false;          // the core has, with its last word
   bool quiesced_ = false;
 };
 

@@ -24,9 +24,11 @@ std::uint64_t Ticker::TakeElapsed() {
 void Ticker::FireWithin(std::uint64_t ticks) {
   if (!running_ || (timer_ != 0 && ticks >= due_tick_ - delivered_tick_)) return;
   if (timer_ != 0) executor_.Cancel(timer_);
-  due_tick_ = delivered_tick_ + std::clamp<std::uint64_t>(ticks, 1, grid_.max_wait_ticks - delivered_tick_ % grid_.max_wait_ticks);
+  due_tick_ = delivered_tick_ +
+              std::clamp<std::uint64_t>(ticks, 1, grid_.max_wait_ticks - delivered_tick_ % grid_.max_wait_ticks);
   const std::uint64_t due_ns = due_tick_ * grid_.tick_ns;
-  timer_ = executor_.After(due_ns - std::clamp(NowNs(), delivered_tick_ * grid_.tick_ns, due_ns), [this] { OnTimer(); });
+  timer_ =
+      executor_.After(due_ns - std::clamp(NowNs(), delivered_tick_ * grid_.tick_ns, due_ns), [this] { OnTimer(); });
 }
 
 void Ticker::OnTimer() {

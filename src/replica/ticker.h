@@ -22,7 +22,7 @@ class Ticker {
  public:
   struct Grid {
     std::uint64_t tick_ns = 0;
-    std::uint64_t phase_ns = 0;    // by which it is ahead of the clock
+    std::uint64_t phase_ns = 0;        // by which it is ahead of the clock
     std::uint64_t max_wait_ticks = 1;  // it rings at every multiple of these
   };
   using Callback = std::function<void(std::uint64_t ticks)>;  // with those that were not taken
@@ -51,7 +51,7 @@ class Ticker {
   bool running_ = false;
   env::TimerId timer_ = 0;
   std::uint64_t delivered_tick_ = 0;  // the number of the last tick that was handed out
-  std::uint64_t due_tick_ = 0;    // of the one that the timer is set for
+  std::uint64_t due_tick_ = 0;        // of the one that the timer is set for
 };
 
 }  // namespace quorate::replica

@@ -30,16 +30,16 @@
 #include "node/directory/lineage.h"
 #include "node/membership/join.h"
 #include "node/membership/join_handler.h"
-#include "node/membership/peer_url_updater.h"
 #include "node/membership/member_replacer.h"
+#include "node/membership/peer_url_updater.h"
 #include "node/process/cores.h"
 #include "node/process/descriptors.h"
 #include "node/process/init_process.h"
 #include "node/process/service_manager.h"
 #include "replica/snapshot_directory.h"
 #include "server/consul/port.h"
-#include "server/ports/startup_probe_server.h"
 #include "server/ports/client_endpoints.h"
+#include "server/ports/startup_probe_server.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/join_detection.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -379,7 +379,7 @@ class Node {
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
     spaces_.emplace(SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
-                                             std::bind_front(&Node::RestartInQuarantine, this)},
+                                            std::bind_front(&Node::RestartInQuarantine, this)},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
@@ -427,7 +427,9 @@ class Node {
     around.linked_members = [this] { return Linked(); };
     around.max_feature_level = [this](ReplicaId member) { return LevelOf(member); };
     around.before_add_member = [this] { return ListenToPeers(); };
-    around.before_remove_member = [this](ReplicaId member) { return spaces_->manager().admin().DrainBeforeRemoval(member); };
+    around.before_remove_member = [this](ReplicaId member) {
+      return spaces_->manager().admin().DrainBeforeRemoval(member);
+    };
     around.problems = [this] {
       std::vector<std::string> all = set_back_->Problems();
       std::ranges::move(serving_.Problems(), std::back_inserter(all));

@@ -109,7 +109,8 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
   }
   void OnReplicaStarted(Replica& replica) override {
     forwarding::SpaceBackend* space = Find(replica.spec().group);
-    if (space == nullptr || space->server().replica() == &replica) return;  // another observer has asked for it just now
+    if (space == nullptr || space->server().replica() == &replica)
+      return;  // another observer has asked for it just now
     space->server().SetReplica(&replica);
     space->route().Refresh();
   }
@@ -149,16 +150,18 @@ void SpaceBackends::Resolve(const std::string& name, std::function<void(Result<G
     context.deadline_ns = impl_->started_ns + kCurrentTableWaitNs;
     if (space_context.IsTableReplayed() || space_context.now_ns() >= context.deadline_ns) return done(cached);
   }
-  space_context.system_group.backend().ReadBarrier(context, [lookup, usable, done = std::move(done),
-                                                   alive = std::weak_ptr(impl_->context.alive)](const Status& status) {
-    if (alive.expired()) return;
-    const Result<GroupId> group = lookup();
-    done(status.ok() || usable(group) ? group : coord::errors::NoLeader());
-  });
+  space_context.system_group.backend().ReadBarrier(
+      context,
+      [lookup, usable, done = std::move(done), alive = std::weak_ptr(impl_->context.alive)](const Status& status) {
+        if (alive.expired()) return;
+        const Result<GroupId> group = lookup();
+        done(status.ok() || usable(group) ? group : coord::errors::NoLeader());
+      });
 }
 
 std::shared_ptr<coord::Backend> SpaceBackends::Find(GroupId group) {
-  if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &impl_->context.space_context.system_group.backend()};
+  if (group == coord::kSystemGroup)
+    return {std::shared_ptr<void>(), &impl_->context.space_context.system_group.backend()};
   forwarding::SpaceBackend& space = impl_->Open(group);
   if (!space.strand().movable()) return space.NewReference();
   return std::make_shared<forwarding::PinningBackend>(space.strand(), space.NewReference());
@@ -194,7 +197,8 @@ void SpaceBackends::SetAddressResolver(AddressResolver resolver) {
 Accounts SpaceBackends::accounts() const {
   const forwarding::ForwardingContext& context = impl_->context;
   std::uint64_t held_by_servers = 0;
-  for (auto& [group, space] : impl_->spaces) held_by_servers += space.strand().offloaded() ? 0 : space.server().held_count();
+  for (auto& [group, space] : impl_->spaces)
+    held_by_servers += space.strand().offloaded() ? 0 : space.server().held_count();
   return {{"bytes asked of spaces", context.request_pool.used},
           {"bytes proposed to spaces", context.proposal_pool.used},
           {"watches and waits in spaces", context.watch_pool.used},

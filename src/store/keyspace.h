@@ -38,7 +38,8 @@ struct ReadSet {
   std::vector<RecordKey> missing;
   absl::btree_map<RecordKey, Bytes> loaded;
   std::uint64_t loaded_bytes = 0;
-  bool retain_cache_hits = false;  // also what the cache has: the transaction that reads it later may push it out before
+  bool retain_cache_hits =
+      false;  // also what the cache has: the transaction that reads it later may push it out before
 
   const Bytes* Find(RecordKey key) const {
     const auto found = loaded.find(key);
@@ -105,7 +106,7 @@ class Keyspace {
   // Where a read of the range may stop so as to look at no more than so many keys and about so many bytes: the first
   // key that is left for later. Empty: nothing is.
   virtual std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
-                             std::uint64_t max_bytes) const = 0;
+                                   std::uint64_t max_bytes) const = 0;
 
   // A hint: fetches what puts of these keys will touch into the processor's cache.
   virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;

@@ -102,7 +102,7 @@ std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, 
 }
 
 std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
-                                  std::uint64_t max_bytes) const {
+                                        std::uint64_t max_bytes) const {
   std::string chunk_end;
   std::size_t keys = 0;
   std::uint64_t bytes = 0;

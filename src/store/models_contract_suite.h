@@ -164,7 +164,8 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
   std::vector<std::string> RangeAll(Model model, Revision at = 0) {
     const std::string_view everything("\0", 1);
     std::vector<std::string> all;
-    for (const KeyValue& kv : keys(model).Range(everything, everything, {.revision = at}).kvs) all.push_back(Format(kv));
+    for (const KeyValue& kv : keys(model).Range(everything, everything, {.revision = at}).kvs)
+      all.push_back(Format(kv));
     return all;
   }
   std::vector<std::string> History(Model model) {

@@ -195,7 +195,7 @@ Revision TimelineImpl::AllocateRevisionAtLeast(Revision min_revision) {
 }
 
 Revision TimelineImpl::History(Model model, Revision from, Revision to, std::size_t max_events,
-                          const std::function<void(const Event&)>& visit) const {
+                               const std::function<void(const Event&)>& visit) const {
   const KeyspaceState& keyspace = keyspaces_[model]->state();
   const Revision compacted = keyspace.compact_revision;
   CHECK(compacted <= from && to <= state_.revision)
@@ -236,12 +236,13 @@ Revision TimelineImpl::History(Model model, Revision from, Revision to, std::siz
     CHECK(status.ok()) << status.message();
     if (!more) return covered;
   }
-  state_.buffer.ForEachRecord(in_memory, [&](const BufferedRecord& record) { return visit_record(record.key, record.record); });
+  state_.buffer.ForEachRecord(in_memory,
+                              [&](const BufferedRecord& record) { return visit_record(record.key, record.record); });
   return covered;
 }
 
 void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
-                          std::function<void(Result<HistoryChunk>)> done) {
+                               std::function<void(Result<HistoryChunk>)> done) {
   CHECK(!HistoryInMemory(from));
   ++state_.cold_loads;
   auto chunk = std::make_shared<HistoryChunk>();

@@ -167,7 +167,7 @@ TEST(LogOnFailingDisk, WritesUseReserveWhenSegmentCannotBeCreated) {
     harness.faults.Fail(DiskCall::kAllocate, error);
     for (std::uint64_t index = 1; index <= 2; ++index) {  // the second one does not fit any more
       harness.log->Submit(kGroup, MakeBatch(++harness.seq, {PutEntry{MakeEntry(index, std::string(2'200, 'x'))}}),
-                         [&harness] { ++harness.done; });
+                          [&harness] { ++harness.done; });
     }
     harness.executor.RunDue();
     EXPECT_EQ(harness.done, 2u) << std::generic_category().message(error);

@@ -13,9 +13,9 @@
 #include "base/bug.h"
 #include "base/log.h"
 #include "wal/format.h"
-#include "wal/segment_pins.h"
 #include "wal/recovery.h"
 #include "wal/rewriter.h"
+#include "wal/segment_pins.h"
 #include "wal/segments.h"
 
 namespace quorate::wal {

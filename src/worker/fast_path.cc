@@ -36,7 +36,7 @@ std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
 
 // Whether the group refuses to visit all of these ranges in one request. Weighing them one by one would visit them.
 bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
-                        const std::vector<coord::SizeQuery>& ranges) {
+                    const std::vector<coord::SizeQuery>& ranges) {
   if (ranges.size() <= coord::kKeyspacePassesMax) return false;
   coord::TxnRequest combined;
   for (const coord::SizeQuery& size : ranges) {
@@ -45,15 +45,18 @@ bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
     bool readable = false;  // A range that the caller may not read is not weighed.
     group.Read(context, coord::MayReadQuery{range.key, range.end},
                [&readable](const Result<coord::Answer>& answer) { readable = answer.ok(); });
-    if (readable) combined.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
+    if (readable)
+      combined.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
   }
   if (combined.success.size() <= coord::kKeyspacePassesMax) return false;
-  return coord::ReasonOf(EstimateResponseBytes(group, context, std::move(combined)).status()) == coord::Reason::kTooManyOps;
+  return coord::ReasonOf(EstimateResponseBytes(group, context, std::move(combined)).status()) ==
+         coord::Reason::kTooManyOps;
 }
 
 }  // namespace
 
-ResponseSizeEstimator::ResponseSizeEstimator(const coord::Query& query) : size_queries_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
+ResponseSizeEstimator::ResponseSizeEstimator(const coord::Query& query)
+    : size_queries_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
   for (coord::SizeQuery& size : size_queries_) {
     if (!std::exchange(std::get<coord::RangeQuery>(size.request).range.keys_only, false)) bytes_max_ = UINT64_MAX;
   }
@@ -71,7 +74,7 @@ std::uint64_t ResponseSizeEstimator::Estimate(coord::Backend& group, const coord
 }
 
 Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
-                            const coord::CommandBody& body) {
+                                            const coord::CommandBody& body) {
   Result<std::uint64_t> bytes = std::uint64_t{0};
   const std::shared_ptr<const coord::CommandBody> borrowed(std::shared_ptr<void>(), &body);
   group.Read(context, coord::SizeQuery{borrowed}, [&bytes](const Result<coord::Answer>& answer) {

@@ -49,6 +49,6 @@ class ResponseSizeEstimator {
   std::uint64_t bytes_max_;
 };
 Result<std::uint64_t> EstimateResponseBytes(coord::Backend& group, const coord::RequestContext& context,
-                            const coord::CommandBody& body);
+                                            const coord::CommandBody& body);
 
 }  // namespace quorate::worker

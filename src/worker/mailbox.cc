@@ -41,7 +41,8 @@ void Mailbox::Receive() {
   }
   for (auto item = running_.begin(); item != running_.end(); ++item) {
     if (const auto next = item + 1; next != running_.end()) {
-      for (std::size_t offset = 0; offset < next->data.size(); offset += kCacheLine) __builtin_prefetch(&next->data[offset], 1);
+      for (std::size_t offset = 0; offset < next->data.size(); offset += kCacheLine)
+        __builtin_prefetch(&next->data[offset], 1);
     }
     std::exchange(item->task, nullptr)();
   }

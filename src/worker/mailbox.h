@@ -47,8 +47,8 @@ class Mailbox {
   std::vector<Item> batch_;
   std::uint64_t version_ = 0;
   alignas(kCacheLine) std::mutex mutex_;
-  std::vector<Item> sent_;  // under the lock; unless it is empty, the receiver was told
-  std::vector<Item> running_;   // the receiver's
+  std::vector<Item> sent_;     // under the lock; unless it is empty, the receiver was told
+  std::vector<Item> running_;  // the receiver's
 };
 
 }  // namespace quorate::worker

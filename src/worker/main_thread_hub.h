@@ -23,7 +23,9 @@ class MainThreadHub {
     std::uint64_t version = 0;
   };
 
-  MainThreadHub(coord::Backend& backend, env::Executor& executor) : backend_(backend), executor_(executor) { Publish(); }
+  MainThreadHub(coord::Backend& backend, env::Executor& executor) : backend_(backend), executor_(executor) {
+    Publish();
+  }
 
   coord::Backend& backend() const { return backend_; }
   env::Executor& executor() const { return executor_; }

@@ -27,7 +27,8 @@ class SendWindow {
   static constexpr std::uint64_t kInFlightBytesMax = 8 << 20;
   static constexpr std::uint64_t kTaskBytes = 1024;  // what a request holds besides its own
 
-  SendWindow(env::Executor& worker, SocketHooks socket_hooks) : worker_(worker), socket_hooks_(std::move(socket_hooks)) {}
+  SendWindow(env::Executor& worker, SocketHooks socket_hooks)
+      : worker_(worker), socket_hooks_(std::move(socket_hooks)) {}
 
   // One more task is sent. Returns its weight, which is owed to Taken.
   std::uint64_t OnSend() {

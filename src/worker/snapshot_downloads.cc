@@ -46,7 +46,8 @@ void SnapshotDownloads::ReadNext(std::uint64_t id) {
 
 void SnapshotDownloads::SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Chunk> chunk) {
   bridge_.PostToWorker([this, id, estimate_bytes, chunk = std::move(chunk)] {
-    if (const auto found = on_worker_.find(id); found != on_worker_.end()) found->second->OnChunk(estimate_bytes, chunk);
+    if (const auto found = on_worker_.find(id); found != on_worker_.end())
+      found->second->OnChunk(estimate_bytes, chunk);
   });
 }
 

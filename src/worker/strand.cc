@@ -28,7 +28,8 @@ void Strand::Reclaim() {
   CHECK(!CallerIsOffloaded());
   if (!offloaded_) return;
   MoveTo(main_thread_);
-  if (outgoing_ != 0) main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
+  if (outgoing_ != 0)
+    main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
 }
 
 std::shared_ptr<const void> Strand::Pin() {
@@ -68,7 +69,9 @@ void Strand::Post(Task task) {
 void Strand::Schedule(std::unique_lock<std::mutex> lock) {
   scheduled_ = true;
   env::Executor& current = *current_executor_;
-  Task run_batch = [self = shared_from_this(), epoch = epoch_] { self->RunInEpoch(epoch, [&self] { self->RunPosted(); }); };
+  Task run_batch = [self = shared_from_this(), epoch = epoch_] {
+    self->RunInEpoch(epoch, [&self] { self->RunPosted(); });
+  };
   lock.unlock();
   current.Post(std::move(run_batch));
 }

@@ -1,8 +1,8 @@
 // Strand: an executor that moves. Its tasks run one after another, at home or on the reactor that it is lent to, and
 // its timers go with it. All that belongs to one space runs on one, so the space needs no locks wherever it is.
 //
-// Made by spaces::Site, lent by spaces::forwarding::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at home;
-// the rest from its own tasks, or at home. While it is not lent, home may touch all that its tasks may.
+// Made by spaces::Site, lent by spaces::forwarding::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at
+// home; the rest from its own tasks, or at home. While it is not lent, home may touch all that its tasks may.
 // Invariants:
 //  1. Posted tasks keep their order over any moves. So do dispatched ones, and those that go ToHome.
 //  2. When Recall returns, none of its tasks runs elsewhere, and home sees all that they did. Tasks wait for nobody, so
@@ -28,7 +28,8 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   using Task = std::function<void()>;
 
   // One that is not `movable` is never lent, and costs nothing: its executor is home's.
-  Strand(env::Executor& main_thread, const env::Clock& clock, bool movable) : main_thread_(main_thread), clock_(clock), movable_(movable) {}
+  Strand(env::Executor& main_thread, const env::Clock& clock, bool movable)
+      : main_thread_(main_thread), clock_(clock), movable_(movable) {}
 
   env::Executor& executor() { return movable_ ? *this : main_thread_; }
   bool movable() const { return movable_; }
@@ -93,7 +94,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   bool offloaded_ = false;
   env::Executor* current_executor_ = &main_thread_;
   std::uint64_t epoch_ = 1;
-  std::atomic<std::uint64_t> open_epoch_ = 1;                // in which tasks may still begin
+  std::atomic<std::uint64_t> open_epoch_ = 1;               // in which tasks may still begin
   std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // that have yet to run
 
   std::mutex run_mutex_;  // held while tasks run

@@ -108,14 +108,16 @@ TEST_F(StrandTest, ManyMovesPreserveTaskOrderAndTimers) {
       strand_->executor().After(i % 7 * 10'000, [&] { expect_in_order(fired, fired); });
       strand_->executor().Cancel(strand_->executor().After(0, [] { ADD_FAILURE() << "it was cancelled"; }));
     });
-    if (random() % 8 == 0) strand_->offloaded() ? strand_->Reclaim() : strand_->Offload(workers_[random() % 2].executor);
+    if (random() % 8 == 0)
+      strand_->offloaded() ? strand_->Reclaim() : strand_->Offload(workers_[random() % 2].executor);
     if (submitted < kTasksPerSource) main_thread_.Post(step);
   };
   main_thread_.Post(step);
   EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kTasksPerSource; }, kTimeoutNs));
   poster.join();
   strand_->Reclaim();
-  EXPECT_EQ((std::array{dispatched, posted, fired, total}), (std::array{kTasksPerSource, kTasksPerSource, kTasksPerSource, 3 * kTasksPerSource}));
+  EXPECT_EQ((std::array{dispatched, posted, fired, total}),
+            (std::array{kTasksPerSource, kTasksPerSource, kTasksPerSource, 3 * kTasksPerSource}));
 }
 
 }  // namespace

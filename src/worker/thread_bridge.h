@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <utility>
 
-#include "worker/main_thread_hub.h"
 #include "worker/mailbox.h"
+#include "worker/main_thread_hub.h"
 #include "worker/send_window.h"
 
 namespace quorate::worker {

@@ -83,7 +83,7 @@ void WatchFeed::Cancel(coord::WatchHandle watch) {
 }
 
 void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
-                            std::function<void(std::optional<Revision>)> done) {
+                                std::function<void(std::optional<Revision>)> done) {
   for (coord::WatchHandle& watch : watches) {
     const auto found = hub_handles_.find(watch);
     watch = found == hub_handles_.end() ? 0 : found->second;
@@ -94,7 +94,8 @@ void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
 void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision,
                      std::vector<coord::WatchEvent> events) {
   Mailbox& mailbox = bridge_.to_worker();
-  if (last_delivery_ == nullptr || last_mailbox_version_ != mailbox.version() || !std::ranges::equal(events, last_delivery_->events, IsSameRecord)) {
+  if (last_delivery_ == nullptr || last_mailbox_version_ != mailbox.version() ||
+      !std::ranges::equal(events, last_delivery_->events, IsSameRecord)) {
     const std::uint64_t bytes = BytesOf(events);
     auto delivery = std::make_shared<Delivery>(Delivery{revision, bytes, std::move(events), {}});
     last_delivery_ = delivery.get();
@@ -116,7 +117,8 @@ void WatchFeed::Deliver(Delivery& delivery) {
   }
   std::size_t remaining = delivery.targets.size();
   for (const auto& [watch, stream] : delivery.targets) {
-    receiver_.OnEvents(watch, delivery.revision, --remaining == 0 ? std::exchange(delivery.events, {}) : delivery.events);
+    receiver_.OnEvents(watch, delivery.revision,
+                       --remaining == 0 ? std::exchange(delivery.events, {}) : delivery.events);
     stream->in_flight_bytes_ -= delivery.bytes;
   }
   in_flight_bytes_ -= delivery.bytes * delivery.targets.size();

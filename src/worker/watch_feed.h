@@ -73,7 +73,8 @@ class WatchFeed {
   ThreadBridge& bridge_;
   Receiver& receiver_;
   absl::btree_map<coord::WatchHandle, coord::WatchHandle> hub_handles_;
-  absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>> creation_callbacks_;  // perhaps on another node
+  absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>>
+      creation_callbacks_;             // perhaps on another node
   Delivery* last_delivery_ = nullptr;  // good while the mailbox has last_mark_
   std::uint64_t last_mailbox_version_ = 0;
   bool resume_scheduled_ = false;

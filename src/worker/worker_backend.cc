@@ -13,7 +13,8 @@ WorkerBackend::WorkerBackend(MainThreadHub& main_thread, env::Executor& executor
       group_(main_thread.backend()),
       watches_(group_, bridge_, executor) {}
 
-WorkerBackend::WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, env::Executor& executor, SendWindow* window)
+WorkerBackend::WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, env::Executor& executor,
+                             SendWindow* window)
     : bridge_(main_thread, executor, window),
       main_thread_(main_thread),
       group_(main_thread.backend()),
@@ -28,13 +29,14 @@ void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_p
   env::Executor& main_executor = backend->main_thread_.executor();
   bridge.PostToMain([&bridge, &main_executor, owned = std::pair(std::move(group), std::move(backend))]() mutable {
     bridge.PostToWorker([&bridge, &main_executor, owned = std::move(owned)]() mutable {
-      bridge.PostToMain([&main_executor, owned = std::move(owned)]() mutable { main_executor.Post([owned = std::move(owned)] {}); });
+      bridge.PostToMain(
+          [&main_executor, owned = std::move(owned)]() mutable { main_executor.Post([owned = std::move(owned)] {}); });
     });
   });
 }
 
 void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command command,
-                          std::function<void(Result<coord::CommandOutcome>)> done) {
+                            std::function<void(Result<coord::CommandOutcome>)> done) {
   proposals_.Start({context, std::move(command)}, std::move(done), [this](auto& call) {
     // A put is cheaper to copy than to free here, where the allocator would have to hand its memory back to the edge.
     auto& [request_context, proposal] = call.request;
@@ -49,13 +51,14 @@ void WorkerBackend::ReadBarrier(const coord::RequestContext& context, std::funct
 }
 
 void WorkerBackend::Read(const coord::RequestContext& context, coord::Query query,
-                       std::function<void(Result<coord::Answer>)> done) {
+                         std::function<void(Result<coord::Answer>)> done) {
   reads_.Start({context, std::move(query)}, std::move(done), [this](auto& call) {
     group_.Read(call.request.context, std::move(call.request.body), call.ReplyCallback());
   });
 }
 
-void WorkerBackend::Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) {
+void WorkerBackend::Admit(const coord::RequestContext& context, coord::Privilege right,
+                          std::function<void(Status)> done) {
   checks_.Start(coord::RequestContext(context), std::move(done),
                 [this, right](auto& call) { group_.Admit(call.request, right, call.ReplyCallback()); });
 }
@@ -66,12 +69,12 @@ void WorkerBackend::MoveLeader(const coord::RequestContext& context, ReplicaId t
 }
 
 coord::WatchHandle WorkerBackend::Watch(const coord::RequestContext& context, coord::WatchRequest request,
-                                      coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
+                                        coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
   return watches_.Add(context, std::move(request), sink, std::move(created));
 }
 
 void WorkerBackend::AskProgress(std::vector<coord::WatchHandle> watches,
-                              std::function<void(std::optional<Revision>)> done) {
+                                std::function<void(std::optional<Revision>)> done) {
   watches_.RequestProgress(std::move(watches), std::move(done));
 }
 
@@ -85,7 +88,7 @@ Result<std::unique_ptr<coord::SnapshotDownload>> WorkerBackend::OpenSnapshot(coo
 }
 
 void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
-                              std::function<void(SmallReadResult)> done) {
+                                std::function<void(SmallReadResult)> done) {
   ResponseSizeEstimator estimator(query);
   const auto handler = [this](SmallReads::Call& call) {
     if (SmallRead& read = call.request; fast_path_ != nullptr) {
@@ -96,7 +99,8 @@ void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable
       status.ok() ? EstimateAndRead(call) : call.Reply(Result<coord::Answer>(status));
     });
   };
-  small_reads_.Start({std::move(context), serializable, std::move(query), std::move(estimator)}, std::move(done), handler);
+  small_reads_.Start({std::move(context), serializable, std::move(query), std::move(estimator)}, std::move(done),
+                     handler);
 }
 
 void WorkerBackend::EstimateAndRead(SmallReads::Call& call) {
@@ -107,10 +111,11 @@ void WorkerBackend::EstimateAndRead(SmallReads::Call& call) {
 }
 
 void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
-                                 std::function<void(SmallProposeResult)> done) {
+                                   std::function<void(SmallProposeResult)> done) {
   const auto handler = [this](auto& call) {
     auto& [request_context, proposal] = call.request;
-    if (fast_path_ != nullptr) return fast_path_->ProposeIfSmall(request_context, std::move(proposal), call.ReplyCallback());
+    if (fast_path_ != nullptr)
+      return fast_path_->ProposeIfSmall(request_context, std::move(proposal), call.ReplyCallback());
     const Result<std::uint64_t> bytes = EstimateResponseBytes(group_, request_context, proposal.body);
     if (!bytes.ok()) return call.Reply(Result<coord::CommandOutcome>(bytes.status()));
     if (*bytes > kSmallResponseBytes) return call.Reply(TooLarge<coord::CommandBody>{std::move(proposal.body), *bytes});

@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "coord/backend.h"
-#include "worker/thread_bridge.h"
-#include "worker/snapshot_downloads.h"
 #include "worker/fast_path.h"
 #include "worker/pending_calls.h"
+#include "worker/snapshot_downloads.h"
+#include "worker/thread_bridge.h"
 #include "worker/worker_watches.h"
 
 namespace quorate::worker {
@@ -76,7 +76,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   const std::unique_ptr<SendWindow> own_window_;
   ThreadBridge bridge_;
   MainThreadHub& main_thread_;
-  coord::Backend& group_;              // touched at home only
+  coord::Backend& group_;                // touched at home only
   FastPath* const fast_path_ = nullptr;  // the same; of a group that may be on another node
   mutable MainThreadHub::View view_;
   WorkerWatches watches_;

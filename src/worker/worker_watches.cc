@@ -11,7 +11,7 @@ constexpr std::uint64_t kPollIntervalNs = 50'000'000;
 }  // namespace
 
 coord::WatchHandle WorkerWatches::Add(const coord::RequestContext& context, coord::WatchRequest request,
-                                coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
+                                      coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
   Sink& entry = sinks_[sink];
   if (entry.watches == 0) entry = {sink, std::make_shared<WatchFeed::Stream>(feed_)};
   ++entry.watches;
@@ -22,7 +22,7 @@ coord::WatchHandle WorkerWatches::Add(const coord::RequestContext& context, coor
 }
 
 void WorkerWatches::StartWatch(coord::WatchHandle handle, coord::RequestContext context,
-                    std::function<void(Result<Revision>)> created) {
+                               std::function<void(Result<Revision>)> created) {
   Watch& watch = watches_.at(handle);
   watch.confirmed = false;
   start_calls_.Start(
@@ -52,13 +52,15 @@ void WorkerWatches::Cancel(coord::WatchHandle handle) {
   sinks_.erase(sinks_.find(sink.client_sink));
 }
 
-void WorkerWatches::RequestProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done) {
+void WorkerWatches::RequestProgress(std::vector<coord::WatchHandle> handles,
+                                    std::function<void(std::optional<Revision>)> done) {
   auto on_progress = [this, handles, done = std::move(done)](std::optional<Revision> progress) {
-    const bool all_confirmed = std::ranges::all_of(handles, [this](auto handle) { return FindConfirmed(handle) != nullptr; });
+    const bool all_confirmed =
+        std::ranges::all_of(handles, [this](auto handle) { return FindConfirmed(handle) != nullptr; });
     done(all_confirmed ? progress : std::nullopt);
   };
   progress_calls_.Start(std::move(handles), std::move(on_progress),
-                  [this](auto& call) { feed_.RequestProgress(std::move(call.request), call.ReplyCallback()); });
+                        [this](auto& call) { feed_.RequestProgress(std::move(call.request), call.ReplyCallback()); });
 }
 
 WorkerWatches::Watch* WorkerWatches::FindConfirmed(coord::WatchHandle handle) {

@@ -51,7 +51,8 @@ class WorkerWatches final : private WatchFeed::Receiver {
   void OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) override;
   void OnCompacted(coord::WatchHandle handle, Revision compact_revision) override;
   Watch* FindConfirmed(coord::WatchHandle handle);
-  void StartWatch(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
+  void StartWatch(coord::WatchHandle handle, coord::RequestContext context,
+                  std::function<void(Result<Revision>)> created);
   bool CheckCapacity(Sink& sink);  // if not, home is told
   void SchedulePoll();
 

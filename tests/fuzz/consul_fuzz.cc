@@ -90,7 +90,7 @@ GET acl/tokens
 GET snapshot)",
       "0PUT quorate/import " +
           coord::consul::EncodeOperations({Op(coord::consul::Verb::kImport, coord::consul::Service{"n1", "w", "w"}),
-                                    Op(coord::consul::Verb::kErase, coord::consul::Node{"n1"})})
+                                           Op(coord::consul::Verb::kErase, coord::consul::Node{"n1"})})
               .operations +
           "\nGET health/service/w\nGET health/state/any\nGET catalog/services"};
 }
@@ -109,7 +109,8 @@ void Run(std::string_view input) {
     exchange.handler = api.OpenHttp(request, exchange);
     if (exchange.handler == nullptr) api.Handle(request, std::bind_front(&Exchange::Respond, &exchange));
     member.executor.RunDue();
-    if (exchange.sent_response && exchange.sent_response->body.starts_with(R"({"ID":")")) id = exchange.sent_response->body.substr(7, 36);
+    if (exchange.sent_response && exchange.sent_response->body.starts_with(R"({"ID":")"))
+      id = exchange.sent_response->body.substr(7, 36);
   }
   member.executor.RunFor(2 * host::kSecond);
   std::size_t unanswered = 0;

@@ -43,7 +43,8 @@ Inputs SaslSeeds() {
 
 // The input is the client's response to the challenge. Its first @ stands for bob's correct proof.
 bool RunSasl(std::string_view input) {
-  const std::unique_ptr<zk::SaslExchange> exchange = zk::MakeDigestMd5Mechanism({{"bob", "secret"}, {"bo\xc3", "p\xc3\xa4\xc2"}})();
+  const std::unique_ptr<zk::SaslExchange> exchange =
+      zk::MakeDigestMd5Mechanism({{"bob", "secret"}, {"bo\xc3", "p\xc3\xa4\xc2"}})();
   const std::string challenge = exchange->ProcessToken("").value().token.value();
   const std::size_t begin = challenge.find("nonce=\"") + 7;
   const std::string nonce = challenge.substr(begin, challenge.find('"', begin) - begin);
@@ -157,7 +158,8 @@ bool RunChain(std::string_view input) {
 
   X509* const peer_certificate = presented[0].get();
   zk::FormatJavaSubject(peer_certificate);
-  for (const char* const host : {"a.n.test", "127.0.0.1", "::1%lo"}) env::MatchesHostOrCommonName(peer_certificate, host);
+  for (const char* const host : {"a.n.test", "127.0.0.1", "::1%lo"})
+    env::MatchesHostOrCommonName(peer_certificate, host);
   X509_STORE* const trusted = X509_STORE_new();
   X509_STORE_add_cert(trusted, chain.root.certificate.get());
   STACK_OF(X509)* const untrusted = sk_X509_new_null();
@@ -170,7 +172,9 @@ bool RunChain(std::string_view input) {
   X509_STORE_free(trusted);
 
   CHECK(refusal.reason.find('\n') == std::string::npos) << "a certificate can forge a line of the log";
-  const auto signed_by = [peer_certificate](const Identity* ca) { return X509_verify(peer_certificate, ca->key.get()) == 1; };
+  const auto signed_by = [peer_certificate](const Identity* ca) {
+    return X509_verify(peer_certificate, ca->key.get()) == 1;
+  };
   CHECK(refusal.refused() || std::ranges::any_of(std::array{&chain.middle, &chain.root, &chain.leaf}, signed_by))
       << "a certificate was accepted that none of our keys signed";
   ERR_clear_error();

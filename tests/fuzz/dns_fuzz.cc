@@ -27,7 +27,8 @@ void CheckAnswer(std::string_view answer, std::size_t limit) {
   CHECK(answer.size() <= limit) << answer.size() << " bytes";
   CHECK(!ParseQuery(answer)) << "an answer would be answered";
   std::size_t at = Read16(answer.substr(4)) == 0 ? kHeaderBytes : SkipName(answer, kHeaderBytes) + 4;
-  for (int remaining = Read16(answer.substr(6)) + Read16(answer.substr(8)) + Read16(answer.substr(10)); remaining > 0; --remaining) {
+  for (int remaining = Read16(answer.substr(6)) + Read16(answer.substr(8)) + Read16(answer.substr(10)); remaining > 0;
+       --remaining) {
     at = SkipName(answer, at) + 8;
     at += 2 + Read16(answer.substr(at));
   }

@@ -6,8 +6,8 @@
 
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/etcd_log.h"
-#include "backup/etcd/plan.h"
 #include "backup/etcd/etcd_requests.h"
+#include "backup/etcd/plan.h"
 #include "backup/etcd/state.h"
 #include "base/codec.h"
 #include "etcd/kv.pb.h"

@@ -19,14 +19,14 @@ std::vector<std::string> Seeds() {
           request(Op::kSetAcl, [&](auto& out) { out.Buffer("/a").Acl(acl).Int(-1); }) +
           zk::ReadFrame(Op::kGetAcl, "/a"),
       prefix + request(Op::kMulti,
-                      [](auto& out) {
-                        out.MultiHeader(Op::kCreateTtl).Buffer("/t").Buffer(std::nullopt).Acl({}).Int(5).Long(9);
-                        out.MultiHeader(Op::kSetData).Buffer("/t").Buffer("x").Int(0);
-                        out.MultiHeader(Op::kRemoveRecursive).Buffer("/a").Int(9);
-                        out.MultiHeader(Op::kCheck).Buffer("/quorate-fence-1").Int(-1).MultiEnd();
-                      }),
-      prefix + request(Op::kMultiRead,
-                      [](auto& out) { out.MultiHeader(Op::kGetData).Buffer("/a").Bool(false).MultiEnd(); }),
+                       [](auto& out) {
+                         out.MultiHeader(Op::kCreateTtl).Buffer("/t").Buffer(std::nullopt).Acl({}).Int(5).Long(9);
+                         out.MultiHeader(Op::kSetData).Buffer("/t").Buffer("x").Int(0);
+                         out.MultiHeader(Op::kRemoveRecursive).Buffer("/a").Int(9);
+                         out.MultiHeader(Op::kCheck).Buffer("/quorate-fence-1").Int(-1).MultiEnd();
+                       }),
+      prefix +
+          request(Op::kMultiRead, [](auto& out) { out.MultiHeader(Op::kGetData).Buffer("/a").Bool(false).MultiEnd(); }),
       prefix +
           request(Op::kSetWatches2,
                   [](auto& out) {

@@ -35,12 +35,12 @@ constexpr std::size_t kStepsMax = 40;
 constexpr std::uint8_t kPeerMessageVersion = 1;
 
 enum Step : std::uint8_t {
-  kAdvanceTime,      // some ticks
-  kInjectFrame,     // the hostile member says this
-  kCorruptNextFrame,    // its next frame has these bytes at this place
-  kPropose,   // a command, by way of its own group
-  kChangeMembers,   // a change of the members
-  kSendSnapshot,  // rows, as a snapshot that reaches so much further
+  kAdvanceTime,       // some ticks
+  kInjectFrame,       // the hostile member says this
+  kCorruptNextFrame,  // its next frame has these bytes at this place
+  kPropose,           // a command, by way of its own group
+  kChangeMembers,     // a change of the members
+  kSendSnapshot,      // rows, as a snapshot that reaches so much further
   kClientRequests,    // the honest member is asked to put and to read
   kReconnect,
   kStepCount,
@@ -111,8 +111,8 @@ class FakeTransport final : public env::Transport {
 // One process: what it has in memory goes with it.
 class Node {
  public:
-  Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, FakeTransport& transport, ReplicaId self, consensus::Protocol protocol,
-       bool campaigns_first, replica::StateMachine& machine) {
+  Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, FakeTransport& transport, ReplicaId self,
+       consensus::Protocol protocol, bool campaigns_first, replica::StateMachine& machine) {
     wal::LogOptions log;
     log.identity = {kCluster, self, protocol};
     log.segment_bytes = 16 << 10;
@@ -131,7 +131,8 @@ class Node {
     options.core.log_cache_bytes = 1 << 10;
     options.tick_ns = kTickNs;
     options.request_timeout_ns = kTimeoutNs;
-    options.make_snapshots = [&loop, &disk, this, self](replica::SnapshotHost& host, replica::StateMachine& state_machine) {
+    options.make_snapshots = [&loop, &disk, this, self](replica::SnapshotHost& host,
+                                                        replica::StateMachine& state_machine) {
       replica::MemberSnapshotsOptions snapshots;
       snapshots.maker = {kCluster, kGroup, self, log_->incarnation(), {}};
       return replica::MakeMemberSnapshots(snapshots, disk, loop, loop, host, state_machine);
@@ -157,7 +158,8 @@ class Node {
 class Cluster {
  public:
   Cluster(consensus::Protocol protocol, bool hostile_leads) : protocol_(protocol), hostile_leads_(hostile_leads) {
-    hostile_node_.emplace(loop_, hostile_disk_, hostile_transport_, kHostile, protocol, hostile_leads, hostile_machine_);
+    hostile_node_.emplace(loop_, hostile_disk_, hostile_transport_, kHostile, protocol, hostile_leads,
+                          hostile_machine_);
     StartHonest();
     for (int tick = 0; tick < 100 && !Established(); ++tick) loop_.RunFor(kTickNs);
     CHECK(Established()) << "nobody leads";
@@ -215,7 +217,8 @@ class Cluster {
  private:
   replica::Group& honest() { return honest_node_->group(); }
   bool Established() {
-    return honest_node_->group().status().leadership.established && hostile_node_->group().status().leadership.established;
+    return honest_node_->group().status().leadership.established &&
+           hostile_node_->group().status().leadership.established;
   }
   void StartHonest() {
     engine_.emplace(storage_, loop_);
@@ -282,7 +285,8 @@ class Cluster {
     for (const auto& [table_and_key, value] : rows) {
       const auto table = static_cast<store::Table>(table_and_key.first);
       if (table == store::Table::kLocal) continue;
-      if (table != store::Table::kValue) header.state_hash += store::RecordHash(table, table_and_key.second, value.view());
+      if (table != store::Table::kValue)
+        header.state_hash += store::RecordHash(table, table_and_key.second, value.view());
       if (table == store::Table::kKv) ++local.records;
       sent.push_back({table_and_key.first, table_and_key.second, value});
     }
@@ -302,7 +306,8 @@ class Cluster {
     coord::PutRequest put;
     put.key = "key";
     ++pending_requests_;
-    honest().Propose(coord::EncodeCommand({{}, put}), 0, [this](const replica::ProposeResult&) { --pending_requests_; });
+    honest().Propose(coord::EncodeCommand({{}, put}), 0,
+                     [this](const replica::ProposeResult&) { --pending_requests_; });
     ++pending_requests_;
     honest().ReadBarrier(0, [this](replica::Fate) { --pending_requests_; });
   }

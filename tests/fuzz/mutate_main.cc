@@ -20,17 +20,17 @@ using namespace std::string_view_literals;
 
 // Ends of ranges, as fixed numbers, as varints and as text.
 constexpr std::string_view kBoundaryValues[] = {"\0"sv,
-                                       "\x7f",
-                                       "\x80",
-                                       "\xff",
-                                       "\0\0\0\0"sv,
-                                       "\xff\xff\xff\x7f",
-                                       "\xff\xff\xff\xff",
-                                       "\xff\xff\xff\xff\xff\xff\xff\xff\x7f",
-                                       "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
-                                       "-1",
-                                       "18446744073709551616",
-                                       "\r\n"};
+                                                "\x7f",
+                                                "\x80",
+                                                "\xff",
+                                                "\0\0\0\0"sv,
+                                                "\xff\xff\xff\x7f",
+                                                "\xff\xff\xff\xff",
+                                                "\xff\xff\xff\xff\xff\xff\xff\xff\x7f",
+                                                "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
+                                                "-1",
+                                                "18446744073709551616",
+                                                "\r\n"};
 
 class Mutator {
  public:

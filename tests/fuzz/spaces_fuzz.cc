@@ -10,9 +10,9 @@
 #include "fuzz/parsers.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_testing.h"
-#include "spaces/space_backends.h"
 #include "spaces/forwarding/wire_codec.h"
 #include "spaces/manager/space_manager.h"
+#include "spaces/space_backends.h"
 #include "store/engine_memory/memory_store.h"
 #include "wal/log.h"
 
@@ -52,7 +52,8 @@ class Node final : private env::Transport, private env::Random {
 
     const host::NodeServices services{*log_, *this, disk_, loop_, loop_};
     system_ =
-        host::GroupHost::Start(Options(), services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
+        host::GroupHost::Start(Options(), services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, system_engine_))
+            .value();
     spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(Options());
     options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
     manager_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
@@ -129,10 +130,11 @@ class Node final : private env::Transport, private env::Random {
       router().OnLinkDown(kPeer, link_);
       router().OnLinkUp(kPeer, link_ = link_.Next(), Incarnation(1));
     } else {
-      Writer frame = spaces::PeerRouter::NewFrame(step == kReplicasFrame   ? spaces::Channel::kReplicas
-                                          : step == kStatusFrame ? spaces::Channel::kStatus
-                                                                 : spaces::Channel::kForwarding);
-      if (step == kMessage) frame.PutRaw(Encode(spaces::forwarding::kNoId, space_, true));  // one whole piece of its lane
+      Writer frame = spaces::PeerRouter::NewFrame(step == kReplicasFrame ? spaces::Channel::kReplicas
+                                                  : step == kStatusFrame ? spaces::Channel::kStatus
+                                                                         : spaces::Channel::kForwarding);
+      if (step == kMessage)
+        frame.PutRaw(Encode(spaces::forwarding::kNoId, space_, true));  // one whole piece of its lane
       step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
       router().OnFrame(kPeer, link_, Bytes(std::move(frame).Take()));
     }
@@ -184,7 +186,8 @@ std::vector<Variant> OneOfEach() {
 // The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::cross_space;
-  const cross_space::AttemptSpec terms{{kPeer, Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
+  const cross_space::AttemptSpec terms{
+      {kPeer, Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{cross_space::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto encode_query = [](std::string encoded_part) {
     const coord::PartQuery query{cross_space::Encode(cross_space::PartReadRequest{std::move(encoded_part)})};
@@ -193,7 +196,8 @@ std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   Writer encoded;
   coord::EncodeBody(part, &encoded);
   const std::vector<cross_space::PartAction> steps = {{terms.attempt, {.type = cross_space::Action::Type::kFinish}}};
-  return encode_query(encoded.str()) + EncodePropose(part) + encode_query("") + EncodePropose(coord::ApplyPartActions{cross_space::Encode(steps)});
+  return encode_query(encoded.str()) + EncodePropose(part) + encode_query("") +
+         EncodePropose(coord::ApplyPartActions{cross_space::Encode(steps)});
 }
 
 // Each seed begins with a put, so that the other steps find a key.
@@ -202,24 +206,31 @@ Inputs RequestSeeds() {
   const coord::TxnRequest txn{{{.target = coord::Compare::Target::kValue, .key = "k"}}, {range.range}, {}};
   const std::uint64_t id = 5, none = 0;
   const GroupId space = Node().space();
-  Inputs seeds = {
-      EncodeCall(MessageType::kRead, 2, true, true, coord::Query(range)) +
-          EncodeCall(MessageType::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
-      EncodeCall(MessageType::kRead, 2, false, false,
-           coord::Query(coord::SizeQuery{std::make_shared<const coord::CommandBody>(txn)})),
-      EncodeStep(kMessage,
-             Encode(MessageType::kWatch, id, coord::RequestContext(), coord::WatchRequest{"a", "z", 1}, Revision(1))) +
-          EncodePropose(coord::DeleteRangeRequest{"a", "z", true}) + EncodeStep(kMessage, Encode(MessageType::kWatchAck, id, id)) +
-          EncodeCall(MessageType::kProgress, 2, std::vector{id}) + EncodeStep(kMessage, Encode(MessageType::kCancel, id)),
-      EncodeCall(MessageType::kBarrier, 2) + EncodeCall(MessageType::kAdmit, 3, coord::Privilege::kUser) + EncodeCall(MessageType::kMoveLeader, 4, kPeer) +
-          EncodeStep(kMessage, Encode(MessageType::kUnsubscribe, none)),
-      EncodeCall(MessageType::kSnapshotChunk, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + EncodeCall(MessageType::kSnapshotChunk, 3, id, false) +
-          EncodeStep(kReconnect, "") + EncodeStep(kMessage, Encode(MessageType::kView, none, coord::ClusterView())),
-      EncodeStep(kForwardingFrame, Encode(none, space, false, Encode(MessageType::kSubscribe), space, true, Encode(none))) +
-          EncodeStep(kStatusFrame, "\1" + Encode(space, id)) + EncodeStep(kStatusFrame, "\2" + Encode(space, id, none)) +
-          EncodeStep(kStatusFrame, "\3" + Encode(space, kPeer)) + EncodeStep(kReplicasFrame, "\1\1\1" + Encode(space, id))};
+  Inputs seeds = {EncodeCall(MessageType::kRead, 2, true, true, coord::Query(range)) +
+                      EncodeCall(MessageType::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
+                  EncodeCall(MessageType::kRead, 2, false, false,
+                             coord::Query(coord::SizeQuery{std::make_shared<const coord::CommandBody>(txn)})),
+                  EncodeStep(kMessage, Encode(MessageType::kWatch, id, coord::RequestContext(),
+                                              coord::WatchRequest{"a", "z", 1}, Revision(1))) +
+                      EncodePropose(coord::DeleteRangeRequest{"a", "z", true}) +
+                      EncodeStep(kMessage, Encode(MessageType::kWatchAck, id, id)) +
+                      EncodeCall(MessageType::kProgress, 2, std::vector{id}) +
+                      EncodeStep(kMessage, Encode(MessageType::kCancel, id)),
+                  EncodeCall(MessageType::kBarrier, 2) + EncodeCall(MessageType::kAdmit, 3, coord::Privilege::kUser) +
+                      EncodeCall(MessageType::kMoveLeader, 4, kPeer) +
+                      EncodeStep(kMessage, Encode(MessageType::kUnsubscribe, none)),
+                  EncodeCall(MessageType::kSnapshotChunk, 2, id, std::optional(coord::SnapshotFormat::kOurs)) +
+                      EncodeCall(MessageType::kSnapshotChunk, 3, id, false) + EncodeStep(kReconnect, "") +
+                      EncodeStep(kMessage, Encode(MessageType::kView, none, coord::ClusterView())),
+                  EncodeStep(kForwardingFrame,
+                             Encode(none, space, false, Encode(MessageType::kSubscribe), space, true, Encode(none))) +
+                      EncodeStep(kStatusFrame, "\1" + Encode(space, id)) +
+                      EncodeStep(kStatusFrame, "\2" + Encode(space, id, none)) +
+                      EncodeStep(kStatusFrame, "\3" + Encode(space, kPeer)) +
+                      EncodeStep(kReplicasFrame, "\1\1\1" + Encode(space, id))};
   seeds.push_back(CrossSpaceSeed(space, txn));
-  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(EncodeCall(MessageType::kRead, 2, true, false, query));
+  for (const coord::Query& query : OneOfEach<coord::Query>())
+    seeds.push_back(EncodeCall(MessageType::kRead, 2, true, false, query));
   for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(EncodePropose(body));
   coord::PutRequest put;
   put.key = "k";

@@ -106,7 +106,7 @@ Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
   }
   if (previous_index > begin_ + entries_.size()) {
     return files_[file]->CorruptionError("entry " + std::to_string(entry.index()) + " follows entry " +
-                                 std::to_string(begin_ + entries_.size()));
+                                         std::to_string(begin_ + entries_.size()));
   }
   entries_.resize(previous_index - begin_);
   entries_.push_back({entry.term(), files_[file]->offset(), file});

@@ -36,7 +36,9 @@ class EtcdLog {
   std::uint64_t cluster() const { return metadata_.cluster_id(); }
   std::uint64_t begin() const { return begin_; }  // the entry before the first that is there
   LogEnd end() const;
-  const std::string& torn_location() const { return torn_location_; }  // where a crash cut the last record; empty: nowhere
+  const std::string& torn_location() const {
+    return torn_location_;
+  }  // where a crash cut the last record; empty: nowhere
 
   // All entries after `index`, in their order. REQUIRES begin() <= index.
   Status Read(std::uint64_t index, const Visit& visit);
@@ -56,7 +58,7 @@ class EtcdLog {
   std::vector<std::unique_ptr<LogFileReader>> files_;
   walpb::Metadata metadata_;
   bool has_metadata_ = false;  // metadata_ was there
-  bool has_entries_ = false;      // an entry was
+  bool has_entries_ = false;   // an entry was
   std::uint64_t begin_ = 0;
   std::uint64_t begin_term_ = 0;
   std::vector<EntryLocation> entries_;

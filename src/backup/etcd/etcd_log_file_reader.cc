@@ -59,7 +59,8 @@ Result<std::string_view> LogFileReader::ReadFrame(std::size_t* length) {
     return std::string_view();
   }
   frame_.resize(*length + padding);
-  if (!input_.read(frame_.data(), static_cast<std::streamsize>(frame_.size()))) return CorruptionError("it cannot be read");
+  if (!input_.read(frame_.data(), static_cast<std::streamsize>(frame_.size())))
+    return CorruptionError("it cannot be read");
   next_offset_ = offset_ + kLengthBytes + frame_.size();
   return std::string_view(frame_);
 }
@@ -82,7 +83,8 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   }
   const std::uint32_t actual_crc = ExtendCrc32c(*crc, record->data());
   if (record->crc() != actual_crc) {
-    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off") : CorruptionError("the record's checksum is another");
+    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off")
+                                  : CorruptionError("the record's checksum is another");
   }
   *crc = actual_crc;
   return true;

@@ -17,8 +17,8 @@
 
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/etcd_directory.h"
-#include "backup/etcd/pages.h"
 #include "backup/etcd/etcd_requests.h"
+#include "backup/etcd/pages.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "etcd/stored_request.pb.h"
@@ -160,7 +160,8 @@ TEST(EtcdLogTest, TornRecordIsIgnoredOnlyInLastFile) {
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Write());
   ASSERT_TRUE(log.ok()) << log.status().message();
   EXPECT_EQ((*log)->end(), (LogEnd{1, 1}));
-  EXPECT_NE((*log)->torn_location().find("offset " + std::to_string(before)), std::string::npos) << (*log)->torn_location();
+  EXPECT_NE((*log)->torn_location().find("offset " + std::to_string(before)), std::string::npos)
+      << (*log)->torn_location();
   writer.last() = intact.substr(0, before + 1024);
   writer.Cut(2).Entry(2, 1);  // but a file that another follows was whole
   EXPECT_FALSE(EtcdLog::Open(writer.Write()).ok());
@@ -213,7 +214,8 @@ TEST(EtcdDirectoryTest, ReceivedSnapshotIsUsedWhenDatabaseIsOlderThanLog) {
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->database(), later + "/member/snap/db");
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->end(), (LogEnd{3, 60})) << "the log lost what the database has";
   const std::string missing_snapshot = MakeMember({{"db", 1}});
-  EXPECT_NE(EtcdDirectory::Open(missing_snapshot, missing_snapshot).status().message().find("begins behind entry 50"), std::string::npos);
+  EXPECT_NE(EtcdDirectory::Open(missing_snapshot, missing_snapshot).status().message().find("begins behind entry 50"),
+            std::string::npos);
 }
 
 class RequestTest : public ::testing::Test {

@@ -47,7 +47,8 @@ coord::CommandBody ToKvCommand(InternalRaftRequest* request) {
 }
 
 // Since 3.5 the member that was asked hashes it.
-Result<std::string> ResolvePasswordHash(const std::string& password, const std::string& hashed, const PasswordHasher& hash) {
+Result<std::string> ResolvePasswordHash(const std::string& password, const std::string& hashed,
+                                        const PasswordHasher& hash) {
   if (hashed.empty()) return password.empty() ? std::string() : hash(password);
   std::string decoded;
   std::string error;
@@ -72,7 +73,8 @@ Result<coord::CommandBody> ToUserCommand(const InternalRaftRequest& request, con
   if (request.has_auth_user_add()) {
     const auto& add = request.auth_user_add();
     const bool no_password = add.options().no_password();
-    const Result<std::string> password_hash = no_password ? std::string() : ResolvePasswordHash(add.password(), add.hashedpassword(), hash);
+    const Result<std::string> password_hash =
+        no_password ? std::string() : ResolvePasswordHash(add.password(), add.hashedpassword(), hash);
     if (!password_hash.ok()) return password_hash.status();
     return coord::CommandBody(coord::AddUser{add.name(), *password_hash, no_password});
   }
@@ -114,7 +116,8 @@ std::optional<coord::CommandBody> ToServerCommand(const InternalRaftRequest& req
       activate, {ReplicaId(request.alarm().memberid()), static_cast<coord::AlarmType>(request.alarm().alarm())}};
 }
 
-Result<std::optional<coord::CommandBody>> ToAuthorizedCommand(InternalRaftRequest* request, const PasswordHasher& hash) {
+Result<std::optional<coord::CommandBody>> ToAuthorizedCommand(InternalRaftRequest* request,
+                                                              const PasswordHasher& hash) {
   using Body = std::optional<coord::CommandBody>;
   if (request->has_put() || request->has_delete_range() || request->has_txn()) return Body(ToKvCommand(request));
   if (request->has_lease_revoke()) return Body(coord::LeaseRevokeRequest{request->lease_revoke().id()});

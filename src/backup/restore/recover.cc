@@ -11,14 +11,14 @@
 #include <system_error>
 #include <utility>
 
-#include "backup/restore/scratch_directory.h"
 #include "backup/restore/restore_source.h"
+#include "backup/restore/scratch_directory.h"
 #include "coord/space/space_table.h"
 #include "env/posix/posix_disk.h"
+#include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
-#include "node/directory/data_archive.h"
 #include "node/membership/join.h"
 #include "replica/snapshot_directory.h"
 #include "wal/archive.h"
@@ -232,7 +232,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   if (options.dry_run) return Status::Ok();
   if (report->has_majority && !options.force) {
     std::string peer_list;
-    for (const std::string& name : report->reachable_peers) peer_list.append(peer_list.empty() ? " with " : " and ").append(name);
+    for (const std::string& name : report->reachable_peers)
+      peer_list.append(peer_list.empty() ? " with " : " and ").append(name);
     return Status::FailedPrecondition(
         "no majority is lost: " + report->self.name + " is one" + (peer_list.empty() ? " by itself" : peer_list) +
         ". Start it, and nothing is missing. Nothing was changed; --force gives the cluster up all the same");
@@ -253,7 +254,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
 
 }  // namespace
 
-Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name, const std::string& scratch) {
+Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name,
+                                           const std::string& scratch) {
   if (std::error_code error; !fs::is_directory(directory + "/wal", error)) {
     return Status::NotFound(directory + " is no member's data directory: it has no folder \"wal\"");
   }

@@ -28,7 +28,7 @@ struct RecoverReport {
   Member self;
   std::vector<Member> peers;
   std::vector<std::string> reachable_peers;  // the names of some of them
-  bool has_majority = false;               // those and this one are one
+  bool has_majority = false;                 // those and this one are one
   // How far its state goes.
   Revision revision = 0;
   LogIndex last_index;
@@ -49,6 +49,7 @@ struct RecoverReport {
 Result<RecoverReport> Recover(const RecoverOptions& options);
 
 // All that a stopped member's directory has of one space; it is only read. `scratch`: a directory that outlives this.
-Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name, const std::string& scratch);
+Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name,
+                                           const std::string& scratch);
 
 }  // namespace quorate::server

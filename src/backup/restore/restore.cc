@@ -12,12 +12,12 @@
 #include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
-#include "backup/restore/scratch_directory.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_rows.h"
 #include "backup/restore/restore_source.h"
 #include "backup/restore/restore_spaces.h"
+#include "backup/restore/scratch_directory.h"
 #include "base/codec.h"
 #include "base/quantities.h"
 #include "coord/command.h"
@@ -407,7 +407,8 @@ std::string WithoutSlash(std::string path) {
   return path;
 }
 
-Result<SourceState> FromParts(const std::string& path, const std::vector<SpaceFilePart>& parts, const std::string& scratch) {
+Result<SourceState> FromParts(const std::string& path, const std::vector<SpaceFilePart>& parts,
+                              const std::string& scratch) {
   Result<SourceState> old = FromPart(path, parts.front(), scratch);
   for (std::size_t i = 1; old.ok() && i < parts.size(); ++i) {
     old->spaces.push_back(
@@ -538,8 +539,8 @@ Result<RestoreReport> Restore(const RestoreOptions& options) {
   Replay replay(options, scratch.path());
   if (!options.from_data_dir.empty()) RETURN_IF_ERROR(replay.Begin());
   Result<SourceState> old = !options.etcd_directories.empty() ? ReadEtcdState(options, scratch.path())
-                         : options.from_data_dir.empty()   ? FromFile(options)
-                                                           : replay.Run();
+                            : options.from_data_dir.empty()   ? FromFile(options)
+                                                              : replay.Run();
   if (!old.ok()) return old.status();
   return RestoreFrom(*old, options);
 }

@@ -54,11 +54,11 @@ class LeaseCheckpoints {
       const auto remaining = remaining_seconds_.find(static_cast<std::int64_t>(Reader(row.key).GetOrdered64()));
       std::optional<coord::SessionRecord> session = coord::DecodeSession(row.value.view());
       if (remaining == remaining_seconds_.end() || !session) continue;
-      session->deadline_ns =
-          remaining->second > 0 ? static_cast<std::uint64_t>(remaining->second) * kNsPerSecond : session->ttl_ms * kNsPerMs;
+      session->deadline_ns = remaining->second > 0 ? static_cast<std::uint64_t>(remaining->second) * kNsPerSecond
+                                                   : session->ttl_ms * kNsPerMs;
       const Bytes changed(coord::EncodeSession(*session));
       hash_delta += store::RecordHash(store::Table::kSession, row.key, changed.view()) -
-                store::RecordHash(store::Table::kSession, row.key, row.value.view());
+                    store::RecordHash(store::Table::kSession, row.key, row.value.view());
       row.value = changed;
     }
     return hash_delta;
@@ -202,10 +202,12 @@ Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::stri
   }
   const bool has_majority = IncludesMajority(*directories, chosen);
   if (!has_majority && chosen.voters() > 0) {
-    log_progress("warning: this etcd has " + std::to_string(chosen.voters()) + " members; the last writes may be missing from " +
-         std::to_string(directories->size()) + " of their directories. Name more than half of them if you can");
+    log_progress("warning: this etcd has " + std::to_string(chosen.voters()) +
+                 " members; the last writes may be missing from " + std::to_string(directories->size()) +
+                 " of their directories. Name more than half of them if you can");
   }
-  if (!chosen.log().torn_location().empty()) log_progress(chosen.log().torn_location() + ": a crash cut the log's last record; it does not count");
+  if (!chosen.log().torn_location().empty())
+    log_progress(chosen.log().torn_location() + ": a crash cut the log's last record; it does not count");
 
   Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(chosen.database());
   if (!state.ok()) return state.status();
@@ -220,7 +222,7 @@ Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::stri
   old->header.cluster = ClusterId(cluster);
   old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, chosen.end().index));
   log_progress(chosen.database() + " ends at entry " + std::to_string(chosen.applied()) + "; " +
-       std::to_string(replay.applied_count()) + " requests of the log behind it were executed");
+               std::to_string(replay.applied_count()) + " requests of the log behind it were executed");
   return old;
 }
 

@@ -24,7 +24,8 @@ bool IsInTable(const SnapshotRow& row, Table table) {
 
 bool IsLockGrantRow(const SnapshotRow& row) {
   const auto has_kind = [&row](coord::LockRow kind) { return row.key.starts_with(static_cast<char>(kind)); };
-  const bool survives_restore = has_kind(coord::LockRow::kGuard) || has_kind(coord::LockRow::kIncident) || has_kind(coord::LockRow::kCalls);
+  const bool survives_restore =
+      has_kind(coord::LockRow::kGuard) || has_kind(coord::LockRow::kIncident) || has_kind(coord::LockRow::kCalls);
   return IsInTable(row, Table::kLock) && !survives_restore;
 }
 
@@ -77,10 +78,12 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
     if (compacted_ && !inserted_ && past_compaction_key) InsertCompaction(&out);
     if (!has_locks_ && IsInTable(row, Table::kLock)) InsertTokenBound(&out);
     if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
-    const bool replaced = IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
-    const bool leader = IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
-    if (replaced || leader || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) || IsInTable(row, Table::kAlarm) ||
-        IsInTable(row, Table::kToken) || IsInTable(row, Table::kIntent)) {
+    const bool replaced =
+        IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
+    const bool leader =
+        IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
+    if (replaced || leader || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) ||
+        IsInTable(row, Table::kAlarm) || IsInTable(row, Table::kToken) || IsInTable(row, Table::kIntent)) {
       hash_change_ -= HashOf(row);
       continue;
     }

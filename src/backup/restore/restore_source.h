@@ -23,7 +23,7 @@ struct SourceSpace {
 struct SourceState {
   replica::SnapshotHeader header;
   std::function<Status(const Visit&)> walk;  // all rows in order, as often as it is called
-  bool is_complete = false;                       // no client of the old cluster can have seen more
+  bool is_complete = false;                  // no client of the old cluster can have seen more
   std::vector<SourceSpace> spaces;
 };
 

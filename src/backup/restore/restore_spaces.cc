@@ -33,7 +33,8 @@ Result<SourceSpaceTable> ReadSpaceTable(const SourceState& old) {
     for (const replica::SnapshotRow& row : rows) {
       if (row.table > kSpaceTable) return Status(StatusCode::kCancelled, "far enough");
       if (row.table < kSpaceTable) continue;
-      if (row.key == coord::kPolicyRowKey) table.policy = coord::DecodePolicyRow(row.value.view()).value_or(table.policy);
+      if (row.key == coord::kPolicyRowKey)
+        table.policy = coord::DecodePolicyRow(row.value.view()).value_or(table.policy);
       const std::optional<coord::Space> space = coord::DecodeSpaceRow(row.value.view());
       if (space && space->phase == coord::Space::Phase::kServing && !included.contains(space->group)) {
         table.missing_spaces.push_back(space->name);
@@ -56,7 +57,7 @@ std::string AbbreviateNames(const std::vector<std::string>& names) {
 }
 
 std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
-                                        const ServeConfig& config) {
+                                              const ServeConfig& config) {
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   spaces::Nodes nodes;
   for (const Member& member : config.members) {
@@ -75,7 +76,8 @@ std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coor
   return spaces;
 }
 
-std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy) {
+std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces,
+                                                     coord::PlacementPolicy policy) {
   std::vector<replica::SnapshotRow> rows;
   policy.draining.clear();
   if (policy.version != 0)

@@ -21,7 +21,8 @@ std::string AbbreviateNames(const std::vector<std::string>& names);
 
 // One for each of old.spaces. Where the members cannot give a space what it asks for, it begins with what they can.
 std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
-                                        const ServeConfig& config);
-std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy);
+                                              const ServeConfig& config);
+std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces,
+                                                     coord::PlacementPolicy policy);
 
 }  // namespace quorate::server

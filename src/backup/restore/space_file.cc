@@ -48,7 +48,8 @@ std::optional<SpaceFilePart> ReadPartEndingAt(std::ifstream& file, std::uint64_t
   Reader in(footer);
   const std::string_view row = in.GetBytes();
   SpaceFilePart part{coord::DecodeSpaceRow(row), in.GetVarint(), in.GetVarint(), in.GetVarint()};
-  if (EncodeLengthAndCrc(footer) != length_and_crc || !in.Done() || row.empty() == part.space.has_value()) return std::nullopt;
+  if (EncodeLengthAndCrc(footer) != length_and_crc || !in.Done() || row.empty() == part.space.has_value())
+    return std::nullopt;
   if (!spaces::ValidateLabel("space", part.name()).ok()) return std::nullopt;
   if (part.log_bytes > end || part.snapshot_bytes > end - part.log_bytes) return std::nullopt;
   part.offset = end - part.log_bytes - part.snapshot_bytes;
@@ -98,7 +99,8 @@ Status WalkPartLog(const std::string& path, const SpaceFilePart& part,
   const std::uint64_t end = part.offset + part.snapshot_bytes + part.log_bytes;
   for (std::uint64_t offset = end - part.log_bytes; offset < end;) {
     const std::string length_and_crc = ReadBytesAt(file, offset, kChecksumFieldBytes);
-    const Bytes body(ReadBytesAt(file, offset + kChecksumFieldBytes, std::min<std::uint64_t>(Reader(length_and_crc).Get32(), end - offset)));
+    const Bytes body(ReadBytesAt(file, offset + kChecksumFieldBytes,
+                                 std::min<std::uint64_t>(Reader(length_and_crc).Get32(), end - offset)));
     std::optional<consensus::Entry> entry;
     if (EncodeLengthAndCrc(body.view()) == length_and_crc && body.size() > sizeof(LogIndex)) {
       entry = consensus::DecodeEntry(body.SliceOf(body.view().substr(sizeof(LogIndex))));

@@ -4,8 +4,8 @@
 #include <memory>
 #include <system_error>
 
-#include "backup/restore/scratch_directory.h"
 #include "backup/restore/restore_source.h"
+#include "backup/restore/scratch_directory.h"
 #include "coord/space/space_table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"

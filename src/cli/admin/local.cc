@@ -214,8 +214,8 @@ void Announce(const LocalArguments& arguments, const std::vector<LocalNode>& nod
         "  %s\n"
         "  kill -9 %d                                                   # and go on writing\n"
         "Ctrl-C stops them all.\n",
-        endpoints.c_str(), WithProgramName("quorate put greeting hello").c_str(), WithProgramName("quorate status").c_str(),
-        nodes[0].pid);
+        endpoints.c_str(), WithProgramName("quorate put greeting hello").c_str(),
+        WithProgramName("quorate status").c_str(), nodes[0].pid);
   }
   std::fflush(stdout);
 }

@@ -15,9 +15,9 @@
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
+#include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
 #include "cli/common/table.h"
-#include "cli/common/program_name.h"
 
 namespace quorate::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
-#include "cli/common/start_command.h"
 #include "cli/common/program_name.h"
+#include "cli/common/start_command.h"
 
 namespace quorate::cli {
 namespace {
@@ -25,7 +25,9 @@ struct RecoverArguments {
 void PrintRecoveryAsJson(const server::RecoverReport& report) {
   JsonObject line;
   line.AddBytes("name", report.self.name).AddHex("old_cluster_id", report.old_cluster.value);
-  line.Add("old_revision", std::int64_t{report.revision}).Add("term", report.term).Add("last_index", report.last_index.value);
+  line.Add("old_revision", std::int64_t{report.revision})
+      .Add("term", report.term)
+      .Add("last_index", report.last_index.value);
   if (report.last_wall_ns != 0) line.Add("last_write", FormatTime(report.last_wall_ns));
   line.Add("writes_in_last_minute", report.writes_in_last_minute).Add("unusable_entries", report.unusable_entries);
   line.Add("answering", report.reachable_peers)
@@ -56,7 +58,8 @@ void PrintPossibleDataLoss(const server::RecoverReport& report) {
     PrintLine("  " + std::to_string(report.unusable_entries) +
               " later entries are left out: its log has a hole before them.");
   }
-  for (const std::string& peer : report.reachable_peers) PrintLine(QuoteForShell(peer) + " answers, and may have more.");
+  for (const std::string& peer : report.reachable_peers)
+    PrintLine(QuoteForShell(peer) + " answers, and may have more.");
   if (!report.spaces.empty())
     PrintLine("It has copies of these spaces, which go on: " + server::AbbreviateNames(report.spaces));
   if (report.skipped_spaces.empty()) return;
@@ -74,8 +77,8 @@ void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::stri
   if (report.peers.empty()) return;
   PrintLine("Then add and start the others, one at a time. One that has its old data sets it aside:");
   for (const server::Member& peer : report.peers) {
-    PrintLine(WithProgramName("  quorate member add ") + QuoteForShell(peer.name.empty() ? "NAME" : peer.name) + " --peer " +
-              QuoteForShell(peer.peer.ToString()));
+    PrintLine(WithProgramName("  quorate member add ") + QuoteForShell(peer.name.empty() ? "NAME" : peer.name) +
+              " --peer " + QuoteForShell(peer.peer.ToString()));
   }
 }
 
@@ -94,7 +97,7 @@ int RunRecover(const RecoverArguments& arguments) {
     PrintRecoveryNextSteps(*report, arguments.options.data_dir);
   } else {
     PrintLine(report->has_majority ? "Nothing was changed. No majority is lost: start this member."
-                               : "Nothing was changed.");
+                                   : "Nothing was changed.");
   }
   return kExitGood;
 }

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "cli/admin/commands.h"
-#include "cli/common/settings.h"
 #include "cli/common/program_name.h"
+#include "cli/common/settings.h"
 #include "node/config/config.h"
 #include "server/node.h"
 

@@ -38,7 +38,8 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   const auto token =
       arguments.default_token_file.empty() ? std::string() : env::ReadTokenFile(arguments.default_token_file);
   const auto files = ReadDefinitions(arguments.definitions);
-  const auto inherited = arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
+  const auto inherited =
+      arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
   for (const Status& status : {node.status(), networks.status(), token.status(), files.status(), inherited.status()}) {
     RETURN_IF_ERROR(status);
   }
@@ -68,7 +69,8 @@ class Agent {
         registrar_(servers_, checks_, state),
         proxy_(servers_, checks_,
                {config_.node.name, config_.default_token,
-                [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); }, [this] { stop_requested_ = true; }}),
+                [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
+                [this] { stop_requested_ = true; }}),
         listener_(reactor_, AgentServerLimits(), nullptr, &proxy_) {}
 
   Status Run(server::ServiceManager& service_manager) {
@@ -82,7 +84,8 @@ class Agent {
     service_manager.StartWatchdog(executor_);
     for (;; status = pending_reloads_.empty() ? Reconcile() : Reload()) {
       if (status.code() == StatusCode::kAlreadyExists) return status;
-      if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok()) LogWarn(last_logged_error_);
+      if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok())
+        LogWarn(last_logged_error_);
       executor_.RunUntil([this] { return stop_requested_ || !pending_reloads_.empty(); }, kNsPerSecond);
       if (stop_requested_) break;
     }
@@ -133,10 +136,11 @@ class Agent {
       config_.file_definitions = *files;
       registrar_.SetDesired(config_.file_definitions);
     }
-    Status status =
-        files.ok() ? Reconcile() : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
+    Status status = files.ok() ? Reconcile()
+                               : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
     if (status.ok()) LogInfo("the files are reloaded");
-    for (const Proxy::ResponseCallback& respond : callbacks) respond({.status = status.ok() ? 200 : 500, .body = status.message()});
+    for (const Proxy::ResponseCallback& respond : callbacks)
+      respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;
   }
 

@@ -50,7 +50,8 @@ Status AgentState::Save() {
     checks_json.emplace_back().Add("record", Base64(Pack(stored.check).bytes)).Add("token", Base64(stored.token));
   }
   for (const auto& [name, token] : file_tokens) files_json.emplace_back().Add("name", name).Add("token", Base64(token));
-  std::string text = JsonObject().Add("format", kStateFormat).Add("checks", checks_json).Add("files", files_json).Line();
+  std::string text =
+      JsonObject().Add("format", kStateFormat).Add("checks", checks_json).Add("files", files_json).Line();
   if (text == saved_json_) return Status::Ok();
   if (disk_->Exists(kTempStateFile)) RETURN_IF_ERROR(disk_->Remove(kTempStateFile));
   const Result<std::unique_ptr<env::File>> file = disk_->Create(kTempStateFile);

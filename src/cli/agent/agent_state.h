@@ -25,7 +25,7 @@ class AgentState {
   Status Open(const std::string& directory, env::Executor& executor);  // once; no other agent can then
   Status Save();                                                       // durable; free if nothing has changed
 
-  std::map<std::string, StoredCheck> checks;             // by Lower of their ids
+  std::map<std::string, StoredCheck> checks;       // by Lower of their ids
   std::map<std::string, std::string> file_tokens;  // the token of each "service/ID" and "check/ID"
 
  private:

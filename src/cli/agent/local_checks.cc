@@ -22,8 +22,8 @@ bool IsUnknownCheckError(const std::string& message) {
   return message.find("does not have associated TTL") != std::string::npos;
 }
 
-ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check, const server::consul::CheckResult& verdict,
-                  const std::string& token) {
+ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check,
+                              const server::consul::CheckResult& verdict, const std::string& token) {
   const std::string body = JsonObject().Add("Status", verdict.status).Add("Output", verdict.output).Line();
   return servers.MakePut("agent/check/update/" + frontend::consul::EscapeUrl(check), body, token);
 }
@@ -85,7 +85,7 @@ void LocalChecks::Report(const std::string& key) {
   report.verdict = {};  // a report that fails may have arrived
   report.in_flight =
       servers_.Send(MakeCheckUpdate(servers_, stored.check.id, *verdict, stored.token),
-                   [this, key, sent = *verdict](const auto& reply) { OnReported(key, sent, BodyOf(reply).status()); });
+                    [this, key, sent = *verdict](const auto& reply) { OnReported(key, sent, BodyOf(reply).status()); });
 }
 
 void LocalChecks::OnReported(const std::string& key, const server::consul::CheckResult& verdict, Status status) {

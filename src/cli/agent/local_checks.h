@@ -18,8 +18,8 @@
 
 namespace quorate::cli::consul {
 
-ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check, const server::consul::CheckResult& verdict,
-                  const std::string& token = {});
+ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check,
+                              const server::consul::CheckResult& verdict, const std::string& token = {});
 bool IsUnknownCheckError(const std::string& message);  // of its refusal
 
 class LocalChecks {

@@ -35,7 +35,8 @@ Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments) {
   if (Printable(Trim(node.name)) != node.name) return Status::InvalidArgument("--node: that is no name");
   for (const std::string& pair : arguments.node_meta) {
     const std::size_t separator = pair.find_first_of("=:");
-    if (separator == std::string::npos) return Status::InvalidArgument("--node-meta: \"" + pair + "\" is not KEY=VALUE");
+    if (separator == std::string::npos)
+      return Status::InvalidArgument("--node-meta: \"" + pair + "\" is not KEY=VALUE");
     node.meta.push_back({pair.substr(0, separator), pair.substr(separator + 1)});
   }
   const std::string meta_error = frontend::consul::ValidateMeta(node.meta);

@@ -17,7 +17,8 @@ constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kNsPerSecond;  // it also 
 
 }  // namespace
 
-NodeHeartbeat::NodeHeartbeat(env::Executor& executor, ServerPool& servers, coord::consul::Node node, std::uint64_t ttl_ns)
+NodeHeartbeat::NodeHeartbeat(env::Executor& executor, ServerPool& servers, coord::consul::Node node,
+                             std::uint64_t ttl_ns)
     : servers_(servers),
       node_(std::move(node)),
       ttl_ns_(ttl_ns),
@@ -38,7 +39,7 @@ Status NodeHeartbeat::Join() {
   check.Add("ID", coord::consul::kSerfHealth).Add("Name", "Serf Health Status").Add("Status", coord::consul::kPassing);
   check.Add("TTL", std::to_string(ttl_ns_) + "ns");
   for (const ServerRequest& step : {servers_.MakePut("catalog/register", node.Line()),
-                               servers_.MakePut("agent/check/register", check.Line()), MakeHeartbeat()}) {
+                                    servers_.MakePut("agent/check/register", check.Line()), MakeHeartbeat()}) {
     RETURN_IF_ERROR(BodyOf(servers_.SendAndWait(step)).status());
   }
   LogInfo("registered as the node " + node_.name + " at " + node_.address);
@@ -55,14 +56,15 @@ ServerRequest NodeHeartbeat::MakeHeartbeat() const {
 }
 
 void NodeHeartbeat::ScheduleHeartbeat() {
-  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl,
-             [this] { servers_.Send(MakeHeartbeat(), [this](const auto& reply) { OnHeartbeatReply(BodyOf(reply).status()); }); });
+  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] {
+    servers_.Send(MakeHeartbeat(), [this](const auto& reply) { OnHeartbeatReply(BodyOf(reply).status()); });
+  });
 }
 
 void NodeHeartbeat::OnHeartbeatReply(const Status& status) {
   if (std::exchange(last_heartbeat_ok_, status.ok()) != status.ok()) {
     last_heartbeat_ok_ ? LogInfo("the servers hear this agent again")
-           : LogWarn("no server takes the heartbeat: " + status.message());
+                       : LogWarn("no server takes the heartbeat: " + status.message());
   }
   joined_ = !IsUnknownCheckError(status.message());
   if (joined_) ScheduleHeartbeat();

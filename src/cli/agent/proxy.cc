@@ -13,11 +13,12 @@ namespace {
 
 constexpr std::uint64_t kForwardTimeoutNs = 60 * kNsPerSecond;
 constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kNsPerSecond;  // the longest wait, and its jitter
-constexpr std::string_view kHopByHopHeaders[] = {"connection", "content-length",    "expect",  "host",          "keep-alive",
-                                          "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
+constexpr std::string_view kHopByHopHeaders[] = {
+    "connection", "content-length",    "expect",  "host",          "keep-alive",
+    "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
 // Writes that do no harm twice, and much harm when they are lost.
 constexpr std::string_view kRenewalPaths[] = {"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/",
-                                          "/v1/agent/check/fail/", "/v1/agent/check/update/"};
+                                              "/v1/agent/check/fail/", "/v1/agent/check/update/"};
 
 bool IsHopByHopHeader(std::string_view header) {
   return std::ranges::find(kHopByHopHeaders, header) != std::end(kHopByHopHeaders);
@@ -85,7 +86,9 @@ ServerRequest Proxy::MakeUpstreamRequest(net::HttpRequest request) const {
 
 std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   if (request.method != "GET") return nullptr;
-  const auto respond = [&exchange](Result<net::HttpReply> reply) { exchange.Respond(ToClientResponse(std::move(reply))); };
+  const auto respond = [&exchange](Result<net::HttpReply> reply) {
+    exchange.Respond(ToClientResponse(std::move(reply)));
+  };
   return std::make_unique<ForwardedRead>(servers_, servers_.Send(MakeUpstreamRequest(request), respond));
 }
 
@@ -116,7 +119,8 @@ Status Proxy::OnAccepted(const net::HttpRequest& request) {
     const std::string deregister = "/v1/agent/" + kind + "/deregister/";
     if (path.starts_with(deregister)) return checks_.Deregister(kind, path.substr(deregister.size()));
     if (path != "/v1/agent/" + kind + "/register") continue;
-    const Result<AgentDefinition> definition = ParseDefinition(kind, request.body, TokenOf(request, context_.default_token));
+    const Result<AgentDefinition> definition =
+        ParseDefinition(kind, request.body, TokenOf(request, context_.default_token));
     RETURN_IF_ERROR(definition.status());
     const std::optional<std::string> replace = ParameterOf(request, "replace-existing-checks");
     return checks_.Register(*definition, replace == "" || replace == "true");

@@ -19,9 +19,9 @@ class Proxy final : public net::HttpService {
   using ResponseCallback = std::function<void(net::HttpResponse)>;
   struct AgentContext {
     std::string node;
-    std::string default_token;           // for requests that have none
+    std::string default_token;                     // for requests that have none
     std::function<void(ResponseCallback)> reload;  // the files
-    std::function<void()> on_leave;          // the node is deregistered
+    std::function<void()> on_leave;                // the node is deregistered
   };
 
   Proxy(ServerPool& servers, LocalChecks& checks, AgentContext context);

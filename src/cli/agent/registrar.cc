@@ -40,21 +40,24 @@ Status Registrar::Apply() {
     return step.ok();
   };
   std::erase_if(to_deregister_, [&](const std::string& name) { return reachable() && succeeded(Deregister(name)); });
-  std::erase_if(to_register_, [&](const AgentDefinition& definition) { return reachable() && succeeded(Register(definition)); });
+  std::erase_if(to_register_,
+                [&](const AgentDefinition& definition) { return reachable() && succeeded(Register(definition)); });
   return failure;
 }
 
 Status Registrar::Register(const AgentDefinition& definition) {
-  const Status status =
-      BodyOf(servers_.SendAndWait(servers_.MakePut("agent/" + definition.kind + "/register", definition.body, definition.token))).status();
+  const Status status = BodyOf(servers_.SendAndWait(servers_.MakePut("agent/" + definition.kind + "/register",
+                                                                     definition.body, definition.token)))
+                            .status();
   if (status.ok()) return checks_.Register(definition, false);
-  return {status.code(), Printable(definition.file + ": " + definition.kind + " " + definition.id) + ": " + status.message()};
+  return {status.code(),
+          Printable(definition.file + ": " + definition.kind + " " + definition.id) + ": " + status.message()};
 }
 
 Status Registrar::Deregister(const std::string& name) {
   const std::string kind = name.substr(0, name.find('/')), id = name.substr(name.find('/') + 1);
-  const ServerRequest server_request =
-      servers_.MakePut("agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(id), "", state_.file_tokens[name]);
+  const ServerRequest server_request = servers_.MakePut(
+      "agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(id), "", state_.file_tokens[name]);
   const Status status = BodyOf(servers_.SendAndWait(server_request)).status();
   if (!status.ok()) {
     return {status.code(), Printable(name) + " cannot be deregistered: " + status.message()};
@@ -78,8 +81,10 @@ Status Registrar::AdoptExistingChecks(const std::string& node, const std::vector
     } else if (check.type == "http" || check.type == "tcp" || check.type == "grpc" || check.type == "script" ||
                check.type == "docker") {
       const std::string reason = "The agent has no definition of this check: register it again";
-      const Status reported = BodyOf(servers_.SendAndWait(MakeCheckUpdate(servers_, id, {coord::consul::kCritical, reason}))).status();
-      LogWarn("check " + Printable(id) + ": " + reason + (reported.ok() ? "" : ". It keeps its status: " + reported.message()));
+      const Status reported =
+          BodyOf(servers_.SendAndWait(MakeCheckUpdate(servers_, id, {coord::consul::kCritical, reason}))).status();
+      LogWarn("check " + Printable(id) + ": " + reason +
+              (reported.ok() ? "" : ". It keeps its status: " + reported.message()));
     }
   }
   return Status::Ok();

@@ -37,7 +37,8 @@ class DtxLoad {
   DtxLoad(const ConnectionArguments& connection, const DtxLoadOptions& options) : options_(options) {
     for (const std::string_view space : SplitList(options.spaces)) spaces_.emplace_back(space);
     const bool skip_verify = connection.insecure_skip_verify;
-    const quorate::ClientOptions client_options{.tls = {skip_verify, connection.cacert, connection.cert, connection.key, skip_verify}};
+    const quorate::ClientOptions client_options{
+        .tls = {skip_verify, connection.cacert, connection.cert, connection.key, skip_verify}};
     for (const std::string_view first : SplitList(connection.endpoints)) {
       clients_.emplace_back(std::string(first) + "," + connection.endpoints, client_options);
     }
@@ -72,8 +73,8 @@ class DtxLoad {
     for (const CommittedInSpace& part : final_state.parts) {
       if (options_.accounts != 0) {
         sum += SumOfAccounts(part.at<Found>(0));
-      } else if (!std::ranges::equal(part.at<Found>(0).items, final_state.parts[0].at<Found>(0).items, {}, &KeyValue::value,
-                                     &KeyValue::value)) {
+      } else if (!std::ranges::equal(part.at<Found>(0).items, final_state.parts[0].at<Found>(0).items, {},
+                                     &KeyValue::value, &KeyValue::value)) {
         return false;
       }
     }
@@ -144,8 +145,8 @@ class DtxLoad {
     };
     const auto result = Transact(client, move_one, {.stop = stop, .classic = options_.commit == "classic"});
     if (stop.stop_requested()) return;
-    RecordResult(result.ok() ? Status() : Status(static_cast<StatusCode>(result.error().code), result.error().text), start_ns,
-          attempts);
+    RecordResult(result.ok() ? Status() : Status(static_cast<StatusCode>(result.error().code), result.error().text),
+                 start_ns, attempts);
   }
 
   void RecordResult(const Status& status, std::uint64_t start_ns, std::uint64_t attempts) {

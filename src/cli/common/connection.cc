@@ -183,10 +183,12 @@ int Fail(const std::string& command, const Status& status) {
   if (as_etcdctl) return FailAsEtcdctl(EtcdctlWords(status));
   const bool nobody = IsNobodyThere(status);
   std::fprintf(stderr, "quorate %s: %s%s\n", command.c_str(),
-               nobody ? "no member could be reached; the last failure was: " : "", WithProgramName(status.message()).c_str());
+               nobody ? "no member could be reached; the last failure was: " : "",
+               WithProgramName(status.message()).c_str());
   if (status.message().find("etcdserver: not capable") != std::string::npos) {
     std::fputs(
-        WithProgramName("The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n").c_str(),
+        WithProgramName("The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n")
+            .c_str(),
         stderr);
   }
   const bool silence = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;

@@ -48,7 +48,8 @@ EndpointProbe ProbeEndpoint(const ConnectionArguments& arguments) {
   if (!status.ok()) {
     const std::string redundant_prefix = "connect: " + probe.endpoint + ": ";
     const std::string error = status.status().message();
-    probe.description = "does not answer: " + (error.starts_with(redundant_prefix) ? error.substr(redundant_prefix.size()) : error);
+    probe.description =
+        "does not answer: " + (error.starts_with(redundant_prefix) ? error.substr(redundant_prefix.size()) : error);
     return probe;
   }
   probe.answered = true;
@@ -64,7 +65,9 @@ EndpointProbe ProbeEndpoint(const ConnectionArguments& arguments) {
 }
 
 std::string AdviceForProbes(const std::vector<EndpointProbe>& probes) {
-  const auto any_probe = [&](bool EndpointProbe::*field) { return std::any_of(probes.begin(), probes.end(), std::mem_fn(field)); };
+  const auto any_probe = [&](bool EndpointProbe::*field) {
+    return std::any_of(probes.begin(), probes.end(), std::mem_fn(field));
+  };
   const bool any_unreachable = !std::all_of(probes.begin(), probes.end(), std::mem_fn(&EndpointProbe::answered));
   if (!any_probe(&EndpointProbe::answered)) {
     return "Is a server running? `quorate local` starts a cluster; --endpoints or QUORATE_ENDPOINTS says where one is.";
@@ -74,9 +77,10 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes) {
            "members must run and reach each other: start those that do not. `quorate doctor` says who is missing, and "
            "what to do if they are lost.";
   }
-  return any_unreachable ? "The cluster has a leader: try again without the endpoints that do not answer."
-                : "The cluster has a leader: try again, with a longer --timeout if it is busy. `quorate doctor` finds "
-                  "slow disks and members that are behind.";
+  return any_unreachable
+             ? "The cluster has a leader: try again without the endpoints that do not answer."
+             : "The cluster has a leader: try again, with a longer --timeout if it is busy. `quorate doctor` finds "
+               "slow disks and members that are behind.";
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ bool IsCommandHint(const std::string& text, std::size_t pos) {
   const std::string next = text.substr(word_start, end - word_start);
   const auto& commands = GlobalProgramInfo().commands;
   const bool is_command = next.starts_with("--") || next == "COMMAND" ||
-                    std::find(commands.begin(), commands.end(), next) != commands.end();
+                          std::find(commands.begin(), commands.end(), next) != commands.end();
   return is_command && (end == text.size() || text[end] != ':');
 }
 
@@ -35,7 +35,9 @@ bool IsCommandHint(const std::string& text, std::size_t pos) {
 
 void SetProgramName(std::string_view invoked_as, std::vector<std::string> commands) {
   // Without a slash the shell found it in PATH, under whatever name.
-  GlobalProgramInfo() = {std::string(invoked_as.find('/') == std::string_view::npos ? kCanonicalProgramName : invoked_as), std::move(commands)};
+  GlobalProgramInfo() = {
+      std::string(invoked_as.find('/') == std::string_view::npos ? kCanonicalProgramName : invoked_as),
+      std::move(commands)};
 }
 
 std::string WithProgramName(std::string text) {

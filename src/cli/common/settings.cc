@@ -147,9 +147,10 @@ Result<std::string> CheckSettings(const Settings& settings) {
   }
   if (!has_data && !config->join) RETURN_IF_ERROR(server::CheckSelf(*config));
   RETURN_IF_ERROR(server::CheckSecrets(*config));
-  std::string out = TomlComment("member " + config->name + (has_data ? "" : DescribeInitialMembers(*config)) + DescribePorts(*config));
+  std::string out = TomlComment("member " + config->name + (has_data ? "" : DescribeInitialMembers(*config)) +
+                                DescribePorts(*config));
   out += TomlComment(has_data ? "It goes on with the data in " + config->data_dir + ", which knows the members."
-                          : "It begins with a new data directory, " + config->data_dir + ".");
+                              : "It begins with a new data directory, " + config->data_dir + ".");
   std::string_view group;
   for (const FlagSpec& spec : server::ServeFlagSpecs()) {
     const auto origin = settings.origins.find(spec.name);

@@ -77,7 +77,8 @@ int ListTransactions(const DtxArguments& arguments) {
   const int intents_exit = ListIntentLocks(*connection->client, arguments.json);  // first: it needs no quorum
   if (intents_exit == kExitCouldNotRun) return intents_exit;
   const Result<std::vector<txn::Entry>> entries =
-      arguments.all ? connection->ledger->Read(txn::AllEntriesRange(""), kListedTransactionsMax) : connection->ledger->ReadOpen(kListedTransactionsMax);
+      arguments.all ? connection->ledger->Read(txn::AllEntriesRange(""), kListedTransactionsMax)
+                    : connection->ledger->ReadOpen(kListedTransactionsMax);
   if (!entries.ok()) return Fail("dtx ls", entries.status());
   for (const txn::Entry& entry : *entries) PrintLedgerEntry(entry, arguments.json);
   if (entries->size() == kListedTransactionsMax)
@@ -121,18 +122,18 @@ int ResolveTransaction(const DtxArguments& arguments) {
   if (!attempts.ok()) return Fail("dtx resolve", attempts.status());
   const std::uint32_t last_attempt = attempts->empty() ? 1 : attempts->back().attempt;
   const char* const user = std::getenv("USER");
-  const auto decision =
-      connection->ledger->Decide({.id = arguments.id,
-                            .attempt = arguments.attempt == 0 ? last_attempt : arguments.attempt,
-                            .requested = arguments.outcome == "commit" ? txn::Outcome::kCommit : txn::Outcome::kAbort,
-                            .reason = std::string(user == nullptr ? "somebody" : user) + ": " + arguments.reason,
-                            .now_ms = dtx::WallMs(),
-                            .by_operator = true});
+  const auto decision = connection->ledger->Decide(
+      {.id = arguments.id,
+       .attempt = arguments.attempt == 0 ? last_attempt : arguments.attempt,
+       .requested = arguments.outcome == "commit" ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+       .reason = std::string(user == nullptr ? "somebody" : user) + ": " + arguments.reason,
+       .now_ms = dtx::WallMs(),
+       .by_operator = true});
   if (!decision.ok()) return Fail("dtx resolve", decision.status());
   std::printf("%s%s\n", std::string(txn::OutcomeName(decision->outcome)).c_str(),
               decision->repeated  ? ", as it was decided before"
               : decision->adopted ? ". The store did not know it: if a database holds a branch of it, that ends so, too"
-                                 : "");
+                                  : "");
   return txn::OutcomeName(decision->outcome) == arguments.outcome ? kExitGood : kExitRefused;
 }
 
@@ -150,7 +151,8 @@ void AddDtx(CLI::App& app, Action* action) {
   CLI::App* const ls = add("ls", "Those that are open, and the keys that they hold since when.",
                            [arguments] { return ListTransactions(*arguments); });
   ls->add_flag("--all", arguments->all, "also those that are decided");
-  CLI::App* const show = add("show", "What became of one with databases.", [arguments] { return ShowTransaction(*arguments); });
+  CLI::App* const show =
+      add("show", "What became of one with databases.", [arguments] { return ShowTransaction(*arguments); });
   show->add_option("ID", arguments->id, "the transaction")->required();
   CLI::App* const resolve = add("resolve", "Decide where nobody else can; recorded with who and why.",
                                 [arguments] { return ResolveTransaction(*arguments); });

@@ -62,7 +62,8 @@ std::vector<std::string> BuildDriversArgv(const DriversArguments& arguments) {
 
 // In the place of this program.
 int ExecDrivers(const std::string& subcommand, const DriversArguments& arguments) {
-  if (const Status status = ValidateDriversArguments(subcommand, arguments); !status.ok()) return FailToRun("dtx " + subcommand, status.message());
+  if (const Status status = ValidateDriversArguments(subcommand, arguments); !status.ok())
+    return FailToRun("dtx " + subcommand, status.message());
   std::vector<std::string> args = BuildDriversArgv(arguments);
   args.insert(args.begin(), {server::DriversExecutablePath(), subcommand});
   std::vector<char*> argv;
@@ -71,7 +72,7 @@ int ExecDrivers(const std::string& subcommand, const DriversArguments& arguments
   argv.push_back(nullptr);
   execvp(argv[0], argv.data());
   return FailToRun("dtx " + subcommand, std::string("quorate-drivers: ") + std::strerror(errno) +
-                                      ": it is a program of its own, which knows the databases");
+                                            ": it is a program of its own, which knows the databases");
 }
 
 int RunStepsFile(const DriversArguments& arguments) {
@@ -109,10 +110,11 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
     command->add_option("--password-file", arguments->password_file, "of --user");
     return command;
   };
-  CLI::App* const run =
-      add("run", "Carry out the steps of a file: all of them, or none.", [arguments] { return RunStepsFile(*arguments); });
+  CLI::App* const run = add("run", "Carry out the steps of a file: all of them, or none.",
+                            [arguments] { return RunStepsFile(*arguments); });
   run->get_option("--databases")->required(false);
-  run->add_option("--commit", arguments->commit_protocol, "of spaces alone: one-round, or classic two-phase commit to compare")
+  run->add_option("--commit", arguments->commit_protocol,
+                  "of spaces alone: one-round, or classic two-phase commit to compare")
       ->check(CLI::IsMember({"one-round", "classic"}));
   run->add_option("FILE", arguments->steps_file, "the steps, as docs/transactions.md has them")->required();
   run->add_option("--id", arguments->id, "of your own: with the same one it never happens twice");

@@ -8,8 +8,8 @@
 #include "cli/common/output.h"
 #include "cli/data/endpoint_print.h"
 #include "client/ledger/space_txn_client.h"
-#include "dtx/system_util.h"
 #include "dtx/config_files.h"
+#include "dtx/system_util.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {
@@ -75,7 +75,8 @@ int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& argumen
     const int exit = Fail("dtx run", response.status());
     if (spaces.may_have_run()) return PrintTransactionOutcome(id, kExitOutcomeUnknown, arguments.json);
     // Under an id that others may have used, something may have changed all the same.
-    return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json) : kExitCouldNotRun;
+    return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json)
+                                                        : kExitCouldNotRun;
   }
   if (response->repeated()) std::fputs("it was decided before\n", stderr);
   if (!response->succeeded()) std::fputs("a compare does not hold\n", stderr);
@@ -104,7 +105,8 @@ void PrintIntentLocks(const v1::HeldPart& part, bool json) {
 }  // namespace
 
 int RunCrossSpaceTransaction(DtxRunArguments arguments) {
-  const Result<std::uint64_t> limit_ns = ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kNsPerSecond);
+  const Result<std::uint64_t> limit_ns =
+      ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kNsPerSecond);
   if (!limit_ns.ok() || *limit_ns < kNsPerSecond || *limit_ns > 3'600 * kNsPerSecond) {
     return FailToRun("dtx run", "--limit is 1 to 3600 seconds");
   }
@@ -124,7 +126,7 @@ int RunCrossSpaceTransaction(DtxRunArguments arguments) {
 int ListIntentLocks(client::EtcdClient& store, bool json) {
   v1::ListHeldResponse response;
   const Status status = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &response,
-                                    client::EtcdClient::Effect::kRead);
+                                     client::EtcdClient::Effect::kRead);
   if (status.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
   if (status.code() == StatusCode::kPermissionDenied) {
     std::fputs("what transactions hold in spaces is shown to root only\n", stderr);
@@ -132,7 +134,8 @@ int ListIntentLocks(client::EtcdClient& store, bool json) {
   }
   if (!status.ok()) return Fail("dtx ls", status);
   for (const v1::HeldPart& part : response.parts()) PrintIntentLocks(part, json);
-  for (const std::string& space : response.unheard()) std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
+  for (const std::string& space : response.unheard())
+    std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
   return response.unheard().empty() ? kExitGood : kExitRefused;
 }
 

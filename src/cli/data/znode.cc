@@ -156,7 +156,8 @@ Status WriteZnode(const ZnodeArguments& arguments, Op op, const std::string& dat
   JuteReader in(reply->body);
   const auto next_code = [&in] { return in.NextMultiOp() == Op::kError ? static_cast<Code>(in.Int()) : Code::kOk; };
   for (const std::int64_t token : arguments.tokens) {
-    if (next_code() != Code::kOk) return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
+    if (next_code() != Code::kOk)
+      return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
   }
   const Code code = next_code();
   const bool parent_missing = op == Op::kCreate && code == Code::kNoNode;

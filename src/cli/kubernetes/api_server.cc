@@ -74,7 +74,8 @@ Result<ApiServer> ApiServer::Open(const std::string& account_dir, const PodNames
   return api;
 }
 
-Result<std::string> ApiServer::SendRequest(const std::string& method, const std::string& path, const std::string& body) const {
+Result<std::string> ApiServer::SendRequest(const std::string& method, const std::string& path,
+                                           const std::string& body) const {
   const Result<std::string> token = ReadFirstWord(token_file_);
   if (!token.ok()) return token.status();
   const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "cli/kubernetes/pod_names.h"
 #include "cli/kubernetes/cluster_record.h"
+#include "cli/kubernetes/pod_names.h"
 #include "client/endpoint.h"
 
 namespace quorate::cli::kubernetes {
@@ -30,7 +30,8 @@ class ApiServer {
   Status UpdateRecord(const ClusterRecord& before, const ClusterRecord& after) const;
 
  private:
-  Result<std::string> SendRequest(const std::string& method, const std::string& path, const std::string& body = {}) const;
+  Result<std::string> SendRequest(const std::string& method, const std::string& path,
+                                  const std::string& body = {}) const;
 
   client::Endpoint endpoint_;
   PodNames names_;

@@ -97,7 +97,8 @@ Status JoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId id) {
 Status CreateOrJoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId* id) {
   if (!record.cluster && pod.names.own_ordinal() == 0) return CreateCluster(pod, record);
   if (record.removed.contains(*id)) *id = ReplicaId(NewRandomId());
-  return record.cluster && record.members.contains(*id) ? JoinCluster(pod, record, *id) : RequestMembership(pod, record, *id);
+  return record.cluster && record.members.contains(*id) ? JoinCluster(pod, record, *id)
+                                                        : RequestMembership(pod, record, *id);
 }
 
 Result<std::string> NewestBackup(const std::string& from) {
@@ -135,7 +136,8 @@ Status BootstrapVolume(Pod& pod, TerminationSignal& termination) {
 }
 
 Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump) {
-  if (pod.names.own_ordinal() != 0) return Status::InvalidArgument("QUORATE_NAME: a restore is for " + pod.names.Name(0));
+  if (pod.names.own_ordinal() != 0)
+    return Status::InvalidArgument("QUORATE_NAME: a restore is for " + pod.names.Name(0));
   RETURN_IF_ERROR(CheckScaledToZero(pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   const Result<ClusterRecord> record = pod.api.ReadRecord();

@@ -19,9 +19,9 @@
 namespace quorate::cli::kubernetes {
 
 struct ClusterRecord {
-  std::string resource_version;                         // of the ConfigMap when it was read
+  std::string resource_version;                // of the ConfigMap when it was read
   ClusterId cluster;                           // 0: not founded
-  std::set<ClusterId> replaced_clusters;                // those that a restore has ended
+  std::set<ClusterId> replaced_clusters;       // those that a restore has ended
   std::map<int, ReplicaId> pods;               // by each pod: which member it is, or asks to be
   std::map<ReplicaId, env::HostPort> members;  // by the leader
   std::set<ReplicaId> removed;                 // by the leader: those of `pods` that are no members any more

@@ -79,7 +79,8 @@ Status PodController::Reconcile(const MembershipState& state) {
   recorded_ = true;
   const Result<StatefulSetScale> scale = pod_.api.ReadScale();
   if (!scale.ok()) return scale.status();
-  return state.is_leader ? Resize(state, updated, scale->desired_replicas) : CheckMajority(state, updated, scale->desired_replicas);
+  return state.is_leader ? Resize(state, updated, scale->desired_replicas)
+                         : CheckMajority(state, updated, scale->desired_replicas);
 }
 
 Status PodController::Resize(const MembershipState& state, const ClusterRecord& record, int replicas) {
@@ -113,7 +114,8 @@ Status PodController::CheckMajority(const MembershipState& state, const ClusterR
   return Status::Unavailable(
       "no majority: pods were scaled away before their members could leave. Bring them back with kubectl scale "
       "statefulset " +
-      pod_.names.stateful_set() + " --replicas " + std::to_string(replicas_needed) + ", and scale down when all are ready");
+      pod_.names.stateful_set() + " --replicas " + std::to_string(replicas_needed) +
+      ", and scale down when all are ready");
 }
 
 }  // namespace quorate::cli::kubernetes

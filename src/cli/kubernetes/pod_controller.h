@@ -34,8 +34,8 @@ class PodController {
   RunningMember& member_;
   TerminationSignal& termination_;
   std::chrono::steady_clock::time_point next_reconcile_;  // the next round
-  int failed_scale_reads_ = 0;                         // questions for `replicas` since SIGTERM
-  bool recorded_ = false;                      // the record was seen to know this member
+  int failed_scale_reads_ = 0;                            // questions for `replicas` since SIGTERM
+  bool recorded_ = false;                                 // the record was seen to know this member
   bool leaving_ = false;
   bool superseded_ = false;
 };

@@ -8,7 +8,8 @@ namespace {
 bool KeepsQuorumWithout(const MembershipState& state, ReplicaId member) {
   std::set<ReplicaId> remaining = state.voters;
   remaining.erase(member);
-  const auto reachable_count = std::ranges::count_if(remaining, [&](ReplicaId id) { return state.reachable.contains(id); });
+  const auto reachable_count =
+      std::ranges::count_if(remaining, [&](ReplicaId id) { return state.reachable.contains(id); });
   return 2 * reachable_count > std::ssize(remaining);
 }
 
@@ -19,7 +20,7 @@ bool MembershipState::IsStable() const {
 }
 
 std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const PodNames& names, int replicas,
-                                          const std::map<int, ReplicaId>& pods) {
+                                            const std::map<int, ReplicaId>& pods) {
   std::vector<MemberChange> changes;
   if (replicas <= 0 || !state.IsStable()) return changes;
   std::map<int, ReplicaId, std::greater<>> member_by_ordinal;
@@ -30,7 +31,8 @@ std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const 
     if (ordinal >= replicas || state.members.contains(id) || state.removed.contains(id)) continue;
     const ReplicaId old_member = member_by_ordinal.contains(ordinal) ? member_by_ordinal.at(ordinal) : ReplicaId();
     // Who answers has its data, whatever its pod once wrote.
-    if (!state.reachable.contains(old_member) && KeepsQuorumWithout(state, old_member)) changes.push_back({ordinal, old_member, id});
+    if (!state.reachable.contains(old_member) && KeepsQuorumWithout(state, old_member))
+      changes.push_back({ordinal, old_member, id});
   }
   for (const bool reachable : {false, true}) {
     for (const auto& [ordinal, id] : member_by_ordinal) {

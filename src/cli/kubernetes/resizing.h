@@ -17,7 +17,7 @@ namespace quorate::cli::kubernetes {
 
 struct MembershipState {  // the cluster as one member sees it
   bool has_leader = false;
-  bool is_leader = false;     // and has executed all that was decided before
+  bool is_leader = false;        // and has executed all that was decided before
   bool in_joint_config = false;  // from one set of voters to another
   std::map<ReplicaId, env::HostPort> members;
   std::set<ReplicaId> removed;
@@ -38,6 +38,6 @@ struct MemberChange {
 // Any one of them is safe now; the most urgent first. `pods` is the record's, read after `standing` was seen: so a
 // change that comes too late names a member that is gone or an address that is taken, and is refused.
 std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const PodNames& names, int replicas,
-                                          const std::map<int, ReplicaId>& pods);
+                                            const std::map<int, ReplicaId>& pods);
 
 }  // namespace quorate::cli::kubernetes

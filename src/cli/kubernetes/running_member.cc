@@ -19,7 +19,7 @@ MembershipState ReadMembershipState(host::GroupHost& host, const std::set<Replic
   MembershipState state;
   state.has_leader = static_cast<bool>(view.leader);
   state.is_leader = view.leader == view.self && host.catch_up_state().caught_up() &&
-                   host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
+                    host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
   state.in_joint_config = !membership.outgoing.empty();
   for (const server::Member& member : server::AddressesOf(host.backend().members()))
     state.members[member.id] = member.peer;
@@ -47,7 +47,9 @@ Status RunningMember::Run() {
   server::ServeConfig config = pod_.config;
   config.data_dir = pod_.volume.Path(Volume::kMember);
   server::NodeParts parts;
-  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& connected_peers) { OnPeriodicTasks(host, connected_peers); };
+  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
+    OnPeriodicTasks(host, connected_peers);
+  };
   parts.on_dismissed = [this] { removed_ = true; };
   Status result = server::RunNode(config, std::move(parts));
   const std::lock_guard lock(mutex_);
@@ -78,9 +80,10 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   if (!change.to_add && HasSpaceReplicas(host.machine().spaces(), change.to_remove)) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
-    return host.backend().Propose(context, std::move(command), [set_outcome](const Result<coord::CommandOutcome>& outcome) {
-      set_outcome(outcome.ok() ? outcome->status : outcome.status());
-    });
+    return host.backend().Propose(context, std::move(command),
+                                  [set_outcome](const Result<coord::CommandOutcome>& outcome) {
+                                    set_outcome(outcome.ok() ? outcome->status : outcome.status());
+                                  });
   }
   command.envelope.auth_revision = coord::kServerAuthRevision;
   std::string encoded = coord::EncodeCommand(command, host.machine().feature_level());

@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "dtx/system_util.h"
 #include "dtx/ledger_proto.h"
+#include "dtx/system_util.h"
 
 namespace quorate::client {
 namespace {
@@ -53,7 +53,7 @@ Result<txn::Entry> LedgerClient::Begin(const txn::BeginArguments& arguments) {
 }
 
 Result<LedgerClient::Decision> LedgerClient::Decide(const txn::DecideArguments& arguments,
-                                                   const quorate::v1::DecideRequest* program) {
+                                                    const quorate::v1::DecideRequest* program) {
   for (int i = 0; i < kStaleRetriesMax; ++i) {
     const Result<txn::LedgerIdentity> identity = Identify();
     if (!identity.ok()) return identity.status();

@@ -81,7 +81,7 @@ Result<v1::RunResponse> SpaceTxnClient::Send(std::string_view path, const google
 }
 
 Status SpaceTxnClient::RetryAcrossMembers(const std::string& space, ClientOptions options,
-                           const std::function<Status(EtcdClient&)>& call) {
+                                          const std::function<Status(EtcdClient&)>& call) {
   for (bool first = true;; first = false) {
     const std::uint64_t remaining_ns = deadline_ns_ - std::min(deadline_ns_, SteadyNs());
     options.timeout_ns = std::min(options.timeout_ns, remaining_ns + kRetryDelayNs);

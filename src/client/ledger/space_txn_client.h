@@ -37,7 +37,8 @@ class SpaceTxnClient {
   Status AddParts(google::protobuf::RepeatedPtrField<v1::Part>* parts);
   Result<std::string> Authenticate(const dtx::Steps::SpaceSteps& space);
   Result<v1::RunResponse> Send(std::string_view path, const google::protobuf::MessageLite& request);
-  Status RetryAcrossMembers(const std::string& space, ClientOptions options, const std::function<Status(EtcdClient&)>& call);
+  Status RetryAcrossMembers(const std::string& space, ClientOptions options,
+                            const std::function<Status(EtcdClient&)>& call);
 
   StoreAccess store_;  // who is asked next comes first
   const std::vector<dtx::Steps::SpaceSteps> spaces_;

@@ -37,14 +37,14 @@ class AcquireOperation final : public Client::Core::Operation {
     key_ = request_.name + "/" + Hex(lease_->id());
     // Nobody else writes this key, so that a repetition finds what the first try has done.
     SendWithMethod(core(), {path::kTxn, true},
-          Txn().If(Missing(key_)).Then(Put{key_, request_.value, lease_->id()}).Else(Get{key_}),
-          OnSuccess<Committed>([this](const Committed& committed) {
-            revision_ = committed.revision;
-            if (!committed.succeeded && !ReadExistingRevision(committed)) {
-              return End({ErrorCode::kInternal, "the answer lacks the key that it found"});
-            }
-            FindPredecessor();
-          }));
+                   Txn().If(Missing(key_)).Then(Put{key_, request_.value, lease_->id()}).Else(Get{key_}),
+                   OnSuccess<Committed>([this](const Committed& committed) {
+                     revision_ = committed.revision;
+                     if (!committed.succeeded && !ReadExistingRevision(committed)) {
+                       return End({ErrorCode::kInternal, "the answer lacks the key that it found"});
+                     }
+                     FindPredecessor();
+                   }));
   }
 
   // Of the first try, which came through although its answer did not.
@@ -62,9 +62,10 @@ class AcquireOperation final : public Client::Core::Operation {
     query.descending = query.keys_only = true;
     query.limit = 1;
     SendRequest(core(), query, OnSuccess<Found>([this](const Found& found) {
-          if (const KeyValue* predecessor = found.first()) return WaitForDeletion(predecessor->key, found.revision + 1);
-          ConfirmOwnership();
-        }));
+                  if (const KeyValue* predecessor = found.first())
+                    return WaitForDeletion(predecessor->key, found.revision + 1);
+                  ConfirmOwnership();
+                }));
   }
 
   void WaitForDeletion(const std::string& key, std::int64_t from_revision) {
@@ -82,10 +83,11 @@ class AcquireOperation final : public Client::Core::Operation {
   // The wait may have been longer than the lease.
   void ConfirmOwnership() {
     SendRequest(core(), Get{key_}, OnSuccess<Found>([this](const Found& own_key) {
-          const bool still_held = own_key.first() != nullptr && !lease_->lost().stop_requested();
-          if (!still_held) return End({ErrorCode::kAborted, "the lease ran out while it waited for " + request_.name});
-          Finish();
-        }));
+                  const bool still_held = own_key.first() != nullptr && !lease_->lost().stop_requested();
+                  if (!still_held)
+                    return End({ErrorCode::kAborted, "the lease ran out while it waited for " + request_.name});
+                  Finish();
+                }));
   }
 
   void OnEnd(const Error* error) override {

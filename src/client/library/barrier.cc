@@ -42,19 +42,20 @@ class BarrierOperation final : public Client::Core::Operation {
     Put put{key, {}, lease_->id()};
     put.previous = true;  // of a first try whose answer was lost
     client::SendWithMethod(core(), {client::path::kPut, true}, put, OnSuccess<Written>([this](const Written& written) {
-                    arrival_revision_ = written.previous ? written.previous->create_revision : written.revision;
-                    ReadMark();
-                  }));
+                             arrival_revision_ =
+                                 written.previous ? written.previous->create_revision : written.revision;
+                             ReadMark();
+                           }));
   }
 
   void ReadMark() {
     client::SendRequest(core(), Get{mark_key()}, OnSuccess<Found>([this](const Found& found) {
-                  const KeyValue mark = found.items.empty() ? KeyValue{} : found.items.front();
-                  const std::int64_t passed_revision = std::strtoll(mark.value.c_str(), nullptr, 10);
-                  read_revision_ = found.revision;
-                  if (passed_revision >= arrival_revision_) return Finish();
-                  CountParties(passed_revision, mark.mod_revision);
-                }));
+                          const KeyValue mark = found.items.empty() ? KeyValue{} : found.items.front();
+                          const std::int64_t passed_revision = std::strtoll(mark.value.c_str(), nullptr, 10);
+                          read_revision_ = found.revision;
+                          if (passed_revision >= arrival_revision_) return Finish();
+                          CountParties(passed_revision, mark.mod_revision);
+                        }));
   }
 
   void CountParties(std::int64_t passed_revision, std::int64_t mark_revision) {
@@ -62,12 +63,12 @@ class BarrierOperation final : public Client::Core::Operation {
     round.sort = SortBy::kCreateRevision;
     round.min_create_revision = passed_revision + 1;
     client::SendRequest(core(), round, OnSuccess<Found>([this, mark_revision](const Found& found) {
-                  if (found.items.size() < request_.parties) return AwaitMark();
-                  const Put mark{mark_key(), std::to_string(found.items.back().create_revision)};
-                  client::SendWithMethod(core(), {client::path::kTxn, true},
-                                Txn().If(ModRevision(mark.key) == mark_revision).Then(mark),
-                                OnSuccess<Committed>([this](const Committed&) { ReadMark(); }));
-                }));
+                          if (found.items.size() < request_.parties) return AwaitMark();
+                          const Put mark{mark_key(), std::to_string(found.items.back().create_revision)};
+                          client::SendWithMethod(core(), {client::path::kTxn, true},
+                                                 Txn().If(ModRevision(mark.key) == mark_revision).Then(mark),
+                                                 OnSuccess<Committed>([this](const Committed&) { ReadMark(); }));
+                        }));
   }
 
   void AwaitMark() {

@@ -120,8 +120,8 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
 
 }  // namespace
 
-void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
-               ErrorCallback on_error, net::CallMetadata metadata) {
+void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options,
+               ResponseCallback on_response, ErrorCallback on_error, net::CallMetadata metadata) {
   core.Begin(std::make_shared<Call>(core, method, std::move(message), std::move(options), std::move(on_response),
                                     std::move(on_error), std::move(metadata)),
              method.defer_wake);

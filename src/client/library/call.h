@@ -18,10 +18,10 @@ namespace quorate::client {
 
 struct Method {
   std::string_view path;
-  bool idempotent;           // sent again though it may have taken effect: it reads, or a second time changes nothing
-  bool blocks_shutdown = false;      // the client waits for it when it ends
-  bool defer_wake = false;    // as Core::Begin has it
-  bool deduplicated = false;  // repeatable by its id: an error says whether any of its tries may have happened
+  bool idempotent;  // sent again though it may have taken effect: it reads, or a second time changes nothing
+  bool blocks_shutdown = false;  // the client waits for it when it ends
+  bool defer_wake = false;       // as Core::Begin has it
+  bool deduplicated = false;     // repeatable by its id: an error says whether any of its tries may have happened
 };
 inline constexpr Method MethodOf(const Get&) {
   return {path::kRange, true};
@@ -54,12 +54,12 @@ inline constexpr Method MethodOf(const LookUpLease&) {
 // False: the answer cannot be read.
 using ResponseCallback = std::function<bool(std::string_view response)>;
 using ErrorCallback = std::function<void(Error)>;
-void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
-               ErrorCallback on_error, net::CallMetadata metadata = {});
+void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options,
+               ResponseCallback on_response, ErrorCallback on_error, net::CallMetadata metadata = {});
 
 template <class Request>
-void SendWithMethod(Client::Core& core, const Method& method, const Request& request, Callback<typename Request::Result> then,
-           CallOptions options = {}) {
+void SendWithMethod(Client::Core& core, const Method& method, const Request& request,
+                    Callback<typename Request::Result> then, CallOptions options = {}) {
   const auto callback = std::make_shared<Callback<typename Request::Result>>(std::move(then));
   BeginCall(
       core, method, Encode(request), std::move(options),
@@ -74,7 +74,7 @@ void SendWithMethod(Client::Core& core, const Method& method, const Request& req
 
 template <class Request>
 void SendRequest(Client::Core& core, const Request& request, Callback<typename Request::Result> then,
-         CallOptions options = {}) {
+                 CallOptions options = {}) {
   SendWithMethod(core, MethodOf(request), request, std::move(then), std::move(options));
 }
 

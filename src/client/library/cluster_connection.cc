@@ -37,7 +37,8 @@ struct ClusterConnection::InternalCall : net::ClientCallHandler {
   std::string response;
 };
 
-ClusterConnection::ClusterConnection(net::Reactor& reactor, std::vector<Endpoint> endpoints, const quorate::ClientOptions& options)
+ClusterConnection::ClusterConnection(net::Reactor& reactor, std::vector<Endpoint> endpoints,
+                                     const quorate::ClientOptions& options)
     : reactor_(reactor),
       endpoints_(std::move(endpoints)),
       user_(options.user),
@@ -56,7 +57,7 @@ ClusterConnection::~ClusterConnection() {
 }
 
 net::ClientCall* ClusterConnection::Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
-                                std::uint64_t timeout_ns, bool streaming, net::CallMetadata extra_metadata) {
+                                          std::uint64_t timeout_ns, bool streaming, net::CallMetadata extra_metadata) {
   if (!connected() || !authenticated_) return nullptr;
   net::ClientCall* call = nullptr;
   if (streaming) extra_metadata.emplace_back("hasleader", "true");
@@ -87,14 +88,16 @@ void ClusterConnection::Connect() {
   if (backing_off_ || waiters_.empty()) return;
   if (channel_ != nullptr) {
     if (!connected()) return;
-    return authenticated_ ? NotifyWaiters() : Authenticate();  // a call may come back from a connection that was left long ago
+    return authenticated_ ? NotifyWaiters()
+                          : Authenticate();  // a call may come back from a connection that was left long ago
   }
   const Endpoint& endpoint = endpoints_[endpoint_index_];
   const std::uint64_t connection_id = ++connection_id_;
   net::ChannelOptions options;
   options.connect_timeout_ns = timeout_ns_;
   channel_ = std::make_unique<net::GrpcChannel>(
-      reactor_, options, [this, connection_id](net::ChannelState state, const Status& status) { OnState(connection_id, state, status); });
+      reactor_, options,
+      [this, connection_id](net::ChannelState state, const Status& status) { OnState(connection_id, state, status); });
   channel_->Connect(endpoint.host, endpoint.port, endpoint.tls, endpoint.space);
 }
 
@@ -146,8 +149,11 @@ void ClusterConnection::ProbeAndFailOver(std::uint64_t connection_id) {
 void ClusterConnection::Authenticate() {
   if (auth_call_ != nullptr) return;
   auth_call_ = std::make_unique<InternalCall>(
-      [this, connection_id = connection_id_](const Status& end, std::string_view response) { OnAuthenticated(connection_id, end, response); });
-  if (channel_->Unary(path::kAuthenticate, EncodeAuthenticateRequest(user_, password_), auth_call_.get(), timeout_ns_) == nullptr) {
+      [this, connection_id = connection_id_](const Status& end, std::string_view response) {
+        OnAuthenticated(connection_id, end, response);
+      });
+  if (channel_->Unary(path::kAuthenticate, EncodeAuthenticateRequest(user_, password_), auth_call_.get(),
+                      timeout_ns_) == nullptr) {
     auth_call_ = nullptr;  // the connection is about to end
   }
 }
@@ -163,7 +169,8 @@ void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Statu
     return NotifyWaiters();
   }
   last_error_ = status;
-  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) return FailOver(connection_id);
+  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded)
+    return FailOver(connection_id);
   for (Waiter* const waiter : std::vector<Waiter*>(waiters_.begin(), waiters_.end())) {
     if (!waiter->waiting_) continue;
     RemoveWaiter(waiter);
@@ -173,7 +180,7 @@ void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Statu
 
 bool ClusterConnection::ReauthenticateIfExpired(const Status& refusal) {
   const bool token_expired = refusal.message() == "etcdserver: invalid auth token" ||
-                   refusal.message() == "etcdserver: revision of auth store is old";
+                             refusal.message() == "etcdserver: revision of auth store is old";
   if (!token_expired || user_.empty()) return false;
   authenticated_ = false;
   return true;
@@ -203,22 +210,25 @@ void ClusterConnection::CheckLiveness() {
   if (std::exchange(probe_timed_out_, false) && channel_ != nullptr) {
     last_error_ = Status::Unavailable(endpoints_[endpoint_index_].ToString() + " does not answer");
     FailOver(connection_id_);
-    const std::unique_ptr<net::GrpcChannel> unresponsive = std::move(draining_channels_.back());  // its calls end, and go elsewhere
+    const std::unique_ptr<net::GrpcChannel> unresponsive =
+        std::move(draining_channels_.back());  // its calls end, and go elsewhere
     draining_channels_.pop_back();
   }
   std::erase_if(draining_channels_, [](const auto& channel) { return channel->metrics().calls_open == 0; });
   const bool busy = connected() && channel_->metrics().calls_open > 0;
   if (busy && last_bytes_received_ == channel_->metrics().bytes.received && probe_ == nullptr) {
-    probe_ = std::make_unique<InternalCall>([this, connection_id = connection_id_](const Status& end, std::string_view) {
-      probe_ = nullptr;
-      probe_timed_out_ = end.code() == StatusCode::kDeadlineExceeded && connection_id == connection_id_;
-      if (probe_timed_out_) ScheduleLivenessCheck(0);
-    });
+    probe_ =
+        std::make_unique<InternalCall>([this, connection_id = connection_id_](const Status& end, std::string_view) {
+          probe_ = nullptr;
+          probe_timed_out_ = end.code() == StatusCode::kDeadlineExceeded && connection_id == connection_id_;
+          if (probe_timed_out_) ScheduleLivenessCheck(0);
+        });
     if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), timeout_ns_, &metadata_) == nullptr)
       probe_ = nullptr;
   }
   const bool recent_unary_call = std::exchange(recent_unary_call_, false);
-  if (busy || !draining_channels_.empty()) ScheduleLivenessCheck(recent_unary_call ? timeout_ns_ : timeout_ns_ * kIdleCheckFactor);
+  if (busy || !draining_channels_.empty())
+    ScheduleLivenessCheck(recent_unary_call ? timeout_ns_ : timeout_ns_ * kIdleCheckFactor);
 }
 
 }  // namespace quorate::client

@@ -28,7 +28,7 @@ class ClusterConnection {
   class Waiter {
    public:
     virtual ~Waiter() = default;
-    virtual void OnConnected() = 0;                    // try Start again
+    virtual void OnConnected() = 0;                       // try Start again
     virtual void OnAuthFailed(const Status& status) = 0;  // the cluster does not let this user in
 
    protected:
@@ -92,8 +92,8 @@ class ClusterConnection {
   boost::asio::steady_timer backoff_timer_;
   boost::asio::steady_timer liveness_timer_;
   bool liveness_check_scheduled_ = false;
-  bool recent_unary_call_ = false;          // a call that wants an answer was made since the last look
-  bool probe_timed_out_ = false;         // the member did not answer the probe
+  bool recent_unary_call_ = false;         // a call that wants an answer was made since the last look
+  bool probe_timed_out_ = false;           // the member did not answer the probe
   std::uint64_t last_bytes_received_ = 0;  // by the connection, at the last look
   std::unique_ptr<InternalCall> auth_call_;
   std::unique_ptr<InternalCall> probe_;

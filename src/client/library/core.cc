@@ -19,7 +19,8 @@ Error AsError(const Status& status) {
 
 Result<std::vector<client::Endpoint>> ResolveEndpoints(const std::string& endpoints, const ClientTls& tls) {
   const bool has_tls_files = !tls.ca_file.empty() || !tls.certificate_file.empty();
-  if (!tls.on && !has_tls_files && endpoints.find("https://") == std::string::npos) return client::ParseEndpoints(endpoints);
+  if (!tls.on && !has_tls_files && endpoints.find("https://") == std::string::npos)
+    return client::ParseEndpoints(endpoints);
   env::TlsOptions options;
   options.ca_file = tls.ca_file;
   options.certificate_file = tls.certificate_file;
@@ -92,7 +93,8 @@ std::uint64_t Client::Core::Operation::remaining_ns() const {
 
 Client::Core::Core(const std::string& endpoints, ClientOptions options)
     : options_(std::move(options)), pid_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
-  Result<std::vector<client::Endpoint>> cluster = client::InSpace(options_.space, ResolveEndpoints(endpoints, options_.tls));
+  Result<std::vector<client::Endpoint>> cluster =
+      client::InSpace(options_.space, ResolveEndpoints(endpoints, options_.tls));
   if (!cluster.ok()) config_error_ = AsError(cluster.status());
   cluster_ = std::make_unique<client::ClusterConnection>(
       reactor_, cluster.ok() ? std::move(cluster).value() : std::vector<client::Endpoint>(), options_);

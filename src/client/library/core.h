@@ -23,9 +23,9 @@
 #include <unordered_set>
 #include <vector>
 
+#include "client/library/cluster_connection.h"
 #include "client/library/ledger.h"
 #include "client/library/lock_session_pool.h"
-#include "client/library/cluster_connection.h"
 #include "client/library/space_users.h"
 #include "net/reactor.h"
 
@@ -37,9 +37,9 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
    public:
     Operation(Core& core, CallOptions options);
     virtual ~Operation() = default;
-    void Begin();                // by Core
+    void Begin();                  // by Core
     void End(const Error& error);  // unless it has ended
-    void Finish();               // the same without an error: it has what it wanted, or nobody wants it any more
+    void Finish();                 // the same without an error: it has what it wanted, or nobody wants it any more
 
    protected:
     virtual void OnBegin() = 0;
@@ -107,7 +107,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
 
   const ClientOptions options_;
   std::optional<Error> config_error_;  // with the client's arguments
-  const int pid_;           // a child has the memory of this, but not the thread
+  const int pid_;                      // a child has the memory of this, but not the thread
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   net::Reactor reactor_;

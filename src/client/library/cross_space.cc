@@ -72,7 +72,8 @@ class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall>
     for (const SpacePart& part : request_.parts)
       out.ExplicitBytes(2, EncodePart(part, core_.space_users.Get(part.space).token));
     out.Number(3, request_.revisions).Number(4, request_.classic);
-    BeginCall(core_, method_, out.Take(), WithRemainingTimeout(), std::bind_front(&CrossSpaceCall::OnResponse, shared_from_this()),
+    BeginCall(core_, method_, out.Take(), WithRemainingTimeout(),
+              std::bind_front(&CrossSpaceCall::OnResponse, shared_from_this()),
               std::bind_front(&CrossSpaceCall::OnFailure, shared_from_this()));
   }
 
@@ -146,8 +147,8 @@ void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call
   };
   net::CallMetadata metadata;
   if (space != core.options().space) metadata.emplace_back("quorate-space", client::EscapeMetadata(space));
-  client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeAuthenticateRequest(user, password), std::move(call),
-                    store_token, on_error, std::move(metadata));
+  client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeAuthenticateRequest(user, password),
+                    std::move(call), store_token, on_error, std::move(metadata));
 }
 
 }  // namespace quorate

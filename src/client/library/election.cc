@@ -8,13 +8,17 @@
 namespace quorate {
 namespace {
 
-constexpr auto kVacancyPollInterval = std::chrono::milliseconds(200);  // the server tells of a ticket's end, not of the next
-constexpr auto kLeaderPollInterval = std::chrono::seconds(10);         // in case the member that would tell has gone silent
+constexpr auto kVacancyPollInterval =
+    std::chrono::milliseconds(200);                             // the server tells of a ticket's end, not of the next
+constexpr auto kLeaderPollInterval = std::chrono::seconds(10);  // in case the member that would tell has gone silent
 
 class FindElectedOperation final : public Client::Core::Operation {
  public:
   FindElectedOperation(Client::Core& core, FindElected request, Callback<Elected> then, CallOptions options)
-      : Operation(core, std::move(options)), request_(std::move(request)), then_(std::move(then)), retry_timer_(core.context()) {}
+      : Operation(core, std::move(options)),
+        request_(std::move(request)),
+        then_(std::move(then)),
+        retry_timer_(core.context()) {}
 
  private:
   void OnBegin() override {
@@ -25,15 +29,15 @@ class FindElectedOperation final : public Client::Core::Operation {
   void QueryLeader() {
     if (ended()) return;
     client::SendWithMethod(core(), {client::path::kLocksList, true}, client::HolderRequest{request_.name},
-                  [self = shared_from_this(), this](const Reply<client::FirstHolder>& holder) {
-                    if (ended()) return;
-                    if (!holder.ok()) return End(holder.error());
-                    leader_ = {holder->owner, holder->token};
-                    if (holder->ticket != 0 && holder->token > request_.after.value_or(0)) return Finish();
-                    if (!request_.after) return End({ErrorCode::kNotFound, "nobody leads " + request_.name});
-                    if (holder->ticket == 0) return ScheduleQuery();
-                    AwaitTicketEnd(holder->ticket);
-                  });
+                           [self = shared_from_this(), this](const Reply<client::FirstHolder>& holder) {
+                             if (ended()) return;
+                             if (!holder.ok()) return End(holder.error());
+                             leader_ = {holder->owner, holder->token};
+                             if (holder->ticket != 0 && holder->token > request_.after.value_or(0)) return Finish();
+                             if (!request_.after) return End({ErrorCode::kNotFound, "nobody leads " + request_.name});
+                             if (holder->ticket == 0) return ScheduleQuery();
+                             AwaitTicketEnd(holder->ticket);
+                           });
   }
 
   void ScheduleQuery() {
@@ -43,11 +47,11 @@ class FindElectedOperation final : public Client::Core::Operation {
 
   void AwaitTicketEnd(std::uint64_t ticket) {
     client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitEndRequest{request_.name, ticket},
-                  [self = shared_from_this(), this](const Reply<client::TicketEnd>& end) {
-                    if (end.ok()) return QueryLeader();
-                    ScheduleQuery();
-                  },
-                  {kLeaderPollInterval, cancel_calls_.get_token()});
+                           [self = shared_from_this(), this](const Reply<client::TicketEnd>& end) {
+                             if (end.ok()) return QueryLeader();
+                             ScheduleQuery();
+                           },
+                           {kLeaderPollInterval, cancel_calls_.get_token()});
   }
 
   void OnEnd(const Error* error) override {

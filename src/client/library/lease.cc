@@ -14,7 +14,7 @@ using std::chrono::steady_clock;
 class LeaseRenewer final : public Client::Core::Operation {
  public:
   LeaseRenewer(Client::Core& core, std::int64_t id, std::chrono::seconds ttl, steady_clock::time_point renewed_at,
-         std::stop_source lost)
+               std::stop_source lost)
       : Operation(core, {.timeout = kNoTimeout}),
         id_(id),
         ttl_(ttl),
@@ -38,14 +38,14 @@ class LeaseRenewer final : public Client::Core::Operation {
     const auto remaining = renewed_at_ + ttl_ - sent_at;
     if (remaining <= std::chrono::nanoseconds::zero()) return OnLeaseLost();
     client::SendRequest(core(), RenewLease{id_},
-                [self = shared_from_this(), this, sent_at](Reply<LeaseLife> reply) {
-                  if (ended()) return;
-                  if (!reply.ok() || reply->left.count() <= 0) return OnLeaseLost();
-                  renewed_at_ = sent_at;
-                  ttl_ = reply->left;
-                  ScheduleRenewal();
-                },
-                {.timeout = remaining});
+                        [self = shared_from_this(), this, sent_at](Reply<LeaseLife> reply) {
+                          if (ended()) return;
+                          if (!reply.ok() || reply->left.count() <= 0) return OnLeaseLost();
+                          renewed_at_ = sent_at;
+                          ttl_ = reply->left;
+                          ScheduleRenewal();
+                        },
+                        {.timeout = remaining});
   }
 
   void OnLeaseLost() { End({ErrorCode::kNotFound, "the lease has run out"}); }
@@ -74,7 +74,7 @@ Reply<Done> Lease::Impl::Release() {
   core_->RunAndWait([this] { renewer_->Finish(); });
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   client::SendWithMethod(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
-                [promise](Reply<Done> done) { promise->set_value(std::move(done)); });
+                         [promise](Reply<Done> done) { promise->set_value(std::move(done)); });
   if (core_->on_loop()) return Done{};  // it is on its way
   Reply<Done> done = promise->get_future().get();
   // It has run out before, or an earlier try of the same request has ended it.

@@ -16,7 +16,8 @@
 namespace quorate::client {
 namespace {
 
-constexpr int kStaleRetriesMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
+constexpr int kStaleRetriesMax =
+    8;  // an identity changes when a store was restored, and when somebody has looked at that
 
 constexpr int kBatchingThreshold = 4;
 constexpr int kBatchSizeMax = 16;  // more decisions together save next to nothing
@@ -94,7 +95,7 @@ txn::StoreResponse ToAnswer(const txn::StoreTransaction& request, const StoreRep
 }
 
 std::future<Reply<StoreReply>> Send(Client::Core& core, const txn::StoreTransaction& request, const Txn* keys,
-                               bool defer_wake = false) {
+                                    bool defer_wake = false) {
   const auto promise = std::make_shared<std::promise<Reply<StoreReply>>>();
   BeginCall(
       core, {path::kTxn, true, false, defer_wake}, EncodeStoreTransaction(request, keys), {},
@@ -109,7 +110,8 @@ std::future<Reply<StoreReply>> Send(Client::Core& core, const txn::StoreTransact
 }
 
 // Asks until the call is done; its first question is on the way.
-Reply<Committed> RunToCompletion(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<StoreReply>> first_reply) {
+Reply<Committed> RunToCompletion(Client::Core& core, txn::LedgerCall* call, const Txn* keys,
+                                 std::future<Reply<StoreReply>> first_reply) {
   for (;;) {
     Reply<StoreReply> store_reply = first_reply.get();
     if (!store_reply.ok()) return store_reply.error();
@@ -152,8 +154,8 @@ Reply<txn::Entry> BeginWithFreshIdentity(Client::Core& core, const txn::BeginArg
 void ReleasePrestarted(Client::Core& core, const std::vector<PrestartedTxn>& unused, bool parting) {
   for (const PrestartedTxn& entry : unused) {
     BeginCall(
-        core, {path::kTxn, true, parting}, EncodeStoreTransaction(txn::DeleteUnusedEntry(entry.id), nullptr), {kPrestartedAgeMax, {}},
-        [](std::string_view) { return true; }, [](const Error&) {});
+        core, {path::kTxn, true, parting}, EncodeStoreTransaction(txn::DeleteUnusedEntry(entry.id), nullptr),
+        {kPrestartedAgeMax, {}}, [](std::string_view) { return true; }, [](const Error&) {});
   }
 }
 
@@ -190,8 +192,8 @@ bool DecisionBatcher::Join(const std::function<void()>& wait) {
   return true;
 }
 
-std::optional<PrestartedTxn> LedgerCache::TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
-                                            std::uint64_t now_ms) {
+std::optional<PrestartedTxn> LedgerCache::TakePrestarted(const std::vector<std::string>& databases,
+                                                         std::chrono::milliseconds limit, std::uint64_t now_ms) {
   const std::lock_guard lock(mutex_);
   busy_ = now_ms < std::exchange(last_start_ms_, now_ms) + kPrestartedAgeMax.count();
   const auto found = std::find_if(prestarted_.begin(), prestarted_.end(), [&](const PrestartedTxn& entry) {
@@ -245,11 +247,13 @@ std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::Led
     std::future<Reply<StoreReply>> first_reply;
   };
   const auto pending = std::make_shared<PendingBegin>(PendingBegin{txn::BeginCall(identity, arguments), {}});
-  pending->first_reply = Send(core, pending->call.next_request(), nullptr, core.ledger.open_transactions > kBatchingThreshold);
+  pending->first_reply =
+      Send(core, pending->call.next_request(), nullptr, core.ledger.open_transactions > kBatchingThreshold);
   return [&core, pending, arguments = std::move(arguments)]() -> Reply<txn::Entry> {
     core.Wake();
     txn::BeginCall& call = pending->call;
-    if (const Reply<Committed> done = RunToCompletion(core, &call, nullptr, std::move(pending->first_reply)); !done.ok())
+    if (const Reply<Committed> done = RunToCompletion(core, &call, nullptr, std::move(pending->first_reply));
+        !done.ok())
       return done.error();
     if (call.stale()) return BeginWithFreshIdentity(core, arguments);
     if (!call.result().ok()) return AsError(call.result().status());
@@ -287,7 +291,7 @@ Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string
   const txn::KeyRange range = txn::EntryRangeOf(id);
   std::promise<Reply<Found>> promise;
   SendRequest(core, Get{Keys::Range(range.first, range.end)},
-      [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });
+              [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });
   const Reply<Found> found = promise.get_future().get();
   if (!found.ok()) return found.error();
   std::vector<txn::StoredValue> values;

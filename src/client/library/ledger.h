@@ -54,8 +54,8 @@ class LedgerCache {
   DecisionBatcher decisions;
 
   // One of these databases begins now. Nothing: none has begun ahead.
-  std::optional<PrestartedTxn> TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
-                                 std::uint64_t now_ms);
+  std::optional<PrestartedTxn> TakePrestarted(const std::vector<std::string>& databases,
+                                              std::chrono::milliseconds limit, std::uint64_t now_ms);
   // Whether transactions follow one another so closely that another one will.
   bool busy() const { return busy_; }
   // True: nobody is going to look after those that are not used (GiveBack) yet.

@@ -40,7 +40,8 @@ struct FakeMember : net::GrpcService {
 
   class Handler : public net::CallHandler {
    public:
-    Handler(FakeMember& member, std::string_view path, net::ServerCall& call) : member_(member), path_(path), call_(call) {
+    Handler(FakeMember& member, std::string_view path, net::ServerCall& call)
+        : member_(member), path_(path), call_(call) {
       ++member_.open_calls;
     }
     void OnMessage(std::string_view message) override {
@@ -376,8 +377,9 @@ TEST(ClientLibrary, IdleWatchResumesAfterProgressNotificationOnFailover) {
   net::TestServer second(&other);
   Client client(first.address() + "," + second.address());
   std::promise<std::int64_t> result;
-  const Watcher watcher = client.Watch(
-      {"key", 5}, [&result](const Reply<Changes>& changes) { result.set_value(changes->events.at(0).item.mod_revision); });
+  const Watcher watcher = client.Watch({"key", 5}, [&result](const Reply<Changes>& changes) {
+    result.set_value(changes->events.at(0).item.mod_revision);
+  });
   EXPECT_EQ(result.get_future().get(), 501);
 }
 
@@ -467,7 +469,7 @@ struct FakeLockMember : FakeMember {
   }
   void FailOnce(std::string_view path, const Status& status) {
     On(path, [status, responder = responders[std::string(path)], failed = false](std::string_view message,
-                                                                       net::ServerCall& call) mutable {
+                                                                                 net::ServerCall& call) mutable {
       if (!std::exchange(failed, true)) return call.Finish(status);
       responder(message, call);
     });

@@ -31,7 +31,8 @@ class LockSessionPool {
  public:
   std::optional<LockSession> Take(std::chrono::nanoseconds ttl, std::chrono::nanoseconds now) {
     std::erase_if(idle_, [now](const LockSession& session) { return now >= session.renew_at(); });
-    const auto found = std::find_if(idle_.begin(), idle_.end(), [ttl](const auto& session) { return session.ttl == ttl; });
+    const auto found =
+        std::find_if(idle_.begin(), idle_.end(), [ttl](const auto& session) { return session.ttl == ttl; });
     if (found == idle_.end()) return std::nullopt;
     const LockSession result = *found;
     idle_.erase(found);

@@ -49,7 +49,12 @@ std::string Encode(const GuardKeys& guard) {
 }
 
 std::string Encode(const UnguardKeys& unguard) {
-  return MessageWriter().Bytes(1, unguard.lock).Bytes(2, unguard.prefix).Bytes(3, unguard.who).Bytes(4, unguard.why).Take();
+  return MessageWriter()
+      .Bytes(1, unguard.lock)
+      .Bytes(2, unguard.prefix)
+      .Bytes(3, unguard.who)
+      .Bytes(4, unguard.why)
+      .Take();
 }
 
 bool Decode(std::string_view bytes, TicketInfo* info) {
@@ -58,9 +63,11 @@ bool Decode(std::string_view bytes, TicketInfo* info) {
 }
 
 bool Decode(std::string_view bytes, FirstHolder* holder) {
-  const auto on_lock_field = [holder](const Field& field) { return field.number != 3 || ReadTicket(field.bytes, holder); };
-  return ForEachField(bytes,
-                      [&](const Field& field) { return field.number != 2 || ForEachField(field.bytes, on_lock_field); });
+  const auto on_lock_field = [holder](const Field& field) {
+    return field.number != 3 || ReadTicket(field.bytes, holder);
+  };
+  return ForEachField(
+      bytes, [&](const Field& field) { return field.number != 2 || ForEachField(field.bytes, on_lock_field); });
 }
 
 bool Decode(std::string_view bytes, TicketEnd* end) {

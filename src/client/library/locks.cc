@@ -19,12 +19,12 @@ class TakeLockOperation final : public Client::Core::Operation {
 
  private:
   void OnBegin() override {
-    const auto ticket =
-        std::make_shared<Grant::Impl>(core(), std::move(request_), [self = shared_from_this(), this](Reply<Grant> grant) {
-          if (!grant.ok()) return End(grant.error());
-          Finish();
-          std::exchange(then_, {})(std::move(grant));
-        });
+    const auto ticket = std::make_shared<Grant::Impl>(core(), std::move(request_),
+                                                      [self = shared_from_this(), this](Reply<Grant> grant) {
+                                                        if (!grant.ok()) return End(grant.error());
+                                                        Finish();
+                                                        std::exchange(then_, {})(std::move(grant));
+                                                      });
     ticket_ = ticket;
     core().Begin(ticket);
   }

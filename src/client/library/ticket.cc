@@ -15,7 +15,8 @@ namespace {
 constexpr std::size_t kTicketsMax = 2'000;
 constexpr auto kLockTtlMin = std::chrono::seconds(2);  // a lease's least
 constexpr auto kLockTtlMax = std::chrono::hours(24);
-constexpr auto kAwaitEndDelay = std::chrono::milliseconds(10);  // what is released sooner is spared the call for its end
+constexpr auto kAwaitEndDelay =
+    std::chrono::milliseconds(10);  // what is released sooner is spared the call for its end
 constexpr int kRenewalTriesPerTtl = 10;
 
 }  // namespace
@@ -46,15 +47,16 @@ void Grant::Impl::OnBegin() {
 
 void Grant::Impl::OpenSession() {
   // Repeatable: a lease too many runs out.
-  client::SendWithMethod(core(), {client::path::kLeaseGrant, true}, GrantLease{request_.options.ttl},
-                [self = shared_from_this(), this, sent_at = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
-                  if (ended()) return;
-                  if (!lease_reply.ok()) return End(lease_reply.error());
-                  const client::LockSession session{lease_reply->lease, 0, request_.options.ttl, sent_at};
-                  // Finding a member may have used up its time; now there is one.
-                  if (client::BootTime() >= session.doubt_at() && !std::exchange(reopened_, true)) return OpenSession();
-                  StartWithSession(session);
-                });
+  client::SendWithMethod(
+      core(), {client::path::kLeaseGrant, true}, GrantLease{request_.options.ttl},
+      [self = shared_from_this(), this, sent_at = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
+        if (ended()) return;
+        if (!lease_reply.ok()) return End(lease_reply.error());
+        const client::LockSession session{lease_reply->lease, 0, request_.options.ttl, sent_at};
+        // Finding a member may have used up its time; now there is one.
+        if (client::BootTime() >= session.doubt_at() && !std::exchange(reopened_, true)) return OpenSession();
+        StartWithSession(session);
+      });
 }
 
 void Grant::Impl::StartWithSession(const client::LockSession& session) {
@@ -71,19 +73,19 @@ void Grant::Impl::StartLongPoll() {
   const std::stop_token replaced = cancel_long_poll_.get_token();
   if (!granted()) {
     return client::SendWithMethod(core(), {client::path::kLocksAcquire, true},
-                         client::AcquireTicketRequest{request_, session_.lease, session_.call_number},
-                         [self = shared_from_this(), this, replaced](const Reply<client::TicketInfo>& reply) {
-                           if (!replaced.stop_requested()) OnAcquireReply(reply);
-                         },
-                         {kNoTimeout, replaced});
+                                  client::AcquireTicketRequest{request_, session_.lease, session_.call_number},
+                                  [self = shared_from_this(), this, replaced](const Reply<client::TicketInfo>& reply) {
+                                    if (!replaced.stop_requested()) OnAcquireReply(reply);
+                                  },
+                                  {kNoTimeout, replaced});
   }
   client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitEndRequest{request_.name, ticket_},
-                [self = shared_from_this(), this, replaced](const Reply<client::TicketEnd>& end) {
-                  if (replaced.stop_requested()) return;
-                  if (end.ok()) return End({ErrorCode::kNotFound, end->reason});
-                  long_poll_at_ = renew_at_;
-                },
-                {kNoTimeout, replaced});
+                         [self = shared_from_this(), this, replaced](const Reply<client::TicketEnd>& end) {
+                           if (replaced.stop_requested()) return;
+                           if (end.ok()) return End({ErrorCode::kNotFound, end->reason});
+                           long_poll_at_ = renew_at_;
+                         },
+                         {kNoTimeout, replaced});
 }
 
 void Grant::Impl::OnAcquireReply(const Reply<client::TicketInfo>& reply) {
@@ -142,13 +144,15 @@ void Grant::Impl::Renew() {
     OnRenewal(sent_at, reply.ok() ? nullptr : &reply.error());
   };
   // The acquire of one who waits may not have arrived yet, so there is no ticket to name.
-  if (granted()) return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, ticket_ref(), on_reply, {session_.ttl});
+  if (granted())
+    return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, ticket_ref(), on_reply, {session_.ttl});
   client::SendRequest(core(), RenewLease{session_.lease},
-              [on_reply](Reply<LeaseLife> lease_reply) {
-                if (lease_reply.ok() && lease_reply->left.count() <= 0) lease_reply = Error{ErrorCode::kNotFound, "its session has ended"};
-                on_reply(lease_reply);
-              },
-              {session_.ttl});
+                      [on_reply](Reply<LeaseLife> lease_reply) {
+                        if (lease_reply.ok() && lease_reply->left.count() <= 0)
+                          lease_reply = Error{ErrorCode::kNotFound, "its session has ended"};
+                        on_reply(lease_reply);
+                      },
+                      {session_.ttl});
 }
 
 void Grant::Impl::OnRenewal(std::chrono::nanoseconds sent_at, const Error* failure) {

@@ -65,9 +65,9 @@ class Grant::Impl final : public Client::Core::Operation {
   // For other threads.
   std::atomic<std::chrono::nanoseconds> doubt_at_{};
   std::atomic<std::chrono::nanoseconds> lost_at_{};
-  std::atomic<bool> released_ = false;  // by its holder
-  std::atomic<bool> session_returned_ = false;      // the cluster has said so, and the session is another's
-  Error lost_error_;                      // written before lost_ is told
+  std::atomic<bool> released_ = false;          // by its holder
+  std::atomic<bool> session_returned_ = false;  // the cluster has said so, and the session is another's
+  Error lost_error_;                            // written before lost_ is told
   std::stop_source lost_;
 };
 

@@ -18,7 +18,7 @@ namespace {
 using std::chrono::nanoseconds;
 using std::chrono::steady_clock;
 
-constexpr int kInitialPauseFactor = 16;                                  // at first
+constexpr int kInitialPauseFactor = 16;                             // at first
 constexpr nanoseconds kConflictPauseMax = std::chrono::seconds(1);  // to which it grows
 
 class TransactAttempt final : public Draft {
@@ -61,7 +61,8 @@ class TransactAttempt final : public Draft {
     std::vector<Found> found;
     for (std::size_t i = 0; i < reads.size(); ++i) {
       const CommittedInSpace& part = reply->parts[positions[i].first];
-      if (part.results_lost) AbortAttempt(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
+      if (part.results_lost)
+        AbortAttempt(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
       found.push_back(spaces_[reads[i].space].Read(reads[i].keys, part.at<Found>(positions[i].second), part));
     }
     return found;
@@ -117,7 +118,8 @@ Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)
     const nanoseconds remaining = options.timeout - (steady_clock::now() - start);
     pause = std::min(std::max(kInitialPauseFactor * elapsed, std::min(4 * pause, kConflictPauseMax)), remaining / 4);
     if (remaining < 2 * elapsed) {
-      return Error{ErrorCode::kAborted, "others changed what was read, in each of " + std::to_string(attempts) + " tries"};
+      return Error{ErrorCode::kAborted,
+                   "others changed what was read, in each of " + std::to_string(attempts) + " tries"};
     }
     PauseUpTo(pause, options.stop);
   }

@@ -25,9 +25,9 @@ using AnswerCode = DatabaseAnswer::Word;
 
 constexpr milliseconds kLimitMax = std::chrono::hours(1);
 constexpr std::size_t kReasonBytesMax = 1'000;
-constexpr std::size_t kStepsMax = 100;  // a store takes 128 operations, the ledger's own among them
-constexpr milliseconds kRetryDelay(100);     // before the store is asked again
-constexpr milliseconds kLingerMax(5);   // of a decision, for others
+constexpr std::size_t kStepsMax = 100;    // a store takes 128 operations, the ledger's own among them
+constexpr milliseconds kRetryDelay(100);  // before the store is asked again
+constexpr milliseconds kLingerMax(5);     // of a decision, for others
 constexpr char kInvalidIdMessage[] =
     "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c";
 const std::string kNoLedgerService(16, '0');  // the service's part in a name that no ledger gave
@@ -85,7 +85,10 @@ std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answ
 class Transaction::Impl {
  public:
   Impl(std::shared_ptr<Client::Core> core, TransactionOptions options)
-      : core_(std::move(core)), options_(std::move(options)), caller_chose_id_(!options_.id.empty()), start_ms_(WallMs()) {
+      : core_(std::move(core)),
+        options_(std::move(options)),
+        caller_chose_id_(!options_.id.empty()),
+        start_ms_(WallMs()) {
     if (!caller_chose_id_) options_.id = Across::NewId();
     ++core_->ledger.open_transactions;
   }
@@ -113,7 +116,7 @@ class Transaction::Impl {
   txn::StepResult OnDatabaseAnswer(const txn::StepRequest& order, const DatabaseAnswer& answer);
   void DecideInLedger(const txn::StepRequest& order, const Txn* keys);
   txn::BeginArguments MakeBeginArguments(std::string id, std::vector<std::string> names, std::uint64_t now_ms,
-                                  milliseconds extra_time) const {
+                                         milliseconds extra_time) const {
     return {std::move(id), std::move(names), now_ms,
             now_ms + static_cast<std::uint64_t>((options_.limit + extra_time).count()), caller_chose_id_};
   }
@@ -132,7 +135,7 @@ class Transaction::Impl {
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
   std::optional<txn::TwoPhaseCommit> two_phase_;
-  std::vector<txn::StepRequest> work_steps_;  // answered when the program has done its part
+  std::vector<txn::StepRequest> work_steps_;    // answered when the program has done its part
   std::optional<txn::StepRequest> begin_step_;  // answered when the ledger's word is wanted
   std::function<Reply<txn::Entry>()> await_begin_;
   std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
@@ -149,7 +152,8 @@ std::optional<Error> Transaction::Impl::Validate(const std::vector<Participant>&
   if (options_.limit < milliseconds(1) || options_.limit > kLimitMax)
     return InvalidArgumentError("a transaction's limit is up to an hour");
   for (const Participant& participant : databases) {
-    if (!txn::IsDatabaseName(participant.name)) return InvalidArgumentError("a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
+    if (!txn::IsDatabaseName(participant.name))
+      return InvalidArgumentError("a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
     const auto [it, inserted] = databases_.emplace(participant.name, &participant.database.get());
     if (!inserted && it->second != &participant.database.get())
       return InvalidArgumentError("two connections are called " + participant.name + ": one database takes part once");
@@ -181,10 +185,12 @@ std::optional<Error> Transaction::Impl::BeginInLedger() {
       await_begin_ = [] { return txn::Entry(); };
     }
   }
-  if (!await_begin_) await_begin_ = client::BeginEntry(*core_, *identity, MakeBeginArguments(id(), names, start_ms_, milliseconds(0)));
+  if (!await_begin_)
+    await_begin_ = client::BeginEntry(*core_, *identity, MakeBeginArguments(id(), names, start_ms_, milliseconds(0)));
   if (caller_chose_id_) {  // its attempt, and with that the branches' names, are the store's to say
     const Reply<txn::Entry> entry = await_begin_();
-    if (!entry.ok()) return entry.error().code == ErrorCode::kAlreadyExists ? InvalidArgumentError(entry.error().text) : entry.error();
+    if (!entry.ok())
+      return entry.error().code == ErrorCode::kAlreadyExists ? InvalidArgumentError(entry.error().text) : entry.error();
     if (entry->outcome == txn::Outcome::kCommit)
       return Error{ErrorCode::kAlreadyExists, "transaction " + id() + " was committed before"};
     attempt_ = entry->attempt;
@@ -204,7 +210,8 @@ std::optional<Error> Transaction::Impl::StartBranches(const std::string& service
   std::vector<Database::Answer> answers;
   for (const auto& [name, database] : databases_) {
     const txn::BranchName branch_name{service, id(), attempt_, name};
-    const Branch branch{txn::kXaFormat, txn::XaGlobalId(branch_name), name, txn::PostgresName(branch_name), options_.limit};
+    const Branch branch{txn::kXaFormat, txn::XaGlobalId(branch_name), name, txn::PostgresName(branch_name),
+                        options_.limit};
     answers.push_back(StartCatching([&, target = database] { return target->Start(branch); }));
   }
   std::optional<Error> error;
@@ -227,7 +234,7 @@ const Ended& Transaction::Impl::End(const Txn* keys, std::string reason) {
     reason = "a transaction over databases has no Else";
   } else if (keys != nullptr && WritesLedger(keys->then_steps)) {
     reason = "keys below " + std::string(txn::kLedgerPrefix) +
-          " hold the outcomes of transactions: programs cannot write them";
+             " hold the outcomes of transactions: programs cannot write them";
   } else if (keys != nullptr && options_.one_phase && !(keys->conditions.empty() && keys->then_steps.empty())) {
     reason = "with keys there are two phases";
   }
@@ -260,8 +267,8 @@ Ended Transaction::Impl::EndOnePhase(const Txn* keys) {
   const auto& [name, database] = *databases_.begin();
   const DatabaseAnswer result = WaitCatching(keys == nullptr ? database->RollBack() : database->CommitAlone());
   result_.outcome = keys == nullptr || result.word == AnswerCode::kNo ? Outcome::kAborted
-                  : result.word == AnswerCode::kUnknown             ? Outcome::kUnknown
-                                                            : Outcome::kCommitted;
+                    : result.word == AnswerCode::kUnknown             ? Outcome::kUnknown
+                                                                      : Outcome::kCommitted;
   if (keys == nullptr) NoteRemainingChanges(name, result);
   if (!result.why.empty()) SetReasonIfEmpty(name + ": " + result.why);
   return std::move(result_);
@@ -269,23 +276,26 @@ Ended Transaction::Impl::EndOnePhase(const Txn* keys) {
 
 Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
   if (keys == nullptr) two_phase_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
-  for (const txn::StepRequest& order : work_steps_) two_phase_->OnResult(order, keys == nullptr ? txn::StepResult::kRefused : txn::StepResult::kOk);
+  for (const txn::StepRequest& order : work_steps_)
+    two_phase_->OnResult(order, keys == nullptr ? txn::StepResult::kRefused : txn::StepResult::kOk);
   RunPendingSteps(keys);  // rolls back at once, whether or not the store has answered
   Reply<txn::Entry> entry = !caller_chose_id_ ? await_begin_() : Reply<txn::Entry>(txn::Entry());
   if (!entry.ok()) SetReasonIfEmpty(entry.error().text);
   two_phase_->OnResult(*begin_step_, entry.ok() ? txn::StepResult::kOk : txn::StepResult::kRefused);
   RunPendingSteps(keys);
   result_.outcome = two_phase_->outcome() == txn::Outcome::kCommit  ? Outcome::kCommitted
-                  : two_phase_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
-                                                              : Outcome::kUnknown;
-  if (keys == nullptr && result_.outcome == Outcome::kUnknown) result_.outcome = Outcome::kAborted;  // nothing was prepared
+                    : two_phase_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
+                                                                    : Outcome::kUnknown;
+  if (keys == nullptr && result_.outcome == Outcome::kUnknown)
+    result_.outcome = Outcome::kAborted;  // nothing was prepared
   if (result_.committed()) result_.why.clear();
   return std::move(result_);
 }
 
 // Carries out what the core wants: databases side by side, and the ledger.
 void Transaction::Impl::RunPendingSteps(const Txn* keys) {
-  for (std::vector<txn::StepRequest> orders = two_phase_->TakeRequests(); !orders.empty(); orders = two_phase_->TakeRequests()) {
+  for (std::vector<txn::StepRequest> orders = two_phase_->TakeRequests(); !orders.empty();
+       orders = two_phase_->TakeRequests()) {
     const bool is_prepare = orders.front().step == txn::Step::kPrepare;
     const auto start = std::chrono::steady_clock::now();
     if (is_prepare) ++core_->ledger.decisions.preparing;
@@ -326,7 +336,8 @@ txn::StepResult Transaction::Impl::OnDatabaseAnswer(const txn::StepRequest& orde
     if (order.step != txn::Step::kPrepare) result_.pending.push_back(order.database);
     SetReasonIfEmpty(order.database + ": " + answer.why);
   }
-  constexpr txn::StepResult kStepResults[] = {txn::StepResult::kOk, txn::StepResult::kRefused, txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
+  constexpr txn::StepResult kStepResults[] = {txn::StepResult::kOk, txn::StepResult::kRefused,
+                                              txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
   return kStepResults[static_cast<std::size_t>(answer.word)];
 }
 
@@ -343,13 +354,14 @@ void Transaction::Impl::DecideInLedger(const txn::StepRequest& order, const Txn*
     std::vector<std::string> names;
     names.reserve(databases_.size());
     for (const auto& [name, database] : databases_) names.push_back(name);
-    arguments.begin_next = MakeBeginArguments(Across::NewId(), std::move(names), arguments.now_ms, client::kPrestartedAgeMax);
+    arguments.begin_next =
+        MakeBeginArguments(Across::NewId(), std::move(names), arguments.now_ms, client::kPrestartedAgeMax);
   }
   Reply<client::LedgerDecision> decision = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
   if (arguments.begin_next && (!decision.ok() || decision->next_begun)) {
     // Without an answer it may have begun: then it is taken back.
-    client::CachePrestarted(
-        *core_, {arguments.begin_next->id, arguments.begin_next->databases, options_.limit, decision.ok() ? arguments.now_ms : 0});
+    client::CachePrestarted(*core_, {arguments.begin_next->id, arguments.begin_next->databases, options_.limit,
+                                     decision.ok() ? arguments.now_ms : 0});
   }
   if (decision.ok()) {
     result_.conditions_failed = decision->conditions_failed;

@@ -29,7 +29,9 @@ bool IsPermanentError(StatusCode code) {
   }
 }
 
-class RunningWatch final : public Client::Core::Operation, public net::ClientCallHandler, public ClusterConnection::Waiter {
+class RunningWatch final : public Client::Core::Operation,
+                           public net::ClientCallHandler,
+                           public ClusterConnection::Waiter {
  public:
   RunningWatch(Client::Core& core, Watch request, Callback<Changes> on_changes)
       : Operation(core, {.timeout = kNoTimeout}),
@@ -73,7 +75,8 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
       return End(error);
     }
     // The server quotes its refusal: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
-    const std::string reason = message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
+    const std::string reason =
+        message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
     if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
       reauthenticated_ = true;
       return call_->Cancel();  // and from OnDone to the next try
@@ -101,7 +104,7 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
   }
   bool has_open_calls() const override { return call_ != nullptr; }
 
-  Watch request_;                                     // its from_revision follows what was seen
+  Watch request_;                                  // its from_revision follows what was seen
   std::shared_ptr<Callback<Changes>> on_changes_;  // until it has ended
   std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;

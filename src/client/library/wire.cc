@@ -77,7 +77,9 @@ std::string EncodeCondition(const Condition& condition) {
 std::string EncodeStep(const Step& step) {
   return std::visit(
       [&step](const auto& request) {
-        return MessageWriter().ExplicitBytes(static_cast<std::uint32_t>(step.request.index()) + 1, Encode(request)).Take();
+        return MessageWriter()
+            .ExplicitBytes(static_cast<std::uint32_t>(step.request.index()) + 1, Encode(request))
+            .Take();
       },
       step.request);
 }

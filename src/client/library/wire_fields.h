@@ -16,8 +16,12 @@ enum WireType : std::uint32_t { kVarint = 0, kFixed64 = 1, kLengthDelimited = 2,
 class MessageWriter {
  public:
   // Without a value on the wire a field is zero or empty; one of several that exclude each other must be there.
-  MessageWriter& Number(std::uint32_t field, std::int64_t value) { return value == 0 ? *this : ExplicitNumber(field, value); }
-  MessageWriter& Bytes(std::uint32_t field, std::string_view value) { return value.empty() ? *this : ExplicitBytes(field, value); }
+  MessageWriter& Number(std::uint32_t field, std::int64_t value) {
+    return value == 0 ? *this : ExplicitNumber(field, value);
+  }
+  MessageWriter& Bytes(std::uint32_t field, std::string_view value) {
+    return value.empty() ? *this : ExplicitBytes(field, value);
+  }
   MessageWriter& ExplicitNumber(std::uint32_t field, std::int64_t value) {
     out_.PutVarint(field << 3 | kVarint);
     out_.PutVarint(static_cast<std::uint64_t>(value));

@@ -33,15 +33,20 @@ TEST(Wire, EncodedRequestsParseWithProtobuf) {
       "key: \"a/\" range_end: \"a0\" limit: 5 revision: 7 sort_order: DESCEND sort_target: MOD serializable: true "
       "keys_only: true count_only: true min_mod_revision: 1 max_mod_revision: 2 min_create_revision: 3 "
       "max_create_revision: 4");
-  EXPECT_EQ(ParseToDebugString<etcdserverpb::RangeRequest>(Encode(Get{Keys::All()})), "key: \"\\000\" range_end: \"\\000\"");
-  EXPECT_EQ(ParseToDebugString<etcdserverpb::PutRequest>(Encode(Put{"k", std::string("\0\xff", 2), -1, true, true, true})),
-            "key: \"k\" value: \"\\000\\377\" lease: -1 prev_kv: true ignore_value: true ignore_lease: true");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::RangeRequest>(Encode(Get{Keys::All()})),
+            "key: \"\\000\" range_end: \"\\000\"");
+  EXPECT_EQ(
+      ParseToDebugString<etcdserverpb::PutRequest>(Encode(Put{"k", std::string("\0\xff", 2), -1, true, true, true})),
+      "key: \"k\" value: \"\\000\\377\" lease: -1 prev_kv: true ignore_value: true ignore_lease: true");
   EXPECT_EQ(ParseToDebugString<etcdserverpb::DeleteRangeRequest>(Encode(Delete{Keys::Range("a", "c"), true})),
             "key: \"a\" range_end: \"c\" prev_kv: true");
-  EXPECT_EQ(ParseToDebugString<etcdserverpb::CompactionRequest>(Encode(Compact{9, true})), "revision: 9 physical: true");
-  EXPECT_EQ(ParseToDebugString<etcdserverpb::LeaseGrantRequest>(Encode(GrantLease{std::chrono::seconds(3), 4})), "TTL: 3 ID: 4");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::CompactionRequest>(Encode(Compact{9, true})),
+            "revision: 9 physical: true");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::LeaseGrantRequest>(Encode(GrantLease{std::chrono::seconds(3), 4})),
+            "TTL: 3 ID: 4");
   EXPECT_EQ(ParseToDebugString<etcdserverpb::LeaseTimeToLiveRequest>(Encode(LookUpLease{4, true})), "ID: 4 keys: true");
-  EXPECT_EQ(ParseToDebugString<etcdserverpb::AuthenticateRequest>(EncodeAuthenticateRequest("a", "b")), "name: \"a\" password: \"b\"");
+  EXPECT_EQ(ParseToDebugString<etcdserverpb::AuthenticateRequest>(EncodeAuthenticateRequest("a", "b")),
+            "name: \"a\" password: \"b\"");
   EXPECT_EQ(ParseToDebugString<etcdserverpb::WatchRequest>(Encode(Watch{"k", 3, true, true, true})),
             "create_request { key: \"k\" start_revision: 3 progress_notify: true filters: NOPUT filters: NODELETE "
             "prev_kv: true }");
@@ -147,7 +152,8 @@ TEST(Wire, TruncatedOrTooDeeplyNestedMessageIsRejected) {
   *response.add_kvs() = Item("a");
   const std::string encoded = response.SerializeAsString();
   Found found;
-  for (std::size_t size = 1; size < encoded.size(); ++size) EXPECT_FALSE(Decode(encoded.substr(0, size), &found)) << size;
+  for (std::size_t size = 1; size < encoded.size(); ++size)
+    EXPECT_FALSE(Decode(encoded.substr(0, size), &found)) << size;
   Committed committed;
   std::string nested;
   for (int depth = 0; depth < 150; ++depth) {

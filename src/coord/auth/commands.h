@@ -23,7 +23,8 @@ using AuthKinds = Kinds<
     Kind<DeleteRole, AuthResponse, KindRules{.number = 29, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
     Kind<GrantPermission, AuthResponse, KindRules{.number = 30, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
     Kind<RevokePermission, AuthResponse, KindRules{.number = 31, .auth_rule = AuthRule::kAdmin, .level = kAuthLevel}>,
-    Kind<AssignToken, AssignTokenResponse, KindRules{.number = 32, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>,
+    Kind<AssignToken, AssignTokenResponse,
+         KindRules{.number = 32, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>,
     Kind<RenewTokens, TokensResponse, KindRules{.number = 33, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>,
     Kind<ExpireTokens, TokensResponse, KindRules{.number = 34, .auth_rule = AuthRule::kInternal, .level = kAuthLevel}>>;
 

@@ -12,7 +12,8 @@ Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const 
   FeatureLevel& level = run.state.level;
   const bool enables_members = level.now() < kMembersLevel && raise.level >= kMembersLevel;
   level.Raise(raise.level);
-  if (enables_members || (level.now() >= kMembersLevel && run.state.members.empty())) run.state.members.Enter(raise.members);
+  if (enables_members || (level.now() >= kMembersLevel && run.state.members.empty()))
+    run.state.members.Enter(raise.members);
   return RaiseFeatureLevelResponse{level.now()};
 }
 

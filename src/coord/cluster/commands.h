@@ -18,8 +18,10 @@ using ClusterKinds = Kinds<
     Kind<AddMember, MembersResponse, KindRules{.number = 12, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
     Kind<RemoveMember, MembersResponse, KindRules{.number = 13, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
     Kind<UpdateMember, MembersResponse, KindRules{.number = 14, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
-    Kind<PromoteMember, MembersResponse, KindRules{.number = 15, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
-    Kind<ReplaceMember, MembersResponse, KindRules{.number = 16, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<PromoteMember, MembersResponse,
+         KindRules{.number = 15, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    Kind<ReplaceMember, MembersResponse,
+         KindRules{.number = 16, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
     Kind<AlarmRequest, AlarmResponse, KindRules{.number = 17, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>>;
 
 template <>

@@ -21,10 +21,12 @@ Status CheckGuards(const Operations& operations, const Execution& execution) {
     if (verb == Verb::kClear) add("", true);
     if (const auto entry = Unpack<Entry>(record)) add(entry->key, verb == Verb::kDeleteTree);
     if (const auto session = Unpack<Session>(record); session && verb == Verb::kDelete) {
-      for (const Entry& locked : execution.state.consul->Lookup<Entry>(By::kSession, KeyOf(*session))) add(locked.key, false);
+      for (const Entry& locked : execution.state.consul->Lookup<Entry>(By::kSession, KeyOf(*session)))
+        add(locked.key, false);
     }
   }
-  return execution.state.fencing.Admit(execution.envelope, {.ranges = {ranges.begin(), ranges.end()}, .is_consul = true});
+  return execution.state.fencing.Admit(execution.envelope,
+                                       {.ranges = {ranges.begin(), ranges.end()}, .is_consul = true});
 }
 
 }  // namespace
@@ -33,10 +35,11 @@ Status CheckGuards(const Operations& operations, const Execution& execution) {
 Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& execution) {
   const std::optional<consul::Operations> operations = consul::DecodeOperations(change);
   if (!operations) return consul::NoSuchOperation();
-  if (execution.state.fencing.AppliesTo(execution.envelope)) RETURN_IF_ERROR(consul::CheckGuards(*operations, execution));
+  if (execution.state.fencing.AppliesTo(execution.envelope))
+    RETURN_IF_ERROR(consul::CheckGuards(*operations, execution));
   store::Timeline& timeline = *execution.state.timeline;
-  consul::Transaction transaction(*execution.state.consul, static_cast<consul::Index>(timeline.revision()) + 1, execution.now_ns(),
-                                  execution.state.level.now());
+  consul::Transaction transaction(*execution.state.consul, static_cast<consul::Index>(timeline.revision()) + 1,
+                                  execution.now_ns(), execution.state.level.now());
   const consul::Outcome outcome = transaction.Run(*operations);
   if (transaction.used_index() != 0)
     execution.watches.OnApplied(timeline.AllocateRevisionAtLeast(static_cast<Revision>(transaction.used_index())), {});

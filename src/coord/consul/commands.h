@@ -23,9 +23,10 @@ struct ConsulChanged {
   std::string outcome;
 };
 
-using ConsulKinds = Kinds<
-    Kind<ChangeConsul, ConsulChanged,
-         KindRules{.number = 120, .auth_rule = AuthRule::kInternal, .level = kConsulLevel, .blocked_by_corrupt_alarm = true}>>;
+using ConsulKinds = Kinds<Kind<
+    ChangeConsul, ConsulChanged,
+    KindRules{
+        .number = 120, .auth_rule = AuthRule::kInternal, .level = kConsulLevel, .blocked_by_corrupt_alarm = true}>>;
 
 template <>
 inline constexpr auto kFields<ChangeConsul> = std::tuple(&ChangeConsul::operations, &ChangeConsul::adds_bytes);

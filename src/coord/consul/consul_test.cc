@@ -99,8 +99,8 @@ TEST(ConsulStateTest, FailedOperationRollsBackWholeCommand) {
   Harness state;
   state.check_hash = true;
   ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
-                        Op(Verb::kSet, Session{.id = "s", .node = "n", .lock_delay_ns = 9}),
-                        Op(Verb::kLock, Entry{"k", "v", 0, "s"})}));
+                              Op(Verb::kSet, Session{.id = "s", .node = "n", .lock_delay_ns = 9}),
+                              Op(Verb::kLock, Entry{"k", "v", 0, "s"})}));
   const std::uint64_t hash = state->StateHash(), bytes = state.store().bytes();
   EXPECT_FALSE(state.TryApply({Op(Verb::kDelete, Node{"N"}), Op(Verb::kGet, Entry{"none"})}));
   EXPECT_EQ(state->StateHash(), hash);
@@ -118,8 +118,8 @@ TEST(ConsulStateTest, RenewalsUseNoIndexAndTimersExpireExactlyOnTime) {
                     .status = kPassing,
                     .service_id = "i",
                     .definition = {.ttl_ns = 10, .deregister_after_ns = 50}};
-  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}), Op(Verb::kSet, check),
-                        Op(Verb::kSet, Session{.id = "s", .node = "n", .ttl_ns = 10})}));
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
+                              Op(Verb::kSet, check), Op(Verb::kSet, Session{.id = "s", .node = "n", .ttl_ns = 10})}));
   const Index before = state.index();
   state.time_ns = 5;
   ASSERT_TRUE(state.TryApply({Op(Verb::kReport, check), Op(Verb::kRenew, Session{"s"})}));

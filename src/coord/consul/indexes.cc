@@ -98,7 +98,8 @@ Index IndexOfKeys(const Store& store, std::string_view prefix, std::string_view 
 
 Index IndexOfCatalog(const Store& store) {
   Index index = 0;
-  for (const TopicKind kind : {TopicKind::kNodes, TopicKind::kServices, TopicKind::kChecks, TopicKind::kQueries, TopicKind::kAcls}) {
+  for (const TopicKind kind :
+       {TopicKind::kNodes, TopicKind::kServices, TopicKind::kChecks, TopicKind::kQueries, TopicKind::kAcls}) {
     index = std::max(index, IndexOf(store, TopicOf(kind)));
   }
   return index;

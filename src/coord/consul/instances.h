@@ -27,7 +27,8 @@ struct Instance {
   // Calls `test` with the node's checks and then with its own, until `test` returns true. Returns whether it did.
   template <class Predicate>
   bool AnyCheck(Predicate predicate) const {
-    return (node_checks != nullptr && std::ranges::any_of(*node_checks, predicate)) || std::ranges::any_of(checks, predicate);
+    return (node_checks != nullptr && std::ranges::any_of(*node_checks, predicate)) ||
+           std::ranges::any_of(checks, predicate);
   }
 };
 

@@ -5,7 +5,8 @@
 namespace quorate::coord {
 
 template <>
-inline constexpr auto kFields<consul::PackedRecord> = std::tuple(&consul::PackedRecord::kind, &consul::PackedRecord::bytes);
+inline constexpr auto kFields<consul::PackedRecord> =
+    std::tuple(&consul::PackedRecord::kind, &consul::PackedRecord::bytes);
 template <>
 inline constexpr auto kFields<consul::Operation> = std::tuple(&consul::Operation::verb, &consul::Operation::record);
 template <>

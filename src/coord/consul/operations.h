@@ -38,8 +38,8 @@ enum class Verb : std::uint8_t {
   kRenew = 13,     // of sessions too. A session is its result, if it is there
   kExpire = 14,    // of a Timer: nothing, unless it is due
   // Of a Mark.
-  kRaiseIndex = 15,   // no index but that of an entry is below its `index` from now on, nor the group's revision
-  kClear = 16,  // forgets all that clients made
+  kRaiseIndex = 15,  // no index but that of an entry is below its `index` from now on, nor the group's revision
+  kClear = 16,       // forgets all that clients made
   // These only read: the first entries, nodes, services and checks; the others entries.
   kGet = 32,
   kGetOrEmpty = 33,
@@ -65,12 +65,12 @@ Operation Op(Verb verb, const Record& record) {
 
 struct Failure {
   std::uint32_t operation = 0;
-  std::string message;       // Consul's
+  std::string message;    // Consul's
   bool declined = false;  // a stale index or another's lock: outside a transaction that is "false", not an error
 };
 struct Outcome {
-  std::vector<PackedRecord> results;    // what was set or read; an entry has its value only where that was asked for
-  std::vector<Failure> failures;  // if there is any, nothing was done
+  std::vector<PackedRecord> results;  // what was set or read; an entry has its value only where that was asked for
+  std::vector<Failure> failures;      // if there is any, nothing was done
 };
 
 ChangeConsul EncodeOperations(const Operations& operations);

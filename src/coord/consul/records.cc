@@ -34,18 +34,19 @@ inline constexpr auto kFields<consul::Service> =
                &consul::Service::tag_override, &consul::Service::create_index, &consul::Service::modify_index);
 template <>
 inline constexpr auto kFields<consul::CheckDefinition> = std::tuple(
-    &consul::CheckDefinition::http, &consul::CheckDefinition::method, &consul::CheckDefinition::body, &consul::CheckDefinition::header,
-    &consul::CheckDefinition::tls_skip_verify, &consul::CheckDefinition::tcp, &consul::CheckDefinition::grpc,
-    &consul::CheckDefinition::grpc_tls, &consul::CheckDefinition::alias_node, &consul::CheckDefinition::alias_service,
-    &consul::CheckDefinition::interval_ns, &consul::CheckDefinition::timeout_ns, &consul::CheckDefinition::ttl_ns,
-    &consul::CheckDefinition::deregister_after_ns, &consul::CheckDefinition::successes_before_passing, &consul::CheckDefinition::failures_before_critical,
-    &consul::CheckDefinition::output_max);
+    &consul::CheckDefinition::http, &consul::CheckDefinition::method, &consul::CheckDefinition::body,
+    &consul::CheckDefinition::header, &consul::CheckDefinition::tls_skip_verify, &consul::CheckDefinition::tcp,
+    &consul::CheckDefinition::grpc, &consul::CheckDefinition::grpc_tls, &consul::CheckDefinition::alias_node,
+    &consul::CheckDefinition::alias_service, &consul::CheckDefinition::interval_ns,
+    &consul::CheckDefinition::timeout_ns, &consul::CheckDefinition::ttl_ns,
+    &consul::CheckDefinition::deregister_after_ns, &consul::CheckDefinition::successes_before_passing,
+    &consul::CheckDefinition::failures_before_critical, &consul::CheckDefinition::output_max);
 template <>
-inline constexpr auto kFields<consul::Check> =
-    std::tuple(&consul::Check::node, &consul::Check::id, &consul::Check::name, &consul::Check::status,
-               &consul::Check::notes, &consul::Check::output, &consul::Check::service_id, &consul::Check::service_name,
-               &consul::Check::service_tags, &consul::Check::type, &consul::Check::definition, &consul::Check::definition_hidden,
-               &consul::Check::run_by_agent, &consul::Check::create_index, &consul::Check::modify_index);
+inline constexpr auto kFields<consul::Check> = std::tuple(
+    &consul::Check::node, &consul::Check::id, &consul::Check::name, &consul::Check::status, &consul::Check::notes,
+    &consul::Check::output, &consul::Check::service_id, &consul::Check::service_name, &consul::Check::service_tags,
+    &consul::Check::type, &consul::Check::definition, &consul::Check::definition_hidden, &consul::Check::run_by_agent,
+    &consul::Check::create_index, &consul::Check::modify_index);
 template <>
 inline constexpr auto kFields<consul::Event> =
     std::tuple(&consul::Event::id, &consul::Event::name, &consul::Event::payload, &consul::Event::node_filter,
@@ -65,7 +66,8 @@ inline constexpr auto kFields<consul::Policy> =
     std::tuple(&consul::Policy::id, &consul::Policy::name, &consul::Policy::description, &consul::Policy::rules,
                &consul::Policy::datacenters, &consul::Policy::create_index, &consul::Policy::modify_index);
 template <>
-inline constexpr auto kFields<consul::AclIdentity> = std::tuple(&consul::AclIdentity::name, &consul::AclIdentity::datacenters);
+inline constexpr auto kFields<consul::AclIdentity> =
+    std::tuple(&consul::AclIdentity::name, &consul::AclIdentity::datacenters);
 template <>
 inline constexpr auto kFields<consul::Grants> =
     std::tuple(&consul::Grants::policies, &consul::Grants::services, &consul::Grants::nodes);
@@ -88,7 +90,8 @@ inline constexpr auto kFields<consul::TopicMark> = std::tuple(&consul::TopicMark
 template <>
 inline constexpr auto kFields<consul::Tombstone> = std::tuple(&consul::Tombstone::topic, &consul::Tombstone::index);
 template <>
-inline constexpr auto kFields<consul::TombstoneRange> = std::tuple(&consul::TombstoneRange::first, &consul::TombstoneRange::last, &consul::TombstoneRange::index);
+inline constexpr auto kFields<consul::TombstoneRange> =
+    std::tuple(&consul::TombstoneRange::first, &consul::TombstoneRange::last, &consul::TombstoneRange::index);
 
 namespace consul {
 
@@ -123,7 +126,7 @@ std::string KeyOf(const Record& record) {
   }
 }
 
-#define QUORATE_INSTANTIATE(Record)                     \
+#define QUORATE_INSTANTIATE(Record)                           \
   template PackedRecord Pack(const Record&);                  \
   template std::optional<Record> Unpack(const PackedRecord&); \
   template std::string KeyOf(const Record&);

@@ -20,7 +20,7 @@ using Strings = std::vector<std::string>;
 inline constexpr char kPassing[] = "passing";
 inline constexpr char kWarning[] = "warning";
 inline constexpr char kCritical[] = "critical";
-inline constexpr char kSerfHealth[] = "serfHealth";       // the check that says that a node is there
+inline constexpr char kSerfHealth[] = "serfHealth";             // the check that says that a node is there
 inline constexpr char kCoordinateNotePrefix[] = "coordinate/";  // and a node's name: it goes with the node
 
 // The first byte of a row's key. On disk: never reused.
@@ -62,10 +62,11 @@ struct Session {
   static constexpr RecordKind kKind = RecordKind::kSession;
   std::string id = {}, name = {}, node = {};
   std::uint64_t lock_delay_ns = 0;
-  bool deletes_keys = false;                                      // its keys when it ends; else they are released
-  std::string ttl = {};                                      // as it was written
-  std::uint64_t ttl_ns = 0;                                  // it ends twice this after its last renewal; 0: never
-  Strings node_checks = {}, service_checks = {}, checks = {};  // all mean the same: it ends when one is critical or gone
+  bool deletes_keys = false;  // its keys when it ends; else they are released
+  std::string ttl = {};       // as it was written
+  std::uint64_t ttl_ns = 0;   // it ends twice this after its last renewal; 0: never
+  Strings node_checks = {}, service_checks = {},
+          checks = {};  // all mean the same: it ends when one is critical or gone
   Index create_index = 0, modify_index = 0;
 };
 
@@ -111,13 +112,13 @@ struct CheckDefinition {
 struct Check {
   static constexpr RecordKind kKind = RecordKind::kCheck;
   std::string node = {}, id = {}, name = {}, status = {}, notes = {}, output = {};
-  std::string service_id = {};    // empty: it is of the whole node
-  std::string service_name = {};  // this and the tags are copied when the check is written
-  PackedStrings service_tags = {};     // read them with TagsOf (check_tags.h)
+  std::string service_id = {};      // empty: it is of the whole node
+  std::string service_name = {};    // this and the tags are copied when the check is written
+  PackedStrings service_tags = {};  // read them with TagsOf (check_tags.h)
   std::string type = {};
   CheckDefinition definition = {};
-  bool definition_hidden = false;    // its definition came by /v1/agent, and is shown to nobody
-  bool run_by_agent = false;  // `quorate agent` runs it, no member does
+  bool definition_hidden = false;  // its definition came by /v1/agent, and is shown to nobody
+  bool run_by_agent = false;       // `quorate agent` runs it, no member does
   Index create_index = 0, modify_index = 0;
 };
 
@@ -171,7 +172,7 @@ struct Token {
   static constexpr RecordKind kKind = RecordKind::kToken;
   std::string id = {}, secret = {}, description = {};  // the id is its accessor
   Grants grants = {};
-  Strings roles = {};                                 // ids
+  Strings roles = {};                               // ids
   std::string legacy_type = {}, legacy_rules = {};  // "client" or "management", of one made by /v1/acl/create
   bool local = false;
   std::int64_t created_ns = 0, expires_ns = 0;  // by the calendar; 0: never

@@ -33,7 +33,8 @@ bool ResultCollector::full() const {
 }
 
 void ResultCollector::FinishOperation(const Status& status) {
-  if (!status.ok()) outcome_.failures.push_back({operation_index_, status.message(), status.code() == StatusCode::kAborted});
+  if (!status.ok())
+    outcome_.failures.push_back({operation_index_, status.message(), status.code() == StatusCode::kAborted});
   failure_bytes_ += status.message().size();
   if (full()) outcome_.failures.push_back({operation_index_, errors::ReadsTooMuch().message()});
   ++operation_index_;

@@ -37,7 +37,7 @@ class ResultCollector {
   void AddRecord(const Entry& entry);  // without its value
   Status Read(const Store& store, const Operation& operation);
   void FinishOperation(const Status& status);  // of one operation
-  bool full() const;               // the list has failed by that, and goes no further
+  bool full() const;                           // the list has failed by that, and goes no further
   Outcome Take() &&;
 
  private:

@@ -22,7 +22,8 @@ struct SecondaryKey {
 using SecondaryKeys = std::vector<SecondaryKey>;
 
 SecondaryKeys SecondaryKeysOf(const Entry& entry) {
-  return entry.session.empty() ? SecondaryKeys() : SecondaryKeys{{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
+  return entry.session.empty() ? SecondaryKeys()
+                               : SecondaryKeys{{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
 }
 SecondaryKeys SecondaryKeysOf(const Session& session) {
   SecondaryKeys secondary_keys{{By::kNode, Lower(session.node)}};
@@ -40,8 +41,8 @@ SecondaryKeys SecondaryKeysOf(const Service& service) {
 }
 SecondaryKeys SecondaryKeysOf(const Check& check) {
   SecondaryKeys secondary_keys{{By::kName, Lower(check.service_name)},
-              {By::kNode, Lower(check.node)},
-              {By::kInstance, NodeScopedKey(check.node, check.service_id)}};
+                               {By::kNode, Lower(check.node)},
+                               {By::kInstance, NodeScopedKey(check.node, check.service_id)}};
   if (HasLinkedTags(check)) secondary_keys.push_back({By::kTags, NodeScopedKey(check.node, check.service_id)});
   return secondary_keys;
 }
@@ -83,7 +84,9 @@ constexpr RecordOps kRecordOps{
       std::optional<Record> record = Unpack<Record>({Record::kKind, std::string(row)});
       return record && KeyOf(*record) == key ? std::make_shared<const Record>(*std::move(record)) : nullptr;
     },
-    [](const void* record) { return record == nullptr ? SecondaryKeys() : SecondaryKeysOf(*static_cast<const Record*>(record)); }};
+    [](const void* record) {
+      return record == nullptr ? SecondaryKeys() : SecondaryKeysOf(*static_cast<const Record*>(record));
+    }};
 
 const RecordOps* RecordOpsOf(RecordKind kind) {
   switch (kind) {
@@ -136,15 +139,16 @@ void Store::KeepPinnedRecords() {
     const auto pin = weak.lock();
     if (pin == nullptr) continue;
     for (const JournalEntry& change : journal_) {
-      const auto original = pin->originals.try_emplace(static_cast<char>(change.kind) + change.key, change.before).first;
+      const auto original =
+          pin->originals.try_emplace(static_cast<char>(change.kind) + change.key, change.before).first;
       if (original->second == nullptr && change.after == nullptr) pin->originals.erase(original);
     }
   }
 }
 
 std::pair<Store::Rows::const_iterator, Store::Rows::const_iterator> Store::PrefixRange(const Rows& rows,
-                                                                                  std::string_view prefix,
-                                                                                  std::string_view from) {
+                                                                                       std::string_view prefix,
+                                                                                       std::string_view from) {
   const auto first = rows.lower_bound(std::max(prefix, from));
   if (first == rows.end() || !first->first.starts_with(prefix)) return {first, first};
   const std::string end = PrefixEnd(std::string(prefix));
@@ -169,9 +173,13 @@ Store::RecordPtr Store::SetRow(RecordKind kind, const std::string& key, const Re
   const auto it = table.try_emplace(key).first;
   RecordPtr before = std::exchange(it->second, record);
   if (record == nullptr) table.erase(it);
-  const auto index_key = [&](const SecondaryKey& secondary) { return SecondaryPrefix(kind, secondary.by, secondary.owner).append(secondary.rank).append(key); };
-  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(before.get())) secondary_index_.erase(index_key(secondary));
-  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(record.get())) secondary_index_[index_key(secondary)] = record;
+  const auto index_key = [&](const SecondaryKey& secondary) {
+    return SecondaryPrefix(kind, secondary.by, secondary.owner).append(secondary.rank).append(key);
+  };
+  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(before.get()))
+    secondary_index_.erase(index_key(secondary));
+  for (const SecondaryKey& secondary : RecordOpsOf(kind)->secondary_keys(record.get()))
+    secondary_index_[index_key(secondary)] = record;
   return before;
 }
 
@@ -203,7 +211,8 @@ void Store::Commit(Strings topics) {
 
 void Store::Rollback() {
   const std::vector<JournalEntry> changes = std::exchange(journal_, {});
-  for (auto change = changes.rbegin(); change != changes.rend(); ++change) SetRow(change->kind, change->key, change->before);
+  for (auto change = changes.rbegin(); change != changes.rend(); ++change)
+    SetRow(change->kind, change->key, change->before);
 }
 
 }  // namespace quorate::coord::consul

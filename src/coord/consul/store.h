@@ -120,7 +120,7 @@ class Store {
   };
 
   static std::pair<Rows::const_iterator, Rows::const_iterator> PrefixRange(const Rows& rows, std::string_view prefix,
-                                                                      std::string_view from);
+                                                                           std::string_view from);
   static std::string SecondaryPrefix(RecordKind kind, By by, std::string_view owner);
   const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
   const void* Find(RecordKind kind, std::string_view key) const;

@@ -69,7 +69,8 @@ void Transaction::Touch(const Record& record) {
 // Once for each node is enough: a service that this command writes later touches its own topic.
 void Transaction::TouchServicesOn(std::string_view node) {
   if (QUORATE_BUG(consul_node_moves_no_service) || !nodes_with_touched_services_.insert(Lower(node)).second) return;
-  for (const Service& service : store_.Lookup<Service>(By::kNode, Lower(node))) Touch(TopicKind::kService, service.name);
+  for (const Service& service : store_.Lookup<Service>(By::kNode, Lower(node)))
+    Touch(TopicKind::kService, service.name);
 }
 
 template <class Record>
@@ -99,7 +100,7 @@ void Transaction::Remove(const Record& record) {
   store_.Erase<Record>(key);
 }
 
-#define QUORATE_INSTANTIATE(Record)                 \
+#define QUORATE_INSTANTIATE(Record)                   \
   template const Record& Transaction::Upsert(Record); \
   template void Transaction::Remove(const Record&);
 QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_INSTANTIATE)

@@ -23,8 +23,8 @@ class Transaction {
   Transaction(Store& store, Index index, std::uint64_t now_ns, std::uint32_t level)
       : store_(store), index_(index), now_ns_(now_ns), level_(level) {}
 
-  Outcome Run(const Operations& operations);  // once
-  Index used_index() const { return used_index_; }      // 0: none
+  Outcome Run(const Operations& operations);        // once
+  Index used_index() const { return used_index_; }  // 0: none
 
  private:
   Status Run(const Operation& operation);

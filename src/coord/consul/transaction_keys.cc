@@ -43,7 +43,8 @@ Status Transaction::Lock(Entry entry) {
   entry.lock_index = 1;
   if (const Entry* old = store_.Find<Entry>(entry.key)) {
     const bool already_held = old->session == entry.session;
-    if (!already_held && !old->session.empty()) return Declined("failed to lock " + Describe(entry) + ", lock is already held");
+    if (!already_held && !old->session.empty())
+      return Declined("failed to lock " + Describe(entry) + ", lock is already held");
     entry.lock_index = old->lock_index + (already_held ? 0 : 1);
   }
   return UpsertAndReturn(std::move(entry));

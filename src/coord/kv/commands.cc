@@ -57,7 +57,8 @@ void AddKeyAccesses(const DeleteRangeRequest& erase, KeyAccesses* accesses) {
 void AddKeyAccesses(const TxnRequest& txn, KeyAccesses* accesses) {
   for (const Compare& compare : txn.compares) accesses->Compares(compare.key, compare.end);
   for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const RequestOp& op : *branch) std::visit([accesses](const auto& request) { AddKeyAccesses(request, accesses); }, op);
+    for (const RequestOp& op : *branch)
+      std::visit([accesses](const auto& request) { AddKeyAccesses(request, accesses); }, op);
   }
 }
 

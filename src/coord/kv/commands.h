@@ -23,13 +23,15 @@ struct Execution;
 struct State;
 class KeyAccesses;
 
-using KvKinds = Kinds<
-    Kind<PutRequest, PutResponse, KindRules{.number = 1, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
-    Kind<DeleteRangeRequest, DeleteRangeResponse,
-         KindRules{.number = 2, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
-    Kind<TxnRequest, TxnResponse, KindRules{.number = 3, .auth_rule = AuthRule::kAuthenticated, .blocked_by_corrupt_alarm = true}>,
-    Kind<CompactRequest, CompactResponse,
-         KindRules{.number = 4, .auth_rule = AuthRule::kAdmin, .blocked_by_corrupt_alarm = true}>>;
+using KvKinds =
+    Kinds<Kind<PutRequest, PutResponse,
+               KindRules{.number = 1, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
+          Kind<DeleteRangeRequest, DeleteRangeResponse,
+               KindRules{.number = 2, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
+          Kind<TxnRequest, TxnResponse,
+               KindRules{.number = 3, .auth_rule = AuthRule::kAuthenticated, .blocked_by_corrupt_alarm = true}>,
+          Kind<CompactRequest, CompactResponse,
+               KindRules{.number = 4, .auth_rule = AuthRule::kAdmin, .blocked_by_corrupt_alarm = true}>>;
 
 template <>
 inline constexpr auto kFields<CompactRequest> = std::tuple(&CompactRequest::revision);

@@ -17,7 +17,7 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::size_t kVisitCountBatch = 32;
-constexpr std::uint64_t kBytesPerVisit = 2048;    // A large record counts as several keys.
+constexpr std::uint64_t kBytesPerVisit = 2048;      // A large record counts as several keys.
 constexpr std::uint64_t kResponseBytesPerKey = 80;  // besides the key and the value
 
 // The operations of all branches, at every level of nesting.
@@ -95,7 +95,8 @@ std::uint64_t CountStoredKeyVisits(const Machine& machine, const FlatTxn::Scan& 
 
 Status CheckVisits(const Machine& machine, const FlatTxn& txn, std::size_t spare_visits) {
   if (txn.scans.size() <= kKeyspacePassesMax) return {};
-  const std::uint64_t visits_per_pass = machine.stats().keyspace.keys + machine.size_bytes() / kBytesPerVisit + txn.puts.size();
+  const std::uint64_t visits_per_pass =
+      machine.stats().keyspace.keys + machine.size_bytes() / kBytesPerVisit + txn.puts.size();
   const std::uint64_t allowed = kKeyspacePassesMax * visits_per_pass + spare_visits;
   if (txn.scans.size() * visits_per_pass <= allowed) return {};
   const OwnPuts own_puts(txn);

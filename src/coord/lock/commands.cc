@@ -123,7 +123,8 @@ Result<TicketState> Execute(const RenewLock& renew, const Execution& run) {
   const Result<const Ticket*> ticket = FindOwnTicket(renew.ref, run);
   if (!ticket.ok()) return ticket.status();
   // A ticket on a private session dates from a lower feature level.
-  if (*ticket == nullptr || IsPrivateSession(run.state, renew.ref.session)) return errors::TicketUnknown(renew.ref.lock);
+  if (*ticket == nullptr || IsPrivateSession(run.state, renew.ref.session))
+    return errors::TicketUnknown(renew.ref.lock);
   run.state.sessions.Prolong(renew.ref.session, run.now_ns());
   return TicketState{{}, run.state.locks.Info(**ticket, run.now_ns())};
 }
@@ -155,7 +156,8 @@ Result<LocksChanged> Execute(const BreakLock& request, const Execution& run) {
   run.state.incidents.Record(LockIncident::Kind::kBroken, request.lock, std::move(description), run.envelope,
                              {request.actor, request.reason});
   const std::string actor = request.actor.empty() ? "an operator" : QuoteName(request.actor);
-  const Status reason = errors::TicketEnded(request.lock, "it was broken by " + actor + ": " + QuoteName(request.reason));
+  const Status reason =
+      errors::TicketEnded(request.lock, "it was broken by " + actor + ": " + QuoteName(request.reason));
   for (const TicketId id : broken) locks.End(id, reason);
   run.GrantFreedLocks();
   return LocksChanged{broken.size()};

@@ -16,14 +16,21 @@ class KeyAccesses;
 // None adds bytes that a quota counts: they have limits of their own, and who is to make room may need a lock for it.
 using LockKinds = Kinds<
     Kind<AcquireLock, TicketState,
-         KindRules{.number = 40, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel, .blocked_by_corrupt_alarm = true}>,
+         KindRules{.number = 40,
+                   .auth_rule = AuthRule::kKeyPermission,
+                   .level = kLocksLevel,
+                   .blocked_by_corrupt_alarm = true}>,
     Kind<RenewLock, TicketState, KindRules{.number = 41, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
-    Kind<ReleaseLock, LocksChanged, KindRules{.number = 42, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
+    Kind<ReleaseLock, LocksChanged,
+         KindRules{.number = 42, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
     Kind<BreakLock, LocksChanged, KindRules{.number = 43, .auth_rule = AuthRule::kAdmin, .level = kLocksLevel}>,
     Kind<AddGuard, LocksChanged, KindRules{.number = 44, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
-    Kind<RemoveGuard, LocksChanged, KindRules{.number = 45, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
-    Kind<ExpireLockWaits, LocksChanged, KindRules{.number = 46, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>,
-    Kind<ResolveDeadlock, LocksChanged, KindRules{.number = 47, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>>;
+    Kind<RemoveGuard, LocksChanged,
+         KindRules{.number = 45, .auth_rule = AuthRule::kKeyPermission, .level = kLocksLevel}>,
+    Kind<ExpireLockWaits, LocksChanged,
+         KindRules{.number = 46, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>,
+    Kind<ResolveDeadlock, LocksChanged,
+         KindRules{.number = 47, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>>;
 
 template <>
 inline constexpr auto kFields<AcquireLock> = std::tuple(

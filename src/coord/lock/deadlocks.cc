@@ -52,7 +52,8 @@ class WaitGraph {
     TicketId in_cycle = *blocked->second.waits.rbegin();
     for (std::set<TicketId> visited; visited.insert(in_cycle).second;) in_cycle = next(in_cycle);
     TicketId youngest = in_cycle;
-    for (TicketId waiter = next(in_cycle); waiter != in_cycle; waiter = next(waiter)) youngest = std::max(youngest, waiter);
+    for (TicketId waiter = next(in_cycle); waiter != in_cycle; waiter = next(waiter))
+      youngest = std::max(youngest, waiter);
     std::vector<TicketId> cycle;
     for (TicketId waiter = youngest; cycle.empty() || waiter != youngest; waiter = next(waiter)) {
       cycle.insert(cycle.end(), {waiter, blocking_holder(waiter)});

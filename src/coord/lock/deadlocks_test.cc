@@ -72,8 +72,8 @@ TEST_F(DeadlocksTest, DeadlockIsFoundExactlyWhenWaiterWouldBlockForever) {
       last[session] = Acquire(lock, session, static_cast<LockMode>(random() % 2 == 0 ? 2 : random() % 2));
     }
     const std::vector<Command> due = m_->Due(m_.time_ns += kSecond);
-    const bool found = std::any_of(due.begin(), due.end(),
-                                   [](const Command& one) { return std::holds_alternative<ResolveDeadlock>(one.body); });
+    const bool found = std::any_of(
+        due.begin(), due.end(), [](const Command& one) { return std::holds_alternative<ResolveDeadlock>(one.body); });
     while (std::erase_if(last, [&](const auto& one) {
              return !waits(one.first) && Apply(LeaseRevokeRequest{one.first}).status.ok();
            }) != 0)

@@ -17,8 +17,8 @@ namespace {
 // What is written below the guards of one lock.
 struct GuardedWrites {
   Guards::Match guard;
-  std::string_view key, end;  // the first
-  std::size_t last_index = 0;       // its place among the ranges
+  std::string_view key, end;   // the first
+  std::size_t last_index = 0;  // its place among the ranges
   std::size_t other_count = 0;
 
   std::string Describe() const {
@@ -42,14 +42,16 @@ std::vector<RangeGroup> GroupByGuards(const Guards& guards, const WriteSet& writ
     const auto matched = guards.FindOverlapping(writes.ranges[index].first, writes.ranges[index].second);
     if (matched.empty()) continue;
     // The first prefix, the last one and their number determine all of them.
-    const auto [it, inserted] = group_indexes.try_emplace({matched.front()->first, matched.back()->first, matched.size()}, groups.size());
+    const auto [it, inserted] =
+        group_indexes.try_emplace({matched.front()->first, matched.back()->first, matched.size()}, groups.size());
     if (inserted) groups.push_back({index});
     ++groups[it->second].count;
   }
   return groups;
 }
 
-std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, const WriteSet& writes, std::uint32_t level) {
+std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, const WriteSet& writes,
+                                                      std::uint32_t level) {
   std::map<std::string_view, GuardedWrites> by_lock;
   for (const auto& [index, count] : GroupByGuards(guards, writes)) {
     const auto& [key, end] = writes.ranges[index];
@@ -58,7 +60,8 @@ std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, cons
       if (level >= kZnodesLevel && prefix.starts_with(kZnodeGuardPrefix)) continue;
       if (level >= kConsulLevel && prefix.starts_with(consul::kGuardPrefix) != writes.is_consul) continue;
       for (const std::string& lock : locks) {
-        GuardedWrites& guarded = by_lock.try_emplace(lock, GuardedWrites{{prefix, lock}, key, end, index, count - 1}).first->second;
+        GuardedWrites& guarded =
+            by_lock.try_emplace(lock, GuardedWrites{{prefix, lock}, key, end, index, count - 1}).first->second;
         if (std::exchange(guarded.last_index, index) != index) guarded.other_count += count;
       }
     }
@@ -146,8 +149,8 @@ void Fencing::OnKeysExpire(const Envelope& envelope, std::int64_t session, const
   WriteSet writes;
   for (const std::string_view key : keys) writes.ranges.emplace_back(key, "");
   for (const auto& [lock, guarded] : GroupByLock(guards_, writes, level_.now())) {
-    incidents_.Record(LockIncident::Kind::kKeysExpired, lock, guarded.Describe() + " of lease " + std::to_string(session),
-                      envelope);
+    incidents_.Record(LockIncident::Kind::kKeysExpired, lock,
+                      guarded.Describe() + " of lease " + std::to_string(session), envelope);
   }
 }
 

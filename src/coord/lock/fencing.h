@@ -31,7 +31,7 @@ inline constexpr std::string_view kFenceKeyPrefix("\0quorate/fence/", 15);
 
 struct WriteSet {
   std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest
-  std::vector<Fence> fences = {};                                      // besides the envelope's; they need not hold
+  std::vector<Fence> fences = {};                                     // besides the envelope's; they need not hold
   bool is_consul = false;                                             // coord/consul/locks.h
 };
 

@@ -35,7 +35,7 @@ class FencingTest : public LockFixture {
     const TxnRequest nested{{}, {Write("free"), std::make_shared<const TxnRequest>(TxnRequest{{}, {Write()}, {}})}, {}};
     const DeleteRangeRequest all{std::string(1, '\0'), std::string(1, '\0')};
     for (const CommandBody& command : std::vector<CommandBody>{Write(), DeleteRangeRequest{"g/k", ""}, nested,
-                                                            TxnRequest{{}, {all}, {}}, Write(), all}) {
+                                                               TxnRequest{{}, {all}, {}}, Write(), all}) {
       const Revision before = m_->revision();
       EXPECT_EQ(Refusal(command, envelope), reason) << command.index();
       EXPECT_EQ(m_->revision() == before, reason != Reason::kNone);

@@ -46,7 +46,8 @@ bool Guards::Remove(const Guard& guard) {
   return true;
 }
 
-std::vector<const Guards::Index::value_type*> Guards::FindOverlapping(std::string_view key, std::string_view end) const {
+std::vector<const Guards::Index::value_type*> Guards::FindOverlapping(std::string_view key,
+                                                                      std::string_view end) const {
   std::vector<const Index::value_type*> matches;
   const bool open_ended = end == std::string_view("\0", 1);
   if (!end.empty() && !open_ended && end <= key) return matches;
@@ -63,7 +64,9 @@ std::vector<const Guards::Index::value_type*> Guards::FindOverlapping(std::strin
     }
   }
   if (end.empty() || QUORATE_BUG(lock_range_deletion_unchecked)) return matches;
-  for (auto it = locks_by_prefix_.upper_bound(key); it != locks_by_prefix_.end() && (open_ended || it->first < end); ++it) matches.push_back(&*it);
+  for (auto it = locks_by_prefix_.upper_bound(key); it != locks_by_prefix_.end() && (open_ended || it->first < end);
+       ++it)
+    matches.push_back(&*it);
   return matches;
 }
 

@@ -41,7 +41,7 @@ class Guards {
 
   const std::size_t limit_;
   LockRows<LockRow::kGuard, Guard> rows_;
-  Index locks_by_prefix_;     // by prefix
+  Index locks_by_prefix_;   // by prefix
   Index prefixes_by_lock_;  // by lock
   std::size_t count_ = 0;
 };

@@ -12,10 +12,11 @@ Incidents::Incidents(Tables& tables, const LockLimits& limits) : limit_(limits.i
   });
 }
 
-void Incidents::Record(LockIncident::Kind kind, std::string_view lock, std::string description, const Envelope& envelope,
-                       const Force& force) {
+void Incidents::Record(LockIncident::Kind kind, std::string_view lock, std::string description,
+                       const Envelope& envelope, const Force& force) {
   const std::uint64_t number = incidents_.empty() ? 1 : incidents_.rbegin()->first + 1;
-  incidents_[number] = {kind, std::string(lock), std::move(description), force.who, force.why, envelope.principal, envelope.wall_time_ns};
+  incidents_[number] = {kind,      std::string(lock),  std::move(description), force.who,
+                        force.why, envelope.principal, envelope.wall_time_ns};
   rows_.Put(OrderedNumber(number), nullptr, incidents_[number]);
   std::deque<std::uint64_t>& same_kind = by_kind_[kind];
   for (same_kind.push_back(number); same_kind.size() > limit_; same_kind.pop_front()) {

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t kMillisecondNs = 1'000'000;
 constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years; more would not fit into cluster time
-constexpr std::size_t kExpiredWaitsMax = 500;              // by one command
+constexpr std::size_t kExpiredWaitsMax = 500;            // by one command
 
 Ticket MakeTicket(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
   return {.lock = request.lock,
@@ -82,13 +82,16 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   const Lock* lock = FindLock(new_ticket.lock);
   const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && new_ticket.mode == LockMode::kShared;
   const bool grant_now = lock == nullptr || ((lock->waiters.empty() || overtakes) && CanGrant(new_ticket, *lock));
-  if (!new_ticket.owns_session && !sessions_.Exists(new_ticket.session)) return errors::SessionNotFound(AsSession(new_ticket.session));
+  if (!new_ticket.owns_session && !sessions_.Exists(new_ticket.session))
+    return errors::SessionNotFound(AsSession(new_ticket.session));
   RETURN_IF_ERROR(CheckCapacity(new_ticket, lock));
   if (!grant_now && request.no_wait) {
-    MarkCallUsed(new_ticket.session, new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
+    MarkCallUsed(new_ticket.session,
+                 new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
     return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
   }
-  if (new_ticket.owns_session) RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
+  if (new_ticket.owns_session)
+    RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
   MarkCallUsed(new_ticket.session, new_ticket.call);
   // A revision, so that a restore raises it; and not the token's, or who mixes the two up would get by until it waits.
   const TicketId id = new_ticket.id = static_cast<TicketId>(timeline_.AllocateRevision());
@@ -109,7 +112,8 @@ Status Locks::CheckCapacity(const Ticket& new_ticket, const Lock* lock) const {
   if (lock->waiters.size() >= limits_.waiters) {
     return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(new_ticket.lock));
   }
-  if (new_ticket.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == new_ticket.places) return {};
+  if (new_ticket.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == new_ticket.places)
+    return {};
   return Status::InvalidArgument("quorate: semaphore " + QuoteName(new_ticket.lock) + " is in use with " +
                                  std::to_string(lock->places) + " places, not " + std::to_string(new_ticket.places));
 }
@@ -126,7 +130,8 @@ void Locks::End(TicketId id, Status reason) {
   locks_to_grant_.insert(ended.lock);
   notices_.push_back({id, ended.lock, std::move(reason)});
   // One that its client has put to other uses lives out its TTL.
-  const bool idle = ended.owns_session && sessions_.KeyCount(ended.session) == 0 && TicketsOfSession(ended.session).empty();
+  const bool idle =
+      ended.owns_session && sessions_.KeyCount(ended.session) == 0 && TicketsOfSession(ended.session).empty();
   if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
 }
 

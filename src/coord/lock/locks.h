@@ -66,7 +66,9 @@ class Locks {
   std::vector<const Ticket*> TicketsOfSession(std::int64_t session) const;
   TicketInfo Info(const Ticket& ticket, std::uint64_t now_ns) const;
   const ByName& all() const { return locks_; }  // free ones, too
-  bool HasExpiredWait(std::uint64_t now_ns) const { return !wait_deadlines_.empty() && wait_deadlines_.begin()->first <= now_ns; }
+  bool HasExpiredWait(std::uint64_t now_ns) const {
+    return !wait_deadlines_.empty() && wait_deadlines_.begin()->first <= now_ns;
+  }
 
   static Thread ThreadOf(const Ticket& ticket) { return {ticket.thread, ticket.thread == 0 ? ticket.session : 0}; }
   const absl::btree_set<std::pair<Revision, TicketId>>& holding() const { return holding_; }
@@ -100,7 +102,7 @@ class Locks {
   absl::btree_set<std::pair<Revision, TicketId>> holding_;                         // by token
   absl::btree_set<std::pair<Thread, TicketId>> waiting_;
   absl::btree_set<std::pair<std::uint64_t, TicketId>> wait_deadlines_;  // waiters, by the end of their wait
-  absl::btree_map<Revision, ByName::iterator> free_locks_;             // by newest token
+  absl::btree_map<Revision, ByName::iterator> free_locks_;              // by newest token
 
   // Of the command that runs.
   absl::btree_set<std::string> locks_to_grant_;  // locks that a ticket has left

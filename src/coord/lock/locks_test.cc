@@ -29,7 +29,8 @@ TEST_F(LocksTest, ReadersAndWritersShareOneFifoQueue) {
 }
 
 TEST_F(LocksTest, EachSemaphoreHolderGetsOwnToken) {
-  const Ticket all = Acquire("l", 1), a = Acquire("l", 2, LockMode::kSemaphore), b = Acquire("l", 3, LockMode::kSemaphore);
+  const Ticket all = Acquire("l", 1), a = Acquire("l", 2, LockMode::kSemaphore),
+               b = Acquire("l", 3, LockMode::kSemaphore);
   Acquire("l", 4, LockMode::kSemaphore);
   Release(all);
   EXPECT_EQ(QueueString("l"), "23|4");
@@ -145,7 +146,8 @@ TEST_F(LocksTest, WaiterIsNotifiedAfterSnapshotInstall) {
   const Ticket held = Acquire("l", 1), waiter = Acquire("l", 2);
   install_snapshot();
   std::vector<Revision> tokens;
-  behind->locks().Await({}, {"l", waiter.id, true}, [&tokens](const auto& update) { tokens.push_back(update->ticket.token); });
+  behind->locks().Await({}, {"l", waiter.id, true},
+                        [&tokens](const auto& update) { tokens.push_back(update->ticket.token); });
   Release(held);
   install_snapshot();
   behind->locks().Pump();
@@ -176,7 +178,8 @@ TEST_F(LocksTest, ReleaseWakesOneOfHundredThousandWaiters) {
   for (std::size_t i = 0; i < LockLimits().waiters; ++i) {
     m_->locks().Await({}, {"l", Acquire("l", 2).id, true}, [&woken](const auto&) { ++woken; });
   }
-  EXPECT_EQ(TryAcquire(MakeAcquire("l", 3)).end_status.message(), "quorate: there are 100000 waiters for lock \"l\", which is the limit");
+  EXPECT_EQ(TryAcquire(MakeAcquire("l", 3)).end_status.message(),
+            "quorate: there are 100000 waiters for lock \"l\", which is the limit");
   Release(held);
   EXPECT_EQ(woken, 1u);
   Apply(LeaseRevokeRequest{2});

@@ -53,7 +53,9 @@ class LockFixture : public testing::Test {
     return state.ticket;
   }
   static TicketRef RefOf(const Ticket& ticket) { return {ticket.lock, ticket.session, ticket.id}; }
-  bool Release(const Ticket& ticket) { return std::get<LocksChanged>(Apply(ReleaseLock{RefOf(ticket)}).body).count == 1; }
+  bool Release(const Ticket& ticket) {
+    return std::get<LocksChanged>(Apply(ReleaseLock{RefOf(ticket)}).body).count == 1;
+  }
 
   LockList List(std::string lock = {}) {
     return *m_->locks().List(ServerIdentity(), {std::move(lock), "", "", 99, 99, true});
@@ -70,7 +72,8 @@ class LockFixture : public testing::Test {
   // Of a ticket that was granted or has ended.
   TicketState PollTicket(const Ticket& ticket) {
     std::optional<Result<TicketState>> result;
-    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&result](const auto& update) { result = update; });
+    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true},
+                      [&result](const auto& update) { result = update; });
     m_->locks().CancelAwait({ticket.id});
     return result->ok() ? **result : TicketState{result->status(), {}};
   }

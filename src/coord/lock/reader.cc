@@ -56,7 +56,8 @@ void LockReader::Pump() {
 }
 
 void LockReader::TrimEndNotices() {
-  for (; end_notice_order_.size() > kEndNoticesMax; end_notice_order_.pop_front()) end_notices_.erase(end_notice_order_.front());
+  for (; end_notice_order_.size() > kEndNoticesMax; end_notice_order_.pop_front())
+    end_notices_.erase(end_notice_order_.front());
 }
 
 std::optional<TicketState> LockReader::FindUpdate(const AwaitTicket& query) const {
@@ -71,7 +72,8 @@ std::optional<TicketState> LockReader::FindUpdate(const AwaitTicket& query) cons
 }
 
 void LockReader::Await(const Identity& identity, AwaitTicket query, TicketCallback callback) {
-  if (const Status permission = state_->access.CheckSeesLock(identity, query.lock); !permission.ok()) return callback(permission);
+  if (const Status permission = state_->access.CheckSeesLock(identity, query.lock); !permission.ok())
+    return callback(permission);
   const Ticket* ticket = state_->locks.Find(query.ticket);
   if (ticket != nullptr && ticket->lock != query.lock) return callback(errors::TicketNotOwned(*ticket));
   if (std::optional<TicketState> update = FindUpdate(query)) return callback(*std::move(update));
@@ -81,7 +83,8 @@ void LockReader::Await(const Identity& identity, AwaitTicket query, TicketCallba
 
 void LockReader::CancelAwait(const CancelAwaitTicket& stop) {
   const auto listener = listeners_.extract(std::pair(stop.ticket, stop.listener));
-  if (listener) listener.mapped().callback(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
+  if (listener)
+    listener.mapped().callback(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
 }
 
 // ---- tokens and lists

@@ -20,11 +20,11 @@ namespace quorate::coord {
 
 enum class LockRow : char {
   kMaxEvictedToken = 'f',  // -> no token of a lock without a row is higher
-  kGuard = 'g',      // the Guard's fields -> Guard
-  kIncident = 'i',   // number -> LockIncident
-  kLock = 'l',       // name -> its newest token
-  kCalls = 's',      // session -> UsedCalls
-  kTicket = 't',     // id -> Ticket
+  kGuard = 'g',            // the Guard's fields -> Guard
+  kIncident = 'i',         // number -> LockIncident
+  kLock = 'l',             // name -> its newest token
+  kCalls = 's',            // session -> UsedCalls
+  kTicket = 't',           // id -> Ticket
 };
 
 struct Guard {
@@ -36,8 +36,8 @@ template <>
 inline constexpr auto kFields<Guard> = std::tuple(&Guard::prefix, &Guard::lock);
 template <>
 inline constexpr auto kFields<LockIncident> =
-    std::tuple(&LockIncident::kind, &LockIncident::lock, &LockIncident::description, &LockIncident::actor, &LockIncident::reason,
-               &LockIncident::user, &LockIncident::wall_time_ns);
+    std::tuple(&LockIncident::kind, &LockIncident::lock, &LockIncident::description, &LockIncident::actor,
+               &LockIncident::reason, &LockIncident::user, &LockIncident::wall_time_ns);
 template <>
 inline constexpr auto kFields<UsedCalls::Run> = std::tuple(&UsedCalls::Run::first, &UsedCalls::Run::last);
 template <>
@@ -72,7 +72,9 @@ class LockRows {
   }
 
  private:
-  static std::string Key(std::string_view key_suffix) { return std::string(1, static_cast<char>(kRow)).append(key_suffix); }
+  static std::string Key(std::string_view key_suffix) {
+    return std::string(1, static_cast<char>(kRow)).append(key_suffix);
+  }
 
   Tables& tables_;
 };

@@ -34,7 +34,8 @@ struct UsedCalls {
 
  private:
   std::size_t RunIndexOf(std::uint64_t call) const {
-    const auto run = std::partition_point(runs.begin(), runs.end(), [call](const Run& candidate) { return candidate.last < call; });
+    const auto run =
+        std::partition_point(runs.begin(), runs.end(), [call](const Run& candidate) { return candidate.last < call; });
     return static_cast<std::size_t>(run - runs.begin());
   }
   void MergeWithNext(std::size_t index) {

@@ -1,5 +1,5 @@
-// The commands of spaces: their bodies, rules and execution (coord/command_families.h). The first three change the fleet's
-// table in group 1, the last is a space's own. Rows travel as they are stored (coord/space/rows.h).
+// The commands of spaces: their bodies, rules and execution (coord/command_families.h). The first three change the
+// fleet's table in group 1, the last is a space's own. Rows travel as they are stored (coord/space/rows.h).
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,8 @@ struct SetDesiredConfig {  // a Charter; one of an earlier generation changes no
 };
 
 template <class Body, std::uint8_t kNumber, AuthRule kAuthRule = AuthRule::kAdmin>
-using SpaceKind = Kind<Body, std::monostate, KindRules{.number = kNumber, .auth_rule = kAuthRule, .level = kSpacesLevel}>;
+using SpaceKind =
+    Kind<Body, std::monostate, KindRules{.number = kNumber, .auth_rule = kAuthRule, .level = kSpacesLevel}>;
 using SpaceKinds = Kinds<SpaceKind<PutSpace, 60>, SpaceKind<EraseSpace, 61>, SpaceKind<PutPolicy, 62>,
                          SpaceKind<SetDesiredConfig, 63, AuthRule::kInternal>>;
 

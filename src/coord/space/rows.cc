@@ -18,10 +18,11 @@ template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);
 template <>
 inline constexpr auto kFields<PlacementPolicy> =
-    std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once, &PlacementPolicy::zones,
-               &PlacementPolicy::draining);
+    std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once,
+               &PlacementPolicy::zones, &PlacementPolicy::draining);
 template <>
-inline constexpr auto kFields<DesiredConfig> = std::tuple(&DesiredConfig::generation, &DesiredConfig::desired, &DesiredConfig::closed);
+inline constexpr auto kFields<DesiredConfig> =
+    std::tuple(&DesiredConfig::generation, &DesiredConfig::desired, &DesiredConfig::closed);
 
 namespace {
 
@@ -54,11 +55,12 @@ std::string EncodeRow(const DesiredConfig& config) {
 
 std::optional<Space> DecodeSpaceRow(std::string_view row) {
   std::optional<Space> space = DecodeFieldsRow<Space>(row);
-  const bool valid =
-      space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
-      space->phase <= Space::Phase::kForceDeleting && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
-      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsValidPort) && AreValidReplicaIds(space->initial_voters) &&
-      AreValidReplicaIds(space->voters) && AreValidReplicaIds(space->desired) && AreValidReplicaIds(space->leaving);
+  const bool valid = space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
+                     space->phase <= Space::Phase::kForceDeleting &&
+                     std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
+                     space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsValidPort) &&
+                     AreValidReplicaIds(space->initial_voters) && AreValidReplicaIds(space->voters) &&
+                     AreValidReplicaIds(space->desired) && AreValidReplicaIds(space->leaving);
   return valid ? space : std::nullopt;
 }
 

@@ -4,8 +4,8 @@
 
 #include "base/bug.h"
 #include "coord/rows.h"
-#include "coord/space/rows.h"
 #include "coord/space/errors.h"
+#include "coord/space/rows.h"
 #include "coord/tables.h"
 
 namespace quorate::coord {
@@ -115,7 +115,8 @@ Status SpaceTable::SetDesiredConfig(std::string_view row) {
   if (!config) return BadSpaceRow();
   if (config->generation <= desired_config_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
   config->closed = config->closed || desired_config_.closed;
-  WriteRow(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : EncodeRow(desired_config_), EncodeRow(*config));
+  WriteRow(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : EncodeRow(desired_config_),
+           EncodeRow(*config));
   desired_config_ = *std::move(config);
   return {};
 }

@@ -55,8 +55,8 @@ struct Space {
   enum class Phase : std::uint8_t {
     kRestoring = 1,  // its one copy is being filled from a snapshot; nobody is served
     kServing = 2,
-    kDeleting = 3,  // deleted: it logs that itself, ends its transactions, and leaves the table
-    kForceDeleting = 4,   // deleted without its quorum: it leaves the table when each node has dropped its copy
+    kDeleting = 3,       // deleted: it logs that itself, ends its transactions, and leaves the table
+    kForceDeleting = 4,  // deleted without its quorum: it leaves the table when each node has dropped its copy
   };
 
   GroupId group;              // drawn: a number that counts would come twice after a restore
@@ -69,14 +69,14 @@ struct Space {
   // ---- what was asked for
   std::uint32_t replica_count = 0;
   std::vector<std::string> nodes;  // by name: copies are on these only; empty = on any
-  bool distinct_zones = false;       // no two in one
+  bool distinct_zones = false;     // no two in one
   std::int64_t quota_bytes = 0;    // 0 = none
   std::vector<SpacePort> ports;
 
   // ---- where it is. Ids of copies, ascending; no node has two in `wanted` and `leaving` together
-  std::uint64_t generation = 0;   // rises when `wanted` changes, and at its deletion
-  std::vector<ReplicaId> initial_voters;   // what its consensus began with
-  std::vector<ReplicaId> voters;  // as its leader said last
+  std::uint64_t generation = 0;           // rises when `wanted` changes, and at its deletion
+  std::vector<ReplicaId> initial_voters;  // what its consensus began with
+  std::vector<ReplicaId> voters;          // as its leader said last
   std::vector<ReplicaId> desired;
   std::vector<ReplicaId> leaving;  // were wanted, and may still be needed
 

@@ -5,8 +5,8 @@
 #include "coord/execution.h"
 #include "coord/fields.h"
 #include "coord/plan.h"
-#include "coord/txn/participant.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/participant.h"
 
 namespace quorate::coord {
 namespace cross_space {
@@ -16,7 +16,8 @@ PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, 
   PartActionResult result{final_state};
   if (IsCommitted(final_state.stage)) {
     const bool compares_hold = intent.state.compares_hold;
-    const bool success = QUORATE_BUG(across_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
+    const bool success =
+        QUORATE_BUG(across_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
     result.revision = CommitBranch(intent.spec, success ? intent.success : intent.failure, success, compares_hold, run);
   }
   Intents& intents = run.state.participant->intents();
@@ -31,7 +32,8 @@ PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, 
 
 PartActionResult ApplyPartAction(const PartAction& part_action, const Execution& run) {
   Intents& intents = run.state.participant->intents();
-  const Intent* intent = part_action.ledger_id.empty() ? intents.Find(part_action.attempt) : intents.FindByTransactionId(part_action.ledger_id);
+  const Intent* intent = part_action.ledger_id.empty() ? intents.Find(part_action.attempt)
+                                                       : intents.FindByTransactionId(part_action.ledger_id);
   if (intent == nullptr && !part_action.ledger_id.empty()) return {{Stage::kForgotten}};
   const ParticipantState before = intent == nullptr ? intents.StateOf(part_action.attempt) : intent->state;
   const ParticipantState after = NextState(before, part_action.action);
@@ -81,7 +83,8 @@ Result<PartReply> Execute(const ApplyPartActions& command, const Execution& run)
   if (!actions) return errors::MalformedPartMessage();
   std::vector<cross_space::PartActionResult> results;
   results.reserve(actions->size());
-  for (const cross_space::PartAction& part_action : *actions) results.push_back(cross_space::ApplyPartAction(part_action, run));
+  for (const cross_space::PartAction& part_action : *actions)
+    results.push_back(cross_space::ApplyPartAction(part_action, run));
   return PartReply{cross_space::Encode(results)};
 }
 

@@ -46,13 +46,17 @@ struct PartReply {
 template <class Body, std::uint8_t kNumber>
 using InternalKind =
     Kind<Body, PartReply, KindRules{.number = kNumber, .auth_rule = AuthRule::kInternal, .level = kTransactionsLevel}>;
-using TransactionKinds = Kinds<
-    Kind<PreparePart, PartReply,
-         KindRules{.number = 70, .auth_rule = AuthRule::kAuthenticated, .level = kTransactionsLevel, .blocked_by_corrupt_alarm = true}>,
-    SettlingKind<ApplyPartActions, 71>, SettlingKind<ForgetOutcomes, 72>, SettlingKind<SetPrepareGate, 73>>;
+using TransactionKinds =
+    Kinds<Kind<PreparePart, PartReply,
+               KindRules{.number = 70,
+                         .auth_rule = AuthRule::kAuthenticated,
+                         .level = kTransactionsLevel,
+                         .blocked_by_corrupt_alarm = true}>,
+          SettlingKind<ApplyPartActions, 71>, SettlingKind<ForgetOutcomes, 72>, SettlingKind<SetPrepareGate, 73>>;
 
 template <>
-inline constexpr auto kFields<UnchangedRange> = std::tuple(&UnchangedRange::key, &UnchangedRange::end, &UnchangedRange::since);
+inline constexpr auto kFields<UnchangedRange> =
+    std::tuple(&UnchangedRange::key, &UnchangedRange::end, &UnchangedRange::since);
 template <>
 inline constexpr auto kFields<ApplyPartActions> = std::tuple(&ApplyPartActions::actions);
 template <>

@@ -36,7 +36,8 @@ class TestSpace {
 
   void Apply(CommandBody body) { EXPECT_EQ(machine.Apply(std::move(body)).status.message(), ""); }
   void Prepare(std::uint64_t number, TxnRequest request) {
-    const AttemptSpec spec{AttemptOf(number), CommitMode::kByVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+    const AttemptSpec spec{
+        AttemptOf(number), CommitMode::kByVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
     Apply(PreparePart{Encode(spec), std::make_shared<const TxnRequest>(std::move(request))});
   }
   void ApplyAction(std::uint64_t attempts, Action action) {

@@ -8,8 +8,8 @@
 #include "coord/kv/range.h"
 #include "coord/session/ownership.h"
 #include "coord/state.h"
-#include "coord/txn/pending_writes.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/pending_writes.h"
 
 namespace quorate::coord::cross_space {
 namespace {
@@ -100,8 +100,7 @@ class DryRunner {
 };
 
 BranchResult MakeBranchResult(const DryRunResult& dry_run) {
-  return {static_cast<std::uint32_t>(dry_run.refusal.code()), dry_run.refusal.message(),
-          dry_run.branch.responses};
+  return {static_cast<std::uint32_t>(dry_run.refusal.code()), dry_run.refusal.message(), dry_run.branch.responses};
 }
 
 }  // namespace
@@ -113,7 +112,9 @@ Status CheckPart(const State& state, const PreparePart& part) {
 
 bool ComparesOfPartHold(const State& state, const PreparePart& part, store::ReadSet* reads) {
   const store::Keyspace& keys = state.timeline->keyspace(store::Model::kEtcd);
-  const auto changed = [&keys](const UnchangedRange& range) { return keys.ChangedSince(range.key, range.end, range.since); };
+  const auto changed = [&keys](const UnchangedRange& range) {
+    return keys.ChangedSince(range.key, range.end, range.since);
+  };
   return std::ranges::none_of(part.unchanged, changed) &&
          ComparesHold(keys, state.fencing, part.request->compares, reads);
 }

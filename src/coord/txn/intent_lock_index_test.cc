@@ -35,7 +35,8 @@ TEST(IntentLockIndexTest, FindConflictsMatchesPairwiseComparison) {
       const IntentLocks requested = RandomLocks();
       const auto conflicts = [&requested](const IntentLock& held) {
         return std::ranges::any_of(requested, [&held](const IntentLock& lock) {
-          return lock.target == held.target && (lock.exclusive || held.exclusive) && Overlap(lock.key, lock.end, held.key, held.end);
+          return lock.target == held.target && (lock.exclusive || held.exclusive) &&
+                 Overlap(lock.key, lock.end, held.key, held.end);
         });
       };
       std::vector<AttemptId> expected;

@@ -28,7 +28,8 @@ std::string WatermarkKey(ReplicaId node) {
 bool Intents::Load(std::string_view key, std::string_view row) {
   if (key.starts_with('m')) {
     const std::optional<AttemptId> watermark = Decode<AttemptId>(row);
-    return watermark && key == WatermarkKey(watermark->node) && forgotten_watermarks_.emplace(watermark->node, *watermark).second;
+    return watermark && key == WatermarkKey(watermark->node) &&
+           forgotten_watermarks_.emplace(watermark->node, *watermark).second;
   }
   std::optional<Intent> intent = Decode<Intent>(row);
   if (!intent || key != IntentKey(intent->spec.attempt)) return false;
@@ -95,7 +96,8 @@ const Intent* Intents::FindByTransactionId(const std::string& id) const {
 ParticipantState Intents::StateOf(const AttemptId& attempt) const {
   if (const Intent* intent = Find(attempt)) return intent->state;
   const auto watermark = forgotten_watermarks_.find(attempt.node);
-  return {watermark != forgotten_watermarks_.end() && attempt <= watermark->second ? Stage::kForgotten : Stage::kUnknown};
+  return {watermark != forgotten_watermarks_.end() && attempt <= watermark->second ? Stage::kForgotten
+                                                                                   : Stage::kUnknown};
 }
 
 bool Intents::full() const {

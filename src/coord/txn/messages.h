@@ -27,10 +27,10 @@ struct AttemptId {
 
 // What decides.
 enum class CommitMode : std::uint8_t {
-  kSingleSpace = 1,    // there is no other space: it runs at once
-  kByVotes = 2,    // the votes themselves
-  kClassic = 3,  // what the first space logs
-  kByLedger = 4,   // a record of the ledger (txn/sql/ledger.h)
+  kSingleSpace = 1,  // there is no other space: it runs at once
+  kByVotes = 2,      // the votes themselves
+  kClassic = 3,      // what the first space logs
+  kByLedger = 4,     // a record of the ledger (txn/sql/ledger.h)
 };
 
 struct AttemptSpec {
@@ -38,9 +38,9 @@ struct AttemptSpec {
   CommitMode mode = CommitMode::kByVotes;
   std::vector<GroupId> groups = {};  // ascending
   std::string id = {};               // the client's
-  std::uint64_t id_time_ms = 0;         // of the id; 0: no outcome is kept
+  std::uint64_t id_time_ms = 0;      // of the id; 0: no outcome is kept
   std::uint64_t digest = 0;          // of all parts
-  bool may_wait = false;              // it waits for held keys, since it holds none in later spaces
+  bool may_wait = false;             // it waits for held keys, since it holds none in later spaces
   bool compares_failed = false;      // in an earlier space
 };
 
@@ -140,9 +140,9 @@ struct StoredOutcome {
   std::string responses;
 };
 struct OutcomeBounds {
-  std::string last_forgotten_key;        // the key of the last row that was
-  std::uint64_t oldest_ms = 0;  // of the rows' ids; 0: there are none
-  std::uint64_t newest_ms = 0;  // at most
+  std::string last_forgotten_key;  // the key of the last row that was
+  std::uint64_t oldest_ms = 0;     // of the rows' ids; 0: there are none
+  std::uint64_t newest_ms = 0;     // at most
 };
 
 // For the types that messages.cc names. Nothing: the bytes are no such thing.

@@ -10,9 +10,9 @@ namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::string_view kBoundsKey = "b";
-constexpr std::uint64_t kNewestStepMs = 1'000;   // so that the bounds are seldom written
+constexpr std::uint64_t kNewestStepMs = 1'000;       // so that the bounds are seldom written
 constexpr std::uint64_t kCountBucketMs = 1'000;      // The rows in the engine are counted per second of their ids.
-constexpr std::uint64_t kRowOverheadBytes = 256;        // besides its bytes
+constexpr std::uint64_t kRowOverheadBytes = 256;     // besides its bytes
 constexpr std::uint64_t kBatchBytesMax = 512 << 10;  // of what one command forgets, and of the flushed rows in memory
 
 std::string OutcomeKey(std::uint64_t id_time_ms, std::string_view id) {
@@ -100,7 +100,9 @@ bool Outcomes::EnsureLoaded(Span span, const LoadCallback& on_loaded) {
   prefetch_ = std::make_shared<Prefetch>(Prefetch{buffer_.applied()});
   buffer_.engine().Read(
       nullptr,
-      [span = std::move(span), prefetch = prefetch_](const store::EngineView& view) { return Scan(view, span, &prefetch->rows); },
+      [span = std::move(span), prefetch = prefetch_](const store::EngineView& view) {
+        return Scan(view, span, &prefetch->rows);
+      },
       [prefetch = prefetch_, on_loaded](const Status& status) {
         prefetch->done = status.ok();
         on_loaded(status);
@@ -151,7 +153,8 @@ void Outcomes::Add(const AttemptSpec& spec, const StoredOutcome& outcome) {
   bytes_ += row_key.key.size() + row.size();
   tables_.Insert(store::Table::kDedup, row_key.key, row);
   recent_.emplace_hint(recent_.end(), std::move(row_key), CachedRow{std::move(row), buffer_.applied().Next()});
-  if (spec.id_time_ms > bounds_.newest_ms) SetBounds({bounds_.last_forgotten_key, bounds_.oldest_ms, spec.id_time_ms + kNewestStepMs});
+  if (spec.id_time_ms > bounds_.newest_ms)
+    SetBounds({bounds_.last_forgotten_key, bounds_.oldest_ms, spec.id_time_ms + kNewestStepMs});
   if (bounds_.oldest_ms == 0 || spec.id_time_ms < bounds_.oldest_ms)
     SetBounds({bounds_.last_forgotten_key, spec.id_time_ms, bounds_.newest_ms});
 }
@@ -182,7 +185,8 @@ void Outcomes::Forget(std::uint64_t before_ms) {
   Rows rows = ReadFromEngine(OldestSpan());
   prefetch_.reset();
   auto recent = recent_.begin();
-  for (std::size_t count = 0; recent != recent_.end() && count <= kBatchBytesMax / kRowOverheadBytes; ++count, ++recent) {
+  for (std::size_t count = 0; recent != recent_.end() && count <= kBatchBytesMax / kRowOverheadBytes;
+       ++count, ++recent) {
     rows.emplace(recent->first.key, recent->second.row);
   }
   OutcomeBounds bounds{bounds_.last_forgotten_key, 0, bounds_.newest_ms};

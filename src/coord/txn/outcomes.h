@@ -40,8 +40,9 @@ class Outcomes {
   std::uint64_t bytes() const { return bytes_; }                 // of the rows
 
   // Between entries. Neither changes what an entry finds.
-  void CheckKnown(const AttemptSpec& spec, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
-  void EvictFlushed() const;                                                            // what the engine has leaves memory
+  void CheckKnown(const AttemptSpec& spec,
+                  std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
+  void EvictFlushed() const;                              // what the engine has leaves memory
 
  private:
   using Rows = std::map<std::string, Bytes>;

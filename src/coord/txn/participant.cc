@@ -4,8 +4,8 @@
 
 #include "base/crc32c.h"
 #include "coord/execution.h"
-#include "coord/txn/required_locks.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/required_locks.h"
 
 namespace quorate::coord::cross_space {
 namespace {
@@ -91,7 +91,9 @@ Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& locks)
     return errors::Blocked("transactions across spaces wait for a backup to begin");
   }
   const std::vector<AttemptId> holders = intents_.lock_index().FindConflicts(locks);
-  const auto earlier = reservations_.empty() ? std::nullopt : reservations_.FindEarlierConflict(ReservationNameOf(spec), locks, now_ns());
+  const auto earlier = reservations_.empty()
+                           ? std::nullopt
+                           : reservations_.FindEarlierConflict(ReservationNameOf(spec), locks, now_ns());
   if (holders.empty() && !earlier) {
     DropReservationOf(spec);
     return {};

@@ -3,7 +3,8 @@
 // Owned by State; asked by Admission and Machine, looked at by host/ and fleet/txn. Thread rule: the owner's thread.
 //
 // Invariants:
-//  1. Between a part's vote and its end nothing changes that it holds (coord/txn/required_locks.h). So its end cannot fail.
+//  1. Between a part's vote and its end nothing changes that it holds (coord/txn/required_locks.h). So its end cannot
+//  fail.
 //  2. Apply never waits: who meets a hold is refused with Reason::kHeld, and leaves nothing but a claim.
 #pragma once
 
@@ -15,9 +16,9 @@
 #include <vector>
 
 #include "coord/query.h"
-#include "coord/txn/reservations.h"
 #include "coord/txn/intents.h"
 #include "coord/txn/outcomes.h"
+#include "coord/txn/reservations.h"
 
 namespace quorate::coord::cross_space {
 
@@ -29,7 +30,8 @@ class Participant {
   bool idle() const { return intents_.prepared_count() == 0 && reservations_.empty(); }
 
   // ---- commands
-  bool CanExecute(const CommandBody& body, const Outcomes::LoadCallback& on_loaded);  // without the disk; else that is read
+  bool CanExecute(const CommandBody& body,
+                  const Outcomes::LoadCallback& on_loaded);  // without the disk; else that is read
   bool IsRetry(const CommandBody& body) const;
   // For who is about to propose it. Only time takes outcomes away, so they have a quota apart from that of the keys.
   bool ExceedsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const;

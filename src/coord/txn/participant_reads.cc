@@ -4,10 +4,10 @@
 #include "coord/fields.h"
 #include "coord/plan.h"
 #include "coord/state.h"
-#include "coord/txn/required_locks.h"
-#include "coord/txn/participant.h"
 #include "coord/txn/dry_run.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/participant.h"
+#include "coord/txn/required_locks.h"
 
 namespace quorate::coord::cross_space {
 namespace {
@@ -33,12 +33,14 @@ Result<PartReply> AnswerPrecheck(const State& state, const Identity& identity, s
   return PartReply{};
 }
 
-Result<PreparePart> DecodeAndAuthorizeRead(const State& state, const Identity& identity, const PartReadRequest& read_request) {
+Result<PreparePart> DecodeAndAuthorizeRead(const State& state, const Identity& identity,
+                                           const PartReadRequest& read_request) {
   std::optional<PreparePart> decoded = DecodePart(read_request.part);
   if (!decoded || !IsReadOnly(*decoded->request)) return errors::MalformedPartMessage();
   PreparePart part = *std::move(decoded);
   RETURN_IF_ERROR(state.admission.JudgeRead(identity, *part.request));
-  for (const UnchangedRange& range : part.unchanged) RETURN_IF_ERROR(state.access.CheckRead(identity, range.key, range.end));
+  for (const UnchangedRange& range : part.unchanged)
+    RETURN_IF_ERROR(state.access.CheckRead(identity, range.key, range.end));
   return part;
 }
 
@@ -50,12 +52,14 @@ IntentLocks RequiredLocksForRead(const State& state, const Identity& identity, c
     return {{IntentLock::Target::kKeys, false, range.key, range.end}};
   }
   if (const auto* request = std::get_if<TxnQuery>(&query)) {
-    return request->serializable || !state.admission.JudgeRead(identity, request->txn).ok() ? IntentLocks()
-                                                                                   : RequiredLocks(state, request->txn);
+    return request->serializable || !state.admission.JudgeRead(identity, request->txn).ok()
+               ? IntentLocks()
+               : RequiredLocks(state, request->txn);
   }
   if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
-    return lease->with_keys && state.access.CheckLeaseKeys(identity, lease->id).ok() ? RequiredLocksForSessionEnd(state, lease->id)
-                                                                                : IntentLocks();
+    return lease->with_keys && state.access.CheckLeaseKeys(identity, lease->id).ok()
+               ? RequiredLocksForSessionEnd(state, lease->id)
+               : IntentLocks();
   }
   const auto* request = std::get_if<PartQuery>(&query);
   if (request == nullptr) return {};
@@ -81,9 +85,9 @@ std::vector<PreparedPartInfo> ListOldestPrepared(const Intents& intents) {
     for (const IntentLock& lock : intent->locks) {
       if (lock.target != IntentLock::Target::kKeys || keys.size() == kListedKeysMax) continue;
       const IntentLock truncated{lock.target, lock.exclusive, lock.key.substr(0, kListedKeyBytesMax),
-                       lock.end.substr(0, kListedKeyBytesMax)};
-      const auto same =
-          std::ranges::find_if(keys, [&](const IntentLock& listed) { return listed.key == truncated.key && listed.end == truncated.end; });
+                                 lock.end.substr(0, kListedKeyBytesMax)};
+      const auto same = std::ranges::find_if(
+          keys, [&](const IntentLock& listed) { return listed.key == truncated.key && listed.end == truncated.end; });
       (same == keys.end() ? keys.emplace_back(truncated) : *same).exclusive |= lock.exclusive;
     }
   }
@@ -97,7 +101,8 @@ std::vector<AttemptId> Participant::BlockersOf(const Identity& identity, const Q
   return intents_.lock_index().FindConflicts(RequiredLocksForRead(state_, identity, query));
 }
 
-Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQuery& query, store::ReadSet* reads) const {
+Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQuery& query,
+                                           store::ReadSet* reads) const {
   const std::optional<PartReadRequest> read_request = Decode<PartReadRequest>(query.bytes);
   if (!read_request) return AnswerPrecheck(state_, identity, query.bytes);
   if (read_request->part.empty()) {

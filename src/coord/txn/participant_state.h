@@ -14,9 +14,9 @@ namespace quorate::coord::cross_space {
 
 enum class Stage : std::uint8_t {
   kUnknown = 0,
-  kPrepared = 1,  // it has voted yes, and holds its keys
-  kCommittedSuccess = 2,     // committed: the branch `success`
-  kCommittedFailure = 3,    // committed: the branch `failure`
+  kPrepared = 1,          // it has voted yes, and holds its keys
+  kCommittedSuccess = 2,  // committed: the branch `success`
+  kCommittedFailure = 3,  // committed: the branch `failure`
   kAborted = 4,
   kForgotten = 5,  // it was aborted, or has ended in all spaces
 };
@@ -30,16 +30,16 @@ struct ParticipantState {
   Stage stage = Stage::kUnknown;
   bool compares_hold = false;
   bool can_run_success = false, can_run_failure = false;  // nothing here would refuse that branch
-  bool sealed = false;                         // a resolver counts on the vote
-  ParticipantMask deleted_spaces = 0;                             // deleted spaces: who has decided with their votes is not followed
+  bool sealed = false;                                    // a resolver counts on the vote
+  ParticipantMask deleted_spaces = 0;  // deleted spaces: who has decided with their votes is not followed
   auto operator<=>(const ParticipantState&) const = default;
 };
 
 struct Action {
   enum class Type : std::uint8_t { kPrepare = 0, kResolve = 1, kWithdraw = 2, kSeal = 3, kFinish = 4, kForget = 5 };
   Type type = Type::kResolve;
-  Stage outcome = Stage::kAborted;  // of kFinish
-  ParticipantMask deleted_spaces = 0;                  // as its sender knows them
+  Stage outcome = Stage::kAborted;     // of kFinish
+  ParticipantMask deleted_spaces = 0;  // as its sender knows them
   auto operator<=>(const Action&) const = default;
 };
 

@@ -33,7 +33,8 @@ class ParticipantTest : public LockFixture {
     return VoteOn(MakePart(MakeSpec(number), MakeTxn(std::move(ops))));
   }
   Stage ApplyAction(std::uint64_t number, Action action = {Action::Type::kFinish, Stage::kCommittedSuccess}) {
-    const CommandOutcome outcome = Apply(ApplyPartActions{Encode(std::vector<PartAction>{{MakeSpec(number).attempt, action}})});
+    const CommandOutcome outcome =
+        Apply(ApplyPartActions{Encode(std::vector<PartAction>{{MakeSpec(number).attempt, action}})});
     return Decode<std::vector<PartActionResult>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
   }
 };
@@ -72,7 +73,8 @@ TEST_F(ParticipantTest, SingleSpacePartMatchesOrdinaryTxn) {
       if (outcome.status.ok()) {
         const Vote vote = *Decode<Vote>(std::get<PartReply>(outcome.body).bytes);
         const bool compares_hold = vote.state.compares_hold;
-        outcome.body = TxnResponse{compares_hold, *DecodeResponses((compares_hold ? vote.success : vote.failure).responses, vote.revision)};
+        outcome.body = TxnResponse{
+            compares_hold, *DecodeResponses((compares_hold ? vote.success : vote.failure).responses, vote.revision)};
       }
       RC_ASSERT(OutcomeToString(outcome) == OutcomeToString(plain.Apply(request)));
       RC_ASSERT(dry_run->Hash(0)->hash == plain->Hash(0)->hash);
@@ -261,7 +263,9 @@ TEST_F(ParticipantTest, ForgettingOutcomesIsIndependentOfFlushesAndExpiresIds) {
 TEST_F(ParticipantTest, OutcomesCountTowardQuotaAcrossRestartUntilForgotten) {
   m_.Put("k", std::string(1'000, 'v'));
   const auto make_read = [](const AttemptSpec& spec) { return MakePart(spec, MakeTxn({RangeRequest{"k", ""}})); };
-  const auto exceeds_quota = [&](const AttemptSpec& spec) { return m_->participant().ExceedsOutcomeQuota(make_read(spec), 2'000); };
+  const auto exceeds_quota = [&](const AttemptSpec& spec) {
+    return m_->participant().ExceedsOutcomeQuota(make_read(spec), 2'000);
+  };
   for (const std::uint64_t number : {1, 2}) {
     EXPECT_FALSE(exceeds_quota(MakeSpec(3)));
     VoteOn(make_read(MakeSpec(number, CommitMode::kSingleSpace)));
@@ -311,7 +315,8 @@ TEST_F(ParticipantTest, RowsAndActionsMatchGoldenBytes) {
             "6d0000000000000001 01010103\n"
             "62 010003eb07\n"
             "6f0000000000000003696433 010001010403010200\n");
-  EXPECT_EQ(hex(Encode(std::vector<PartAction>{{MakeSpec(3).attempt, {Action::Type::kFinish, Stage::kCommittedFailure, 5}, "r"}})),
+  EXPECT_EQ(hex(Encode(std::vector<PartAction>{
+                {MakeSpec(3).attempt, {Action::Type::kFinish, Stage::kCommittedFailure, 5}, "r"}})),
             "01010101030403050172");
 }
 

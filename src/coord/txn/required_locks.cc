@@ -13,11 +13,13 @@ struct LockCollector {
     for (const Compare& compare : compares) {
       const std::optional<std::string_view> lock = state.fencing.LockNameOf(compare.key, compare.end);
       locks.push_back(lock ? IntentLock{IntentLock::Target::kLock, false, std::string(*lock)}
-                         : IntentLock{IntentLock::Target::kKeys, false, compare.key, compare.end});
+                           : IntentLock{IntentLock::Target::kKeys, false, compare.key, compare.end});
     }
   }
   void Add(const RangeRequest& range) { locks.push_back({IntentLock::Target::kKeys, false, range.key, range.end}); }
-  void Add(const DeleteRangeRequest& erase) { locks.push_back({IntentLock::Target::kKeys, true, erase.key, erase.end}); }
+  void Add(const DeleteRangeRequest& erase) {
+    locks.push_back({IntentLock::Target::kKeys, true, erase.key, erase.end});
+  }
   void Add(const PutRequest& put) {
     locks.push_back({IntentLock::Target::kKeys, true, put.key});
     if (put.lease != 0) locks.push_back({IntentLock::Target::kSession, false, std::to_string(put.lease)});
@@ -55,7 +57,8 @@ IntentLocks RequiredLocksForLockChange(const State& state, const std::string& na
   if (lock == nullptr) return locks;
   for (const TicketId id : lock->holders) {
     const Ticket& holder = state.locks.ticket(id);
-    if (holder.owns_session) std::ranges::move(RequiredLocksForSessionEnd(state, holder.session), std::back_inserter(locks));
+    if (holder.owns_session)
+      std::ranges::move(RequiredLocksForSessionEnd(state, holder.session), std::back_inserter(locks));
   }
   return locks;
 }
@@ -94,12 +97,14 @@ IntentLocks RequiredLocksForSessionEnd(const State& state, std::int64_t session)
   return locks;
 }
 
-IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed) {
+IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences,
+                          bool may_succeed) {
   const TxnRequest& request = *part.request;
   LockCollector collector{state};
   collector.locks.reserve(request.compares.size() + part.unchanged.size() + request.success.size() + 1);
   collector.Add(request.compares);
-  for (const UnchangedRange& range : part.unchanged) collector.locks.push_back({IntentLock::Target::kKeys, false, range.key, range.end});
+  for (const UnchangedRange& range : part.unchanged)
+    collector.locks.push_back({IntentLock::Target::kKeys, false, range.key, range.end});
   if (may_succeed) collector.Add(request.success);
   collector.Add(request.failure);
   for (const Fence& fence : fences) {

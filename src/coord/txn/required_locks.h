@@ -16,6 +16,7 @@ IntentLocks RequiredLocks(const State& state, const CommandBody& body);
 IntentLocks RequiredLocks(const State& state, const TxnRequest& txn);
 IntentLocks RequiredLocksForSessionEnd(const State& state, std::int64_t session);
 // `may_succeed`: else it needs nothing for `success`.
-IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
+IntentLocks RequiredLocks(const State& state, const PreparePart& part, const std::vector<Fence>& fences,
+                          bool may_succeed);
 
 }  // namespace quorate::coord::cross_space

@@ -47,7 +47,8 @@ std::uint64_t Reservations::NextSerial(std::uint64_t now_ns) const {
 }
 
 void Reservations::Reserve(const std::string& name, IntentLocks locks, std::uint64_t now_ns) {
-  Reservation reservation{NextSerial(now_ns), now_ns + kActivationDelayNs, now_ns + kReservationTtlNs, std::move(locks)};
+  Reservation reservation{NextSerial(now_ns), now_ns + kActivationDelayNs, now_ns + kReservationTtlNs,
+                          std::move(locks)};
   if (const auto before = by_name_.find(name); before != by_name_.end()) {
     reservation.serial = before->second.serial;
     reservation.from_ns = before->second.from_ns;
@@ -77,7 +78,8 @@ void Reservations::DropExpired(std::uint64_t now_ns) {
 
 Status Reservations::CloseGate(std::uint64_t gate, std::uint64_t now_ns, std::uint64_t duration_ms) {
   if (by_name_.size() >= 2 * kReservationsMax) return errors::TooManyRequests();
-  Put(kGateName + OrderedNumber(gate), {NextSerial(now_ns), now_ns, now_ns + std::min(duration_ms, kGateMsMax) * 1'000'000});
+  Put(kGateName + OrderedNumber(gate),
+      {NextSerial(now_ns), now_ns, now_ns + std::min(duration_ms, kGateMsMax) * 1'000'000});
   return {};
 }
 
@@ -90,7 +92,8 @@ std::optional<AttemptId> Reservations::ClosedGate() const {
   return AttemptId{.number = by_name_.begin()->second.serial};
 }
 
-std::optional<AttemptId> Reservations::FindEarlierConflict(const std::string& name, const IntentLocks& requested, std::uint64_t now_ns) const {
+std::optional<AttemptId> Reservations::FindEarlierConflict(const std::string& name, const IntentLocks& requested,
+                                                           std::uint64_t now_ns) const {
   const auto own = by_name_.find(name);
   std::optional<AttemptId> last;
   for (const AttemptId& other : lock_index_.FindConflicts(requested)) {

@@ -36,7 +36,7 @@ class Reservations {
   // Claims are told by an AttemptId without a node.
   std::optional<AttemptId> ClosedGate() const;
   std::optional<AttemptId> FindEarlierConflict(const std::string& name, const IntentLocks& requested,
-                                  std::uint64_t now_ns) const;  // the last
+                                               std::uint64_t now_ns) const;  // the last
   bool Has(const AttemptId& reservation) const { return start_by_serial_.contains(reservation.number); }
   bool empty() const { return by_name_.empty(); }
 

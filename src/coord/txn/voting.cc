@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "coord/execution.h"
-#include "coord/txn/required_locks.h"
-#include "coord/txn/participant.h"
 #include "coord/txn/dry_run.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/participant.h"
+#include "coord/txn/required_locks.h"
 
 namespace quorate::coord {
 namespace cross_space {
@@ -17,9 +17,9 @@ constexpr std::size_t kStoredResponseBytesMax = 64 << 10;
 constexpr std::size_t kIdBytesMax = 64;
 
 bool IsValidSpec(const AttemptSpec& spec) {
-  return spec.attempt.node && spec.mode >= CommitMode::kSingleSpace && spec.mode <= CommitMode::kByLedger && !spec.groups.empty() &&
-         spec.groups.size() <= std::numeric_limits<ParticipantMask>::digits && spec.id.size() <= kIdBytesMax &&
-         spec.id_time_ms <= std::numeric_limits<std::int64_t>::max();
+  return spec.attempt.node && spec.mode >= CommitMode::kSingleSpace && spec.mode <= CommitMode::kByLedger &&
+         !spec.groups.empty() && spec.groups.size() <= std::numeric_limits<ParticipantMask>::digits &&
+         spec.id.size() <= kIdBytesMax && spec.id_time_ms <= std::numeric_limits<std::int64_t>::max();
 }
 
 DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const Execution& run) {
@@ -31,7 +31,8 @@ DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const 
   }
   // The other parts write under its tokens: they must hold. The empty key meets no guard.
   if (writes.ranges.empty()) writes.ranges.emplace_back();
-  if (Status fence_status = run.state.fencing.Admit(run.envelope, std::move(writes)); !fence_status.ok()) return {std::move(fence_status)};
+  if (Status fence_status = run.state.fencing.Admit(run.envelope, std::move(writes)); !fence_status.ok())
+    return {std::move(fence_status)};
   return dry_run;
 }
 
@@ -49,7 +50,8 @@ Vote VoteFromOutcome(const StoredOutcome& stored, bool repeated) {
   return vote;
 }
 
-Result<Vote> CommitSingleSpace(const AttemptSpec& spec, const TxnRequest& request, bool compares_hold, const Execution& run) {
+Result<Vote> CommitSingleSpace(const AttemptSpec& spec, const TxnRequest& request, bool compares_hold,
+                               const Execution& run) {
   DryRunResult dry_run = DryRunWithFencing(request, compares_hold, run);
   RETURN_IF_ERROR(dry_run.refusal);
   StoredOutcome outcome{spec.digest, compares_hold, compares_hold, 0, dry_run.branch.responses};
@@ -82,7 +84,8 @@ Result<Vote> PrepareNewPart(AttemptSpec spec, const PreparePart& part, const Exe
   DryRunResult failure = DryRunWithFencing(*part.request, false, run);
   Vote vote = MakeVote(compares_hold, success, failure, run.keys().revision());
   if (spec.mode == CommitMode::kByLedger && !vote.state.can_run_success) return vote;
-  if (QUORATE_BUG(across_read_lock_dropped)) std::erase_if(locks, [](const IntentLock& lock) { return !lock.exclusive; });
+  if (QUORATE_BUG(across_read_lock_dropped))
+    std::erase_if(locks, [](const IntentLock& lock) { return !lock.exclusive; });
   if (QUORATE_BUG(across_one_id_at_two_members)) locks.pop_back();
   Intent intent{.state = vote.state,
                 .index = run.index,
@@ -127,7 +130,8 @@ void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
     return put != nullptr && !MayReadValues(*put);
   };
   const bool compares_values = std::ranges::count(request.compares, Compare::Target::kValue, &Compare::target) != 0;
-  if (!compares_values && std::ranges::all_of(request.success, is_blind_put) && std::ranges::all_of(request.failure, is_blind_put))
+  if (!compares_values && std::ranges::all_of(request.success, is_blind_put) &&
+      std::ranges::all_of(request.failure, is_blind_put))
     return;
   if (!cross_space::CheckPart(state, part).ok()) return;
   reads->retain_cache_hits = true;

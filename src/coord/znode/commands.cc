@@ -6,8 +6,8 @@
 
 #include "base/bug.h"
 #include "coord/errors.h"
-#include "coord/znode/periodic_tasks.h"
 #include "coord/znode/paths.h"
+#include "coord/znode/periodic_tasks.h"
 #include "coord/znode/transaction.h"
 
 namespace quorate::coord {

@@ -1,5 +1,5 @@
-// The commands of znodes and their sessions: their rules, encoding and execution (coord/command_families.h). etcd's users have
-// no say here but in imports: znodes have ACLs.
+// The commands of znodes and their sessions: their rules, encoding and execution (coord/command_families.h). etcd's
+// users have no say here but in imports: znodes have ACLs.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,8 @@ using ZnodeKind = Kind<Body, Response, KindRules{.number = kNumber, .auth_rule =
 
 using ZnodeKinds = Kinds<
     Kind<WriteZnodes, ZnodesWritten,
-         KindRules{.number = 80, .auth_rule = AuthRule::kInternal, .level = kZnodesLevel, .blocked_by_corrupt_alarm = true}>,
+         KindRules{
+             .number = 80, .auth_rule = AuthRule::kInternal, .level = kZnodesLevel, .blocked_by_corrupt_alarm = true}>,
     ZnodeKind<OpenZnodeSession, ZnodeSessionAttached, 81>, ZnodeKind<AttachZnodeSession, ZnodeSessionAttached, 82>,
     ZnodeKind<ReapZnodes, ZnodesChanged, 83>, ZnodeKind<SetZnodeConfig, ZnodesChanged, 84>,
     ZnodeKind<ImportZnodes, ZnodesChanged, 85, AuthRule::kAdmin>>;
@@ -54,8 +55,9 @@ inline constexpr auto kFields<ImportedZnode> =
     std::tuple(&ImportedZnode::path, &ImportedZnode::data, &ImportedZnode::null_data, &ImportedZnode::acl,
                &ImportedZnode::lifetime, &ImportedZnode::ttl_ms, &ImportedZnode::stat);
 template <>
-inline constexpr auto kFields<ImportZnodes> = std::tuple(
-    &ImportZnodes::is_first_step, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions, &ImportZnodes::final_zxid);
+inline constexpr auto kFields<ImportZnodes> =
+    std::tuple(&ImportZnodes::is_first_step, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions,
+               &ImportZnodes::final_zxid);
 
 std::uint64_t AddsBytes(const WriteZnodes& write);
 std::uint64_t AddsBytes(const ImportZnodes& step);

@@ -39,7 +39,7 @@ class ZnodeListener {
   virtual void OnEvent(const ZnodeEvent& event) = 0;
   virtual void OnExecuted(SessionId session, std::uint64_t sequence, const CommandOutcome& outcome) = 0;
   virtual void OnDetached(SessionId session) = 0;  // it has ended, or another connection has it
-  virtual void OnSnapshotInstalled() = 0;                   // by a snapshot: nobody knows what happened in between
+  virtual void OnSnapshotInstalled() = 0;          // by a snapshot: nobody knows what happened in between
 };
 
 class ZnodeFeed {
@@ -47,7 +47,7 @@ class ZnodeFeed {
   explicit ZnodeFeed(const State& state) : state_(&state) {}
 
   void SetListener(ZnodeListener* listener) { listener_ = listener; }  // null: nobody
-  const ZnodeTree& tree() const;                                  // not to be kept
+  const ZnodeTree& tree() const;                                       // not to be kept
   Revision revision() const;
   std::optional<std::uint64_t> LastSequence(SessionId session) const;  // empty: no such session
   std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // empty unless it is a ZooKeeper session

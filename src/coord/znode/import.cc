@@ -17,7 +17,8 @@ constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr Revision kImportedRevisionMax = Revision{1} << 62;
 
 Status CheckStep(const ImportZnodes& step, const ZnodeTree& tree) {
-  if (step.final_zxid < 0 || step.final_zxid > kImportedRevisionMax || (step.final_zxid == 0 && !step.sessions.empty())) {
+  if (step.final_zxid < 0 || step.final_zxid > kImportedRevisionMax ||
+      (step.final_zxid == 0 && !step.sessions.empty())) {
     return Status::InvalidArgument("quorate: an import ends at a zxid below 2^62, and sessions come with its end");
   }
   if (tree.importing()) return {};

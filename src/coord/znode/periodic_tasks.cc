@@ -24,7 +24,8 @@ void ZnodePeriodicTasks::Reset(std::uint64_t monotonic_ns) {
   next_round_ns_ = monotonic_ns + reap_interval_ns_;
 }
 
-std::vector<Command> ZnodePeriodicTasks::RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
+std::vector<Command> ZnodePeriodicTasks::RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions,
+                                                                    std::uint64_t now_ns) {
   std::vector<Command> renewals;
   if (sessions_renewed_) return renewals;
   leader_since_ns_ = leader_since_ns_.value_or(now_ns);
@@ -41,7 +42,7 @@ std::vector<Command> ZnodePeriodicTasks::RenewSessionsAfterElection(const ZnodeT
 }
 
 void ZnodePeriodicTasks::AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns,
-                         std::vector<Command>* due) {
+                                std::vector<Command>* due) {
   if (monotonic_ns < next_round_ns_) return;
   ReapZnodes reap;
   auto it = tree.reapable_paths().lower_bound(next_path_);

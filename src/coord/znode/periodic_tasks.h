@@ -25,13 +25,14 @@ class ZnodePeriodicTasks {
 
   void Reset(std::uint64_t monotonic_ns);  // leadership began
   // Until every session has been renewed since; no expiry is asked for meanwhile.
-  std::vector<Command> RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns);
+  std::vector<Command> RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions,
+                                                  std::uint64_t now_ns);
   void AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due);
 
  private:
   const std::uint64_t reap_interval_ns_;
   std::uint64_t next_round_ns_ = 0;
-  std::string next_path_;                        // of the round that is under way
+  std::string next_path_;                         // of the round that is under way
   std::optional<std::uint64_t> leader_since_ns_;  // cluster time
   bool sessions_renewed_ = false;
 };

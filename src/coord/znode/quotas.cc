@@ -68,7 +68,9 @@ void ZnodeQuotas::OnCreated(std::string_view path) {
 void ZnodeQuotas::Commit() {
   for (const auto& [quota, delta] : deltas_) {
     const std::optional<Znode> stats = tree_.Find(ChildOf(quota, kStatsName));
-    if (stats) WriteStats(quota, {ParseQuotaValue(*stats, "count=") + delta.count, ParseQuotaValue(*stats, "bytes=") + delta.bytes});
+    if (stats)
+      WriteStats(quota,
+                 {ParseQuotaValue(*stats, "count=") + delta.count, ParseQuotaValue(*stats, "bytes=") + delta.bytes});
   }
 }
 

@@ -57,7 +57,8 @@ ZnodeCode ZnodeTransaction::Create(const WriteZnodes& write, const ZnodeOp& op, 
   if (!HasParentPath(op.path) || op.lifetime > Lifetime::kTtl) return ZnodeCode::kBadArguments;
   const std::string_view parent_path = ParentOf(op.path);
   Znode parent;
-  if (const ZnodeCode code = FindAuthorized(write, parent_path, AclEntry::kCreate, &parent); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, parent_path, AclEntry::kCreate, &parent); code != ZnodeCode::kOk)
+    return code;
   const std::int32_t created = tree_.CountsOf(parent_path, parent).created;
   const std::string& path = result->path = op.sequential ? op.path + SequenceSuffix(created) : op.path;
   if (!IsValidPath(path)) return ZnodeCode::kBadArguments;
@@ -115,7 +116,8 @@ void ZnodeTransaction::Remove(std::string_view path) {
   const Znode node = tree_.Find(path).value_or(Znode());
   const Znode parent = tree_.Find(parent_path).value_or(Znode());
   tree_.Erase(path);
-  if (!QUORATE_BUG(zk_deletion_leaves_pzxid)) tree_.SetCounts(parent_path, {tree_.CountsOf(parent_path, parent).created, zxid_});
+  if (!QUORATE_BUG(zk_deletion_leaves_pzxid))
+    tree_.SetCounts(parent_path, {tree_.CountsOf(parent_path, parent).created, zxid_});
   quotas_.AddUsage(path, {-1, -std::ssize(node.data)});
   RecordEvent(ZnodeEvent::Type::kDeleted, path, node);
   RecordEvent(ZnodeEvent::Type::kChildrenChanged, parent_path, parent);
@@ -124,7 +126,8 @@ void ZnodeTransaction::Remove(std::string_view path) {
 ZnodeCode ZnodeTransaction::SetData(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode node;
-  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kWrite, &node); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kWrite, &node); code != ZnodeCode::kOk)
+    return code;
   if (write.enforce_quotas && quotas_.WouldExceed(op.path, {0, std::ssize(op.data) - std::ssize(node.data)})) {
     return ZnodeCode::kQuotaExceeded;
   }
@@ -148,7 +151,8 @@ void ZnodeTransaction::Overwrite(std::string_view path, Znode* node, std::string
 ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode node;
-  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kAdmin, &node); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kAdmin, &node); code != ZnodeCode::kOk)
+    return code;
   if (!VersionMatches(op, node.aversion)) return ZnodeCode::kBadVersion;
   if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
   node.aversion = WrappingIncrement(node.aversion);
@@ -164,7 +168,8 @@ ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, Z
   const std::string_view name = BaseNameOf(op.path);
   if (name.starts_with(kFenceZnodePrefix)) return PresentToken(name.substr(kFenceZnodePrefix.size()));
   Znode node;
-  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk) return code;
+  if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk)
+    return code;
   result->stat = tree_.StatOf(op.path, node);
   return VersionMatches(op, node.version) ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
 }
@@ -172,7 +177,8 @@ ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, Z
 ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp& op) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   Znode parent;
-  if (FindAuthorized(write, ParentOf(op.path), AclEntry::kRead, &parent) == ZnodeCode::kNoAuth) return ZnodeCode::kNoAuth;
+  if (FindAuthorized(write, ParentOf(op.path), AclEntry::kRead, &parent) == ZnodeCode::kNoAuth)
+    return ZnodeCode::kNoAuth;
   const std::optional<Znode> node = tree_.Find(op.path);
   return node && VersionMatches(op, node->version) ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
 }
@@ -188,7 +194,7 @@ ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
 }
 
 ZnodeCode ZnodeTransaction::FindAuthorized(const WriteZnodes& write, std::string_view path, std::uint32_t permission,
-                                 Znode* node) {
+                                           Znode* node) {
   const std::optional<Znode> found = tree_.Find(path);
   if (!found) return ZnodeCode::kNoNode;
   *node = *found;

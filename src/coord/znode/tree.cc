@@ -45,7 +45,8 @@ void ZnodeTree::ForEachDirectoryFrom(std::string_view path, Visit visit) const {
 template <class Change>
 void ZnodeTree::UpdateDirectory(std::string_view path, Change change) {
   auto found = directories_.find(ChildPrefixOf(path));
-  if (found == directories_.end()) found = directories_.emplace(ChildPrefixOf(path), std::make_unique<Directory>()).first;
+  if (found == directories_.end())
+    found = directories_.emplace(ChildPrefixOf(path), std::make_unique<Directory>()).first;
   change(*found->second);
   if (!found->second->counts && found->second->children.empty()) directories_.erase(found);
 }
@@ -121,10 +122,11 @@ std::string_view ZnodeTree::NearestWithChild(std::string_view path, std::string_
   // Looking up every prefix would be quadratic in the length of the path.
   std::vector<std::string_view> prefixes;
   for (std::size_t end = 0; end < path.size();) prefixes.push_back(path.substr(0, end = path.find('/', end + 1)));
-  auto prefix =
-      std::ranges::partition_point(prefixes, [this](std::string_view candidate) { return !ChildrenOf(candidate).empty(); });
+  auto prefix = std::ranges::partition_point(
+      prefixes, [this](std::string_view candidate) { return !ChildrenOf(candidate).empty(); });
   if (prefix == prefixes.begin()) return {};
-  for (const Directory* directory = &DirectoryOf(*std::prev(prefix)); directory->parent != nullptr; directory = directory->parent) {
+  for (const Directory* directory = &DirectoryOf(*std::prev(prefix)); directory->parent != nullptr;
+       directory = directory->parent) {
     --prefix;
     if (directory->children.contains(name)) return *prefix;
   }

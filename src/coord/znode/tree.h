@@ -78,7 +78,7 @@ class ZnodeTree {
   struct Directory {
     std::optional<ChildCounts> counts;
     Children children;
-    Usage below;               // of all descendants
+    Usage below;                  // of all descendants
     Directory* parent = nullptr;  // Null for the root. Valid only while there are children.
   };
   using Directories =

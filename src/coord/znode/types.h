@@ -150,7 +150,7 @@ struct ImportedZnode {
 };
 // One step of taking over another server's tree. From the first to the last no session is opened.
 struct ImportZnodes {
-  bool is_first_step = false;             // the tree is as new, or what an import left unfinished, which goes
+  bool is_first_step = false;      // the tree is as new, or what an import left unfinished, which goes
   std::vector<std::string> erase;  // each with all below it
   std::vector<ImportedZnode> put;  // then these, parents first
   std::vector<OpenZnodeSession> sessions;

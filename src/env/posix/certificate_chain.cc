@@ -81,7 +81,8 @@ class ChainSearch {
     const STACK_OF(X509)* const presented = X509_STORE_CTX_get0_untrusted(handshake_);
     for (int i = 0; i < sk_X509_num(presented); ++i) {
       X509* const candidate = sk_X509_value(presented, i);
-      if (X509_NAME_cmp(X509_get_subject_name(candidate), issuer) == 0 && TryIssuer(candidate, &ChainSearch::Extend, &refusal)) {
+      if (X509_NAME_cmp(X509_get_subject_name(candidate), issuer) == 0 &&
+          TryIssuer(candidate, &ChainSearch::Extend, &refusal)) {
         return {};
       }
     }
@@ -153,10 +154,13 @@ class ChainSearch {
       return {X509_V_ERR_INVALID_CA, name + signed_clause + " and may not: its keyUsage lacks keyCertSign"};
     }
     const std::span<X509* const> below(chain_.data(), index);
-    const auto intermediates = std::count_if(below.begin() + 1, below.end(), [](X509* ca) { return !IsSelfSigned(ca); });
-    if (const long max_path_length = X509_get_pathlen(issuer); max_path_length >= 0 && intermediates > max_path_length) {
+    const auto intermediates =
+        std::count_if(below.begin() + 1, below.end(), [](X509* ca) { return !IsSelfSigned(ca); });
+    if (const long max_path_length = X509_get_pathlen(issuer);
+        max_path_length >= 0 && intermediates > max_path_length) {
       return {X509_V_ERR_PATH_LENGTH_EXCEEDED, name + " allows " + std::to_string(max_path_length) +
-                                                   " CAs below it (pathlen), and there are " + std::to_string(intermediates)};
+                                                   " CAs below it (pathlen), and there are " +
+                                                   std::to_string(intermediates)};
     }
     if (!IsStrong(below.back(), issuer)) {
       return {X509_V_ERR_CA_MD_TOO_WEAK, name + signed_clause +
@@ -180,7 +184,8 @@ class ChainSearch {
            EVP_PKEY_get_security_bits(X509_get0_pubkey(issuer)) >= kSecurityBitsMin;
   }
 
-  static CertificateRefusal VerifyNameConstraints(const X509* issuer, const std::string& name, std::span<X509* const> all_below) {
+  static CertificateRefusal VerifyNameConstraints(const X509* issuer, const std::string& name,
+                                                  std::span<X509* const> all_below) {
     const std::unique_ptr<NAME_CONSTRAINTS, ConstraintsDeleter> allowed(
         static_cast<NAME_CONSTRAINTS*>(X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
     if (allowed == nullptr) return {};

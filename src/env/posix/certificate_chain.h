@@ -18,7 +18,7 @@ namespace quorate::env {
 // Why a certificate is not taken.
 struct CertificateRefusal {
   int code = X509_V_OK;  // OpenSSL's, which becomes an alert for the other end; X509_V_OK: it is taken
-  std::string reason;       // for people: whose certificate, what is wrong with it, what to change
+  std::string reason;    // for people: whose certificate, what is wrong with it, what to change
 
   bool refused() const { return code != X509_V_OK; }
 };

@@ -70,7 +70,8 @@ bool IsHostName(std::string_view name) {
   char previous = '.';
   for (const char c : name) {
     const char low = Lower(c);
-    const bool is_label_char = (low >= 'a' && low <= 'z') || (c >= '0' && c <= '9') || c == '_' || (c == '-' && previous != '.');
+    const bool is_label_char =
+        (low >= 'a' && low <= 'z') || (c >= '0' && c <= '9') || c == '_' || (c == '-' && previous != '.');
     if (!is_label_char && (c != '.' || previous == '.')) return false;
     previous = c;
   }
@@ -131,13 +132,15 @@ bool MatchesHost(const X509* certificate, const std::string& host) {
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
     if (name->type == GEN_DNS && is_name && MatchesPattern(Text(name->d.dNSName), host)) return true;
-    if (name->type == GEN_IPADD && !not_numeric && AddressFromBytes(Text(name->d.iPAddress)) == UnmapIpv4(address)) return true;
+    if (name->type == GEN_IPADD && !not_numeric && AddressFromBytes(Text(name->d.iPAddress)) == UnmapIpv4(address))
+      return true;
   }
   return false;
 }
 
 bool MatchesHostOrCommonName(const X509* certificate, const std::string& host) {
-  return FormatAltNames(certificate).empty() ? EqualsIgnoreCase(CommonName(certificate), host) : MatchesHost(certificate, host);
+  return FormatAltNames(certificate).empty() ? EqualsIgnoreCase(CommonName(certificate), host)
+                                             : MatchesHost(certificate, host);
 }
 
 std::string FormatAltNames(const X509* certificate) {

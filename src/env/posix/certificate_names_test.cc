@@ -55,7 +55,8 @@ TEST_F(CertificateNamesTest, HostMatchingFollowsGoRules) {
            {"DNS:fe80::1%eth0", "fe80::1%eth0", true},
            {"email:localhost", "localhost", false},
        }) {
-    EXPECT_EQ(MatchesHost(Issue("localhost", test_case.alt_names).get(), test_case.host), test_case.matches) << test_case.alt_names << " " << test_case.host;
+    EXPECT_EQ(MatchesHost(Issue("localhost", test_case.alt_names).get(), test_case.host), test_case.matches)
+        << test_case.alt_names << " " << test_case.host;
   }
 }
 

@@ -129,7 +129,8 @@ Result<KeyStore> ReadKeyStore(std::string_view description, const std::string& p
   };
   const Result<std::string> file = ReadWholeFile(path);
   if (!file.ok()) return invalid(file.status().message());
-  if (file->find('\0') == std::string::npos || file->starts_with("\xff\xfe")) return ReadPem(description, path, password);
+  if (file->find('\0') == std::string::npos || file->starts_with("\xff\xfe"))
+    return ReadPem(description, path, password);
   Result<KeyStore> store = file->starts_with(kJksMagic) ? ParseJks(*file, password) : ParsePkcs12(*file, password);
   ERR_clear_error();
   if (!store.ok()) return invalid(store.status().message());

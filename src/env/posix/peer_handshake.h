@@ -37,7 +37,7 @@ struct PeerHello {
   // The last write in the sender's log when it started (peer_memory.h). Builds that say so take kPosition frames.
   std::optional<std::uint64_t> found;
   std::uint64_t start = 0;  // random for each start; with `found`
-  StartHistory starts;        // with `found`
+  StartHistory starts;      // with `found`
   friend bool operator==(const PeerHello&, const PeerHello&) = default;
 };
 

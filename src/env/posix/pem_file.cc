@@ -52,11 +52,13 @@ Result<std::string> ReadWholeFile(const std::string& path) {
 Result<std::string> NormalizePem(std::string_view text) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   if (text.empty()) return InvalidPem("it is empty");
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) return InvalidPem("it is in UTF-16: save it as UTF-8");
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
+    return InvalidPem("it is in UTF-16: save it as UTF-8");
   if (text.find("-----BEGIN ") == std::string_view::npos) {
     const bool binary = text.front() == '\x30';  // a sequence of ASN.1
-    return InvalidPem(binary ? "it is no PEM but binary (DER or PKCS #12): openssl x509, pkey or pkcs12 turn it into PEM"
-                      : "it is no PEM: there is no line -----BEGIN ...-----");
+    return InvalidPem(binary
+                          ? "it is no PEM but binary (DER or PKCS #12): openssl x509, pkey or pkcs12 turn it into PEM"
+                          : "it is no PEM: there is no line -----BEGIN ...-----");
   }
   std::string pem;
   pem.reserve(text.size() + 1);
@@ -92,7 +94,8 @@ Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view descriptio
   ERR_clear_error();
   while (X509* const next = PEM_read_bio_X509_AUX(reader.get(), nullptr, NoPassword, nullptr)) found.emplace_back(next);
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return InvalidPemFile(description, path, "certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
+    return InvalidPemFile(description, path,
+                          "certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
   }
   ERR_clear_error();
   if (found.empty()) return InvalidPemFile(description, path, "there is no certificate in it");
@@ -116,7 +119,7 @@ Result<KeyPtr> ParseKey(const std::string& pem) {
       pem.find(" PRIVATE KEY-----") != std::string::npos || pem.find("BEGIN PRIVATE KEY") != std::string::npos;
   const std::string reason = LastError();
   return InvalidPem(has_key ? "the private key in it is damaged, or of a kind that is not known here" + reason
-                     : "there is no private key in it");
+                            : "there is no private key in it");
 }
 
 Result<KeyPtr> ReadKey(std::string_view description, const std::string& path) {

@@ -54,8 +54,11 @@ TEST_F(PemFileTest, ToleratesBomCrLfWhitespaceAndTextBetweenBlocks) {
   EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", "\r\n")), 2u);
   EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", "\r\r\n")), 2u) << "twice through a Windows program";
   EXPECT_EQ(CountCertificates(Replace(one_ + two_, "\n", " \n\t")), 2u);
-  EXPECT_EQ(CountCertificates(one_.substr(0, one_.size() - 1) + two_.substr(0, two_.size() - 1)), 2u) << "no line's end between";
-  EXPECT_EQ(CountCertificates(one_ + "-----BEGIN DH PARAMETERS-----\nMAYCAQUCAQI=\n-----END DH PARAMETERS-----\n" + two_), 2u);
+  EXPECT_EQ(CountCertificates(one_.substr(0, one_.size() - 1) + two_.substr(0, two_.size() - 1)), 2u)
+      << "no line's end between";
+  EXPECT_EQ(
+      CountCertificates(one_ + "-----BEGIN DH PARAMETERS-----\nMAYCAQUCAQI=\n-----END DH PARAMETERS-----\n" + two_),
+      2u);
 }
 
 TEST_F(PemFileTest, UnreadableFileYieldsDescriptiveError) {

@@ -67,9 +67,9 @@ struct TcpTransportOptions {
   std::map<ReplicaId, HostPort> other_addresses;
   // ---- who was set back (env/incarnation_tracker.h)
   std::optional<std::uint64_t> found;       // the last write in this node's log at its start; empty: nothing is said
-  StartHistory starts;                        // with `found`
+  StartHistory starts;                      // with `found`
   std::function<std::uint64_t()> position;  // the last that is durable; with `found`
-  IncarnationTracker* memory = nullptr;             // outlives the transport; null: it has one of its own
+  IncarnationTracker* memory = nullptr;     // outlives the transport; null: it has one of its own
   std::function<void()> on_set_back;        // a peer says that this node has forgotten what it promised: stop
   std::uint64_t position_interval_ns = 200'000'000;  // when a peer that is sent nothing else is told `position`
 

@@ -10,12 +10,12 @@
 #include <string_view>
 
 #include "env/pacer.h"
+#include "frontend/consul/blocking_queries.h"
+#include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/group_client.h"
 #include "frontend/consul/long_reads.h"
 #include "frontend/consul/renewal_batcher.h"
 #include "frontend/consul/rights.h"
-#include "frontend/consul/builtin_registrar.h"
-#include "frontend/consul/blocking_queries.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {
@@ -45,7 +45,7 @@ class Api final : public net::HttpService {
   std::size_t blocked_count() const { return blocking_queries_.size(); }
 
   std::uint64_t leaderless_ns() const;  // at most so long; 0: one is known
-  bool isolated() const;                 // for longer than an election takes
+  bool isolated() const;                // for longer than an election takes
 
  private:
   void Tick();

@@ -85,15 +85,9 @@ class TestApi {
   };
 
   host::TestMember member;
-  host::GroupBackend backend{WithoutQuota(),
-                             member.group,
-                             *member.machine,
-                             member.catch_up_state,
-                             member.executor,
-                             member.clock,
-                             member.hooks.problems,
-                             member.guards,
-                             member.downloads};
+  host::GroupBackend backend{WithoutQuota(),        member.group,    *member.machine,
+                             member.catch_up_state, member.executor, member.clock,
+                             member.hooks.problems, member.guards,   member.downloads};
   SteppingClock clock;
   CountingRandom random;
   std::deque<std::function<void()>> background;
@@ -103,7 +97,9 @@ class TestApi {
            .executor = member.executor,
            .clock = clock,
            .random = random,
-           .run_in_background = [this](RenderQueue, std::function<void()> task) { background.push_back(std::move(task)); }}};
+           .run_in_background = [this](RenderQueue, std::function<void()> task) {
+             background.push_back(std::move(task));
+           }}};
 
  private:
   static Options WithAcls() {

@@ -34,8 +34,8 @@ void BuiltinRegistrar::AddLocalNode(const std::vector<Member>& members, Operatio
   Node node = LocalNode(options_);
   const Node* stored = store.Find<Node>(KeyOf(node));
   if (stored != nullptr && !stored->id.empty()) node.id = stored->id;  // an import has brought it
-  if (stored == nullptr || stored->id.empty() || stored->address != node.address || stored->datacenter != node.datacenter ||
-      stored->meta != node.meta)
+  if (stored == nullptr || stored->id.empty() || stored->address != node.address ||
+      stored->datacenter != node.datacenter || stored->meta != node.meta)
     missing->push_back(Op(Verb::kSet, node));
   const auto self = std::ranges::find(members, group_.view().self, &Member::id);
   const Service service{.node = node.name,
@@ -72,7 +72,7 @@ void BuiltinRegistrar::AddPeerChanges(const std::vector<Member>& members, Operat
   const Store& store = group_.store();
   for (const Service& service : store.Lookup<Service>(By::kName, kConsulService)) {
     const Check down_check{service.node, kMemberCheck, "Member Status", kCritical, "", "The leader cannot reach it",
-                     service.id};
+                           service.id};
     const Node* node = store.Find<Node>(Lower(service.node));
     if (const auto member = std::ranges::find(members, service.node, &Member::name); member != members.end()) {
       if (member->alive == (store.Find<Check>(KeyOf(down_check)) != nullptr))

@@ -22,7 +22,7 @@ class BuiltinRegistrar {
   BuiltinRegistrar(const Options& options, GroupClient& group) : options_(options), group_(group) {}
 
   bool registered() const { return registered_; }  // all was there once, since the start
-  void Reconcile();                                 // proposes what is missing
+  void Reconcile();                                // proposes what is missing
   void WhenRegistered(std::function<void(const Status&)> then);
 
  private:

@@ -54,7 +54,8 @@ Call::~Call() {
 
 void Call::Start(const Status& parse_status, bool cache_hit) {
   cache_hit_ = cache_hit;
-  if (const Status validation = parse_status.ok() ? Validate() : parse_status; !validation.ok()) return Finish(validation);
+  if (const Status validation = parse_status.ok() ? Validate() : parse_status; !validation.ok())
+    return Finish(validation);
   const bool skip_registration = MayBeStale() && (route_.Is(Route::kNoToken) || api.leaderless_ns() != 0);
   if (api.registrar().registered() || skip_registration) return Finish(Dispatch());
   api.registrar().WhenRegistered(BindCallback(&Call::Dispatch));

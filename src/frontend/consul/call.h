@@ -41,7 +41,9 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   Status CheckBodySize(std::uint64_t bytes_max, const char* setting) const;
 
   // True: the handler returns, and runs again. Else the answer will bear the topics' index.
-  bool BlockIfUnchanged(TopicKind about, std::string_view name = {}) { return BlockIfUnchanged({TopicOf(about, name)}); }
+  bool BlockIfUnchanged(TopicKind about, std::string_view name = {}) {
+    return BlockIfUnchanged({TopicOf(about, name)});
+  }
   bool BlockIfUnchanged(const Strings& topics);
   bool BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes);
   bool WaitForChange(const Strings& topics, bool as_prefixes = false);  // their next change, unless the time is over

@@ -302,7 +302,8 @@ TEST_F(ConsulCostTest, EveryRouteHasACostCase) {
       if (route.method.empty()) continue;  // It answers 501.
       const std::string line = std::string(route.method) + " " + std::string(route.path.substr(4));
       const auto covers_route = [&line](const RouteCase& route_case) {
-        return line.ends_with('/') ? route_case.line.starts_with(line) : route_case.line.substr(0, route_case.line.find('?')) == line;
+        return line.ends_with('/') ? route_case.line.starts_with(line)
+                                   : route_case.line.substr(0, route_case.line.find('?')) == line;
       };
       EXPECT_TRUE(std::ranges::any_of(cases, covers_route)) << line;
     }
@@ -314,7 +315,8 @@ TEST_F(ConsulCostTest, UnauthorizedRequestCostIsIndependentOfStateSize) {
     EXPECT_TRUE(CostStaysFlat(kN, [&route_case](std::size_t n) {
       TestApi& server = ServerOfSize(n);
       const int proposals = server.member.group.proposals;
-      const Cost cost = MeasureCost([&] { EXPECT_NE(server.RoundTrip(route_case.line, route_case.body, "").status, 0); });
+      const Cost cost =
+          MeasureCost([&] { EXPECT_NE(server.RoundTrip(route_case.line, route_case.body, "").status, 0); });
       EXPECT_EQ(server.member.group.proposals, proposals) << route_case.line.substr(0, 80);
       return cost;
     })) << route_case.line.substr(0, 80);
@@ -331,7 +333,8 @@ TEST_F(ConsulCostTest, EveryRouteCostIsLinearInRequestAndDataSize) {
       EXPECT_TRUE(server.Apply(route_case.setup).failures.empty());
       server.RunUntilIdle();
       net::HttpResponse response;
-      const Cost cost = MeasureCost([&] { response = server.RoundTrip(route_case.line, route_case.body, route_case.token); });
+      const Cost cost =
+          MeasureCost([&] { response = server.RoundTrip(route_case.line, route_case.body, route_case.token); });
       EXPECT_EQ(response.status, route_case.status) << response.body.substr(0, 200);
       return cost;
     }));
@@ -363,7 +366,9 @@ TEST_F(ConsulCostTest, InternalOperationCostIsLinearInDataSize) {
          return Op(Verb::kRenew, Check{"big", "f" + number});
        }},
       {"expire",
-       [](auto& number) { return Op(Verb::kExpire, Timer{TimerName(TimerKind::kCheck, NodeScopedKey("big", "f" + number))}); }},
+       [](auto& number) {
+         return Op(Verb::kExpire, Timer{TimerName(TimerKind::kCheck, NodeScopedKey("big", "f" + number))});
+       }},
       {"set node", [](auto& number) { return Op(Verb::kSet, Node{.name = "big", .address = number}); }},
       {"unlock",
        [](auto& number) {
@@ -371,7 +376,8 @@ TEST_F(ConsulCostTest, InternalOperationCostIsLinearInDataSize) {
        }},
       {"restore",
        [](auto& number) {
-         return number == "0" ? Op(Verb::kClear, TopicMark()) : Op(Verb::kImport, Entry{number, std::string(2'000, 'v')});
+         return number == "0" ? Op(Verb::kClear, TopicMark())
+                              : Op(Verb::kImport, Entry{number, std::string(2'000, 'v')});
        }},
   };
   for (const auto& [name, make] : operations) {

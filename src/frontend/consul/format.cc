@@ -47,19 +47,22 @@ void WriteDefinition(Output& out, const CheckDefinition& definition) {
   if (definition.interval_ns != 0) out.Text("Interval", FormatGoDuration(definition.interval_ns));
   if (definition.output_max != 0) out.Signed("OutputMaxSize", definition.output_max);
   if (definition.timeout_ns != 0) out.Text("Timeout", FormatGoDuration(definition.timeout_ns));
-  if (definition.deregister_after_ns != 0) out.Text("DeregisterCriticalServiceAfter", FormatGoDuration(definition.deregister_after_ns));
+  if (definition.deregister_after_ns != 0)
+    out.Text("DeregisterCriticalServiceAfter", FormatGoDuration(definition.deregister_after_ns));
   out.TextIfNotEmpty("HTTP", definition.http);
   if (definition.tls_skip_verify) out.Bool("TLSSkipVerify", true);
   out.TextIfNotEmpty("TLSServerName", ServerNameOf(definition));
   const Pairs header = HeaderOf(definition);
   for (std::size_t i = 0; i < header.size(); ++i) {
     const Pair& field = header[i];
-    if (i == 0 || header[i - 1].name != field.name)
-      (i == 0 ? out.Object("Header") : out.End()).Key(field.name).Array();
+    if (i == 0 || header[i - 1].name != field.name) (i == 0 ? out.Object("Header") : out.End()).Key(field.name).Array();
     out.Text({}, field.value);
   }
   if (!header.empty()) out.End().End();
-  out.TextIfNotEmpty("Method", definition.method).TextIfNotEmpty("Body", definition.body).TextIfNotEmpty("TCP", definition.tcp).TextIfNotEmpty("GRPC", definition.grpc);
+  out.TextIfNotEmpty("Method", definition.method)
+      .TextIfNotEmpty("Body", definition.body)
+      .TextIfNotEmpty("TCP", definition.tcp)
+      .TextIfNotEmpty("GRPC", definition.grpc);
   if (definition.grpc_tls) out.Bool("GRPCUseTLS", true);
   out.TextIfNotEmpty("AliasNode", definition.alias_node).TextIfNotEmpty("AliasService", definition.alias_service);
   if (definition.ttl_ns != 0) out.Number("TTL", definition.ttl_ns);
@@ -144,7 +147,8 @@ void WriteAgentJson(Output& out, const Service& service, std::string_view hash) 
   out.TextIfNotEmpty("ContentHash", hash).End();
 }
 
-void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition, EmptyTags empty_tags) {
+void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition,
+                    EmptyTags empty_tags) {
   BeginCheck(out, check, service, empty_tags)
       .Raw("Definition", definition)
       .Number("CreateIndex", 0)

@@ -22,7 +22,7 @@ void WriteCatalogService(Output& out, const Instance& instance);  // as the cata
 // As /v1/agent does. `definition` is JSON.
 void WriteAgentJson(Output& out, const Service& service, std::string_view hash = {});
 void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition = "{}",
-               EmptyTags empty_tags = EmptyTags::kArray);
+                    EmptyTags empty_tags = EmptyTags::kArray);
 // Some answers repeat their headers as fields.
 void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency);
 

@@ -46,7 +46,9 @@ struct ApiContext {
   std::function<std::vector<Member>()> members = [] { return std::vector<Member>(); };
   std::function<std::string()> metrics = [] { return std::string(); };  // in Prometheus's format
   // Runs a task on the lane's own thread. The simulator has no threads, and runs the task at once.
-  std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) { task(); };
+  std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) {
+    task();
+  };
 };
 
 class GroupClient : public ApiContext {

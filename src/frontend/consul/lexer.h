@@ -17,7 +17,7 @@ class Lexer {
   bool ConsumeWord(std::string_view word);
   void Expect(std::string_view symbol);
   bool AtQuote();
-  std::string ReadWord(std::string_view extra_chars = {});  // letters, digits, _ and these
+  std::string ReadWord(std::string_view extra_chars = {});    // letters, digits, _ and these
   std::string ReadString(std::string_view extra_chars = {});  // in quotes or backquotes, or a word
 
   void Fail(std::string reason);

@@ -44,10 +44,11 @@ void LongReads::ScheduleNext(RenderQueue queue) {
   });
 }
 
-void LongReads::Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done) {
+void LongReads::Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled,
+                      Done done) {
   StateOf(queue).running = true;
   group_.run_in_background(queue, [queue, path = return_path_, pin = group_.store().Pin(), render = std::move(render),
-                                  cancelled = std::move(cancelled), done = std::move(done)]() mutable {
+                                   cancelled = std::move(cancelled), done = std::move(done)]() mutable {
     auto out = std::make_shared<Output>(cancelled.get());
     Status status = render(*out);
     const std::lock_guard lock(path->mutex);

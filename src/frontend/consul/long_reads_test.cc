@@ -129,7 +129,8 @@ TEST_F(ConsulLongReadTest, EventFiredWhileTheListIsBuiltIsNotMissed) {
 }
 
 TEST_F(ConsulLongReadTest, LongInvalidPatternIsStillRefused) {
-  const net::HttpResponse response = server.RoundTrip("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
+  const net::HttpResponse response =
+      server.RoundTrip("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
   EXPECT_EQ(response.status, 500);
   EXPECT_THAT(response.body, HasSubstr("Failed to compile regular expression"));
 }
@@ -207,7 +208,7 @@ TEST(ConsulTagsTest, OverlongLengthPrefixIsStoredInItsShortestForm) {
 TEST(ConsulLimitsTest, OversizedFailureMessagesStopRemainingOperations) {
   TestApi server;
   server.Apply({Op(Verb::kSet, Node{"n", "id", std::string(1 << 20, 'a')}),
-               Op(Verb::kSet, Check{"n", kSerfHealth, "", kPassing})});
+                Op(Verb::kSet, Check{"n", kSerfHealth, "", kPassing})});
   EXPECT_EQ(server.Apply(Operations(1'000, Op(Verb::kSet, Node{"n", "other"}))).failures.size(), 65U);
 }
 

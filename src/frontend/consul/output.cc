@@ -8,8 +8,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 bool NeedsNoEscape(char ch) {
-  return ch >= ' ' && ch <= '~' && ch != '"' && ch != '\\' && ch != '<' && ch != '>' &&
-         ch != '&';
+  return ch >= ' ' && ch <= '~' && ch != '"' && ch != '\\' && ch != '<' && ch != '>' && ch != '&';
 }
 
 // Returns how many bytes its first character has.

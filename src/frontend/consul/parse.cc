@@ -30,22 +30,22 @@ CheckDefinition ParseDefinition(Value json) {
               ": use HTTP, TCP, GRPC, TTL or an alias");
   }
   CheckDefinition definition{.http = json["HTTP"].Text(),
-                 .method = json["Method"].Text(),
-                 .body = json["Body"].Text(),
-                 .tls_skip_verify = json["TLSSkipVerify"].Bool(),
-                 .tcp = json["TCP"].Text(),
-                 .grpc = json["GRPC"].Text(),
-                 .grpc_tls = json["GRPCUseTLS"].Bool(),
-                 .alias_node = json["AliasNode"].Text(),
-                 .alias_service = json["AliasService"].Text(),
-                 .interval_ns = EitherDuration(json, "Interval", "IntervalDuration"),
-                 .timeout_ns = EitherDuration(json, "Timeout", "TimeoutDuration"),
-                 .ttl_ns = json["TTL"].Duration(),
-                 .deregister_after_ns =
-                     EitherDuration(json, "DeregisterCriticalServiceAfter", "DeregisterCriticalServiceAfterDuration"),
-                 .successes_before_passing = json["SuccessBeforePassing"].Number(),
-                 .failures_before_critical = json["FailuresBeforeCritical"].Number(),
-                 .output_max = json["OutputMaxSize"].Number()};
+                             .method = json["Method"].Text(),
+                             .body = json["Body"].Text(),
+                             .tls_skip_verify = json["TLSSkipVerify"].Bool(),
+                             .tcp = json["TCP"].Text(),
+                             .grpc = json["GRPC"].Text(),
+                             .grpc_tls = json["GRPCUseTLS"].Bool(),
+                             .alias_node = json["AliasNode"].Text(),
+                             .alias_service = json["AliasService"].Text(),
+                             .interval_ns = EitherDuration(json, "Interval", "IntervalDuration"),
+                             .timeout_ns = EitherDuration(json, "Timeout", "TimeoutDuration"),
+                             .ttl_ns = json["TTL"].Duration(),
+                             .deregister_after_ns = EitherDuration(json, "DeregisterCriticalServiceAfter",
+                                                                   "DeregisterCriticalServiceAfterDuration"),
+                             .successes_before_passing = json["SuccessBeforePassing"].Number(),
+                             .failures_before_critical = json["FailuresBeforeCritical"].Number(),
+                             .output_max = json["OutputMaxSize"].Number()};
   for (const auto& [name, values] : json["Header"].Members()) {
     if (name.size() > kMetaKeyBytesMax) {
       json.Fail("the name of a header is too long");
@@ -63,7 +63,8 @@ Status ValidateDefinition(const CheckDefinition& definition) {
   const auto invalid = [](const std::string& reason) { return BadRequest("Invalid check: " + reason); };
   const bool is_probe = !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
   const bool alias = !definition.alias_node.empty() || !definition.alias_service.empty();
-  if (definition.interval_ns != 0 && definition.ttl_ns != 0) return invalid("Interval and TTL cannot both be specified");
+  if (definition.interval_ns != 0 && definition.ttl_ns != 0)
+    return invalid("Interval and TTL cannot both be specified");
   if (is_probe && definition.interval_ns == 0) return invalid("Interval must be > 0 for Script, HTTP, or TCP checks");
   if (is_probe && alias) return invalid("Interval cannot be set for Alias checks");
   if (alias && definition.ttl_ns != 0) return invalid("TTL must be not be set for Alias checks");

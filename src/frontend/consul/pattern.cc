@@ -15,7 +15,8 @@ std::string Pattern::error() const {
   if (compiled_ == nullptr) return "error parsing regexp: expression too large";
   if (compiled_->ok()) return {};
   const bool missing_paren = compiled_->error_code() == RE2::ErrorMissingParen;
-  return "error parsing regexp: " + (missing_paren ? "missing closing ): `" + compiled_->pattern() + "`" : compiled_->error());
+  return "error parsing regexp: " +
+         (missing_paren ? "missing closing ): `" + compiled_->pattern() + "`" : compiled_->error());
 }
 
 std::size_t Pattern::instructions() const {

@@ -21,7 +21,7 @@ class Pattern {
   explicit Pattern(const std::string& text);
 
   std::string error() const;                                     // empty: it is one. Otherwise it finds nothing
-  bool Matches(std::string_view text) const;                       // anywhere in it
+  bool Matches(std::string_view text) const;                     // anywhere in it
   std::vector<std::string> Groups(std::string_view text) const;  // the whole match first; none: no match
 
   // The time of a match is at most proportional to the length of the text times the number of instructions.

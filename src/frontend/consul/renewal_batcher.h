@@ -29,8 +29,8 @@ class RenewalBatcher {
   GroupClient& group_;
   Operations renewals_;
   std::vector<Done> callbacks_;
-  std::size_t bytes_ = 0;  // of renewals_
-  bool flush_scheduled_ = false;      // Send will be called again
+  std::size_t bytes_ = 0;         // of renewals_
+  bool flush_scheduled_ = false;  // Send will be called again
 };
 
 }  // namespace quorate::frontend::consul

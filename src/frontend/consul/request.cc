@@ -17,7 +17,8 @@ constexpr std::size_t kParametersMax = 256;
 // Who means another must not be given this one's data.
 Status CheckTenant(const char* source, std::string_view name, const char* feature) {
   if (IsDefaultTenant(name)) return {};
-  return BadRequest(std::string("Bad request: Invalid ") + source + " - " + feature + " are a Consul Enterprise feature");
+  return BadRequest(std::string("Bad request: Invalid ") + source + " - " + feature +
+                    " are a Consul Enterprise feature");
 }
 
 }  // namespace

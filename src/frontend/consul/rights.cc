@@ -12,7 +12,8 @@ constexpr std::size_t kCacheEntriesMax = 4'096, kCacheBytesMax = 64 << 20;
 constexpr std::size_t kRuleOverheadBytes = 96;
 
 // The greatest name that is not above is the answer, or shows how much shorter the answer is.
-std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel, std::less<>>& levels, std::string_view name) {
+std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel, std::less<>>& levels,
+                                         std::string_view name) {
   for (auto it = levels.upper_bound(name); it != levels.begin(); it = levels.upper_bound(name)) {
     --it;
     if (name.starts_with(it->first)) return it->second;
@@ -97,12 +98,17 @@ bool Rights::CanSeeIgnoringNode(const Check& check) const {
 }
 
 bool Rights::CanChange(const Store& store, const Node& node) const {
-  const auto allowed = [this](const Node* record) { return record == nullptr || CanWrite(Resource::kNode, record->name); };
-  return allowed(&node) && allowed(store.Find<Node>(KeyOf(node))) && allowed(store.Lookup<Node>(By::kName, Lower(node.id)).first());
+  const auto allowed = [this](const Node* record) {
+    return record == nullptr || CanWrite(Resource::kNode, record->name);
+  };
+  return allowed(&node) && allowed(store.Find<Node>(KeyOf(node))) &&
+         allowed(store.Lookup<Node>(By::kName, Lower(node.id)).first());
 }
 
 bool Rights::CanChange(const Store& store, const Service& service) const {
-  const auto allowed = [this](const Service* record) { return record == nullptr || CanWrite(Resource::kService, record->name); };
+  const auto allowed = [this](const Service* record) {
+    return record == nullptr || CanWrite(Resource::kService, record->name);
+  };
   return allowed(&service) && allowed(store.Find<Service>(KeyOf(service)));
 }
 
@@ -139,7 +145,8 @@ Result<std::shared_ptr<const Rights>> AclResolver::RightsOf(const Store& store, 
   const Token* token = TokenOf(store, secret);
   if (token == nullptr) return AclNotFound();
   const Index acl_index = IndexOf(store, TopicOf(TopicKind::kAcls));
-  if (std::exchange(cache_index_, acl_index) != acl_index || cache_.size() > kCacheEntriesMax || cache_bytes_ > kCacheBytesMax) {
+  if (std::exchange(cache_index_, acl_index) != acl_index || cache_.size() > kCacheEntriesMax ||
+      cache_bytes_ > kCacheBytesMax) {
     cache_.clear();
     cache_bytes_ = 0;
   }
@@ -156,7 +163,8 @@ Result<std::shared_ptr<const Rights>> AclResolver::RightsOf(const Store& store, 
   return cached = std::make_shared<const Rights>(std::move(rights));
 }
 
-void AclResolver::AddGrants(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const {
+void AclResolver::AddGrants(const Store& store, const Grants& grants, std::set<std::string>* granted,
+                            Rights* rights) const {
   const auto in_this_datacenter = [this](const Strings& datacenters) {
     return datacenters.empty() || std::ranges::count(datacenters, options_.datacenter) != 0;
   };

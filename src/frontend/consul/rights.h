@@ -36,8 +36,12 @@ class Rights {
   void Add(const Rule& rule);
 
   bool Allows(AccessLevel level, Resource resource, std::string_view name = {}) const;
-  bool CanRead(Resource resource, std::string_view name = {}) const { return Allows(AccessLevel::kRead, resource, name); }
-  bool CanWrite(Resource resource, std::string_view name = {}) const { return Allows(AccessLevel::kWrite, resource, name); }
+  bool CanRead(Resource resource, std::string_view name = {}) const {
+    return Allows(AccessLevel::kRead, resource, name);
+  }
+  bool CanWrite(Resource resource, std::string_view name = {}) const {
+    return Allows(AccessLevel::kWrite, resource, name);
+  }
   // Returns false if no name that begins with `prefix` can be read. A list then need not look at the state.
   bool CanReadAny(Resource resource, std::string_view prefix = {}) const;
   bool CanWriteTree(std::string_view prefix) const;

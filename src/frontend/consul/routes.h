@@ -15,12 +15,12 @@ class Call;
 
 struct Route {
   enum Trait : unsigned {
-    kLocal = 1,      // it answers without a leader
-    kBlindWrite = 2,      // it writes without a look at the state, but for the token
-    kNoToken = 4,       // no token is looked up
-    kDiscovery = 8,  // it may be ?cached, and says its consistency
-    kLargeBody = 16,     // it bounds its body by itself
-    kNeedsAcls = 32,    // only where they are enabled
+    kLocal = 1,       // it answers without a leader
+    kBlindWrite = 2,  // it writes without a look at the state, but for the token
+    kNoToken = 4,     // no token is looked up
+    kDiscovery = 8,   // it may be ?cached, and says its consistency
+    kLargeBody = 16,  // it bounds its body by itself
+    kNeedsAcls = 32,  // only where they are enabled
   };
 
   std::string_view method;  // empty: any

@@ -17,7 +17,8 @@ AmplificationLimiter::AmplificationLimiter(const Settings& settings, std::uint64
     : settings_(settings), hash_seed_(hash_seed), buckets_(kBucketCount) {}
 
 bool AmplificationLimiter::IsTrusted(const net::IpAddress& address) const {
-  return std::ranges::any_of(settings_.trusted, [&](const net::IpNetwork& network) { return network.Contains(address); });
+  return std::ranges::any_of(settings_.trusted,
+                             [&](const net::IpNetwork& network) { return network.Contains(address); });
 }
 
 std::size_t AmplificationLimiter::BucketIndex(const net::IpAddress& address) const {

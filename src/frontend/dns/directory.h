@@ -44,7 +44,7 @@ class Directory {
  public:
   virtual ~Directory() = default;
   virtual std::uint64_t version() = 0;  // asked first; the same as long as all answers are
-  virtual bool caught_up() const = 0;    // if not, what is missing here may well exist
+  virtual bool caught_up() const = 0;   // if not, what is missing here may well exist
   virtual std::string datacenter() const = 0;
 
   virtual std::optional<Host> FindHost(std::string_view name) = 0;

@@ -7,7 +7,8 @@
 
 namespace quorate::frontend::dns {
 
-ResponseSummary RecordPacker::Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out) {
+ResponseSummary RecordPacker::Pack(const Records& records, const net::IpAddress& client, std::size_t limit,
+                                   std::string* out) {
   const std::size_t begin = out->size();
   std::size_t owner_offset = kHeaderBytes;
   for (const Records::Alias& alias : records.aliases) {

@@ -47,7 +47,8 @@ void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& c
   EndResponse(*query, summary, kAdvertisedUdpBytes, out);
 }
 
-ResponseSummary Responder::AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit, std::string* out) {
+ResponseSummary Responder::AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit,
+                                         std::string* out) {
   ResponseSummary summary{.code = query.refusal};
   if (query.refusal == Code::kNoError) {
     summary = packer_.Pack(GetRecords(query), client, limit - (query.edns_bytes ? kOptBytes : 0), out);

@@ -23,8 +23,8 @@ class Responder {
  public:
   struct Counters {
     std::map<Code, std::uint64_t> answers;
-    std::uint64_t truncated = 0;  // for their size
-    std::uint64_t rate_limited = 0;    // for their rate
+    std::uint64_t truncated = 0;     // for their size
+    std::uint64_t rate_limited = 0;  // for their rate
   };
 
   // `settings` and `directory` outlive it.

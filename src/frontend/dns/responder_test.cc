@@ -53,7 +53,8 @@ TEST_F(ResponderTest, LimitedNetworkDoesNotAffectOtherNetworksOrTcp) {
 
 TEST_F(ResponderTest, GlobalLimitAppliesToAllButTrustedNetworks) {
   std::size_t amplified = 0;
-  for (int i = 0; i < 10'000; ++i) amplified += AmplifiedBytes("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
+  for (int i = 0; i < 10'000; ++i)
+    amplified += AmplifiedBytes("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
   EXPECT_NEAR(amplified, AmplificationLimiter::kNetworksAtFullRate * settings_.rate_bytes, settings_.udp_bytes);
   EXPECT_GT(AmplifiedBytes("127.0.0.1", 100), 10 * settings_.rate_bytes);
 }

@@ -58,8 +58,9 @@ Status ApplySetting(const std::string& key, const std::string& value, Settings& 
   if (key == "token_file") return set(settings.token, env::ReadTokenFile(value));
   if (key == "recursors") return Status::InvalidArgument("other names are not resolved here: put a resolver in front");
   const std::string suggestion(ClosestMatch(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
-                                        "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
-  return Status::InvalidArgument("there is no such setting" + (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
+                                                  "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
+  return Status::InvalidArgument("there is no such setting" +
+                                 (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
 }
 
 }  // namespace

@@ -145,7 +145,8 @@ class ZoneLookup {
     const auto address = net::IpAddress::Parse(EffectiveAddress(instance));
     std::optional<std::string> target;
     if (address && instance.address.empty()) target = QualifiedName(instance.host.name, "node");
-    if (!target) target = address ? QualifiedName(AddressLabel(*address), "addr") : EncodeName(EffectiveAddress(instance));
+    if (!target)
+      target = address ? QualifiedName(AddressLabel(*address), "addr") : EncodeName(EffectiveAddress(instance));
     if (!target) return;
     Records::Answer& answer = Add(type, data_prefix + *target);
     answer.rank = StableHash(*target, instance.port);  // a new weight does not move it
@@ -186,7 +187,8 @@ class ZoneLookup {
 
   // Resolvers distrust an SOA that does not lie above the name, as it would for a reverse one.
   Records FinishNegative(Code code) {
-    if (parsed_name_.kind != ParsedName::Kind::kReverse) records_.authority = *EncodeName(parsed_name_.domain) + SoaBody();
+    if (parsed_name_.kind != ParsedName::Kind::kReverse)
+      records_.authority = *EncodeName(parsed_name_.domain) + SoaBody();
     return Finish(code);
   }
 

@@ -46,8 +46,8 @@ struct Options {
   AuthOptions auth = {};
   GroupId space{1};
   std::string space_name = "default";
-  bool bound = false;                    // its clients reach no other space
-  coord::Backend* node = nullptr;        // of default, by which transactions reach the node; null: its own
+  bool bound = false;                     // its clients reach no other space
+  coord::Backend* node = nullptr;         // of default, by which transactions reach the node; null: its own
   worker::FastPath* shortcuts = nullptr;  // of a backend whose group is in another thread
   // That are being read, by all frontends that have a copy of these options.
   std::shared_ptr<std::atomic<std::size_t>> long_ranges = std::make_shared<std::atomic<std::size_t>>(0);

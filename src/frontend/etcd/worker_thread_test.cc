@@ -24,8 +24,8 @@ struct TestServer {
 
   explicit TestServer(bool on_worker, worker::SocketHooks intake = {})
       : worker(group, main_executor, worker_executor, std::move(intake)),
-        frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group, on_worker ? worker_executor : main_executor, random,
-                 on_worker ? worker.With({}) : Options()) {
+        frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group,
+                 on_worker ? worker_executor : main_executor, random, on_worker ? worker.With({}) : Options()) {
     group.machine().watches().SetWake([this] { group.ResumeWatches(); });
   }
   ~TestServer() {
@@ -91,7 +91,8 @@ class SeededClients {
     for (std::size_t i = 0; i < server_.clients.size(); ++i) {
       const FakeCall& call = server_.clients[i].call;
       const std::string name = Numbered("call ", static_cast<int>(i));
-      i < kStreams ? RecordStream(name, call, &transcript) : transcript[name].assign(call.sent.begin(), call.sent.end());
+      i < kStreams ? RecordStream(name, call, &transcript)
+                   : transcript[name].assign(call.sent.begin(), call.sent.end());
       transcript[name].push_back(call.finished ? call.finished->message() : "open");
     }
     return transcript;
@@ -143,7 +144,8 @@ class SeededClients {
     } else {
       SetFull(stream, RandomBelow(2) == 0);
     }
-    for (int turns = RandomBelow(8); turns > 0; --turns) (RandomBelow(2) == 0 ? server_.worker_executor : server_.main_executor).RunOne();
+    for (int turns = RandomBelow(8); turns > 0; --turns)
+      (RandomBelow(2) == 0 ? server_.worker_executor : server_.main_executor).RunOne();
   }
   static void RecordStream(const std::string& name, const FakeCall& call, Transcript* transcript) {
     Revision progress = 0;  // whether it is told depends on the moment; what it says must be true
@@ -157,7 +159,8 @@ class SeededClients {
       }
       for (const mvccpb::Event& event : reply.events()) {
         EXPECT_GT(event.kv().mod_revision(), progress);
-        (*transcript)[Numbered(name + ", watch ", static_cast<int>(reply.watch_id()))].push_back(event.SerializeAsString());
+        (*transcript)[Numbered(name + ", watch ", static_cast<int>(reply.watch_id()))].push_back(
+            event.SerializeAsString());
       }
     }
   }
@@ -178,7 +181,7 @@ TEST(FrontendOnWorkerTest, WatchEventIsSentBeforeWriteResponse) {
   const FakeCall& stream = server.Watch("k").call;
   std::size_t sent_at_response = 0;
   server.worker.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
-                              [&](const auto&) { sent_at_response = stream.sent.size(); });
+                                [&](const auto&) { sent_at_response = stream.sent.size(); });
   server.RunUntilIdle();
   EXPECT_EQ(sent_at_response, 2u);
 }
@@ -252,8 +255,8 @@ TEST(FrontendOnWorkerTest, LargeResponseIsReservedBeforeItIsBuilt) {
   etcdserverpb::DeleteRangeRequest remove;
   remove.set_key("k");
   remove.set_prev_kv(true);
-  const std::array calls = {&server.StartCall("KV/Range", txn.success(0).request_range()), &server.StartCall("KV/Txn", txn),
-                            &server.StartCall("KV/DeleteRange", remove)};
+  const std::array calls = {&server.StartCall("KV/Range", txn.success(0).request_range()),
+                            &server.StartCall("KV/Txn", txn), &server.StartCall("KV/DeleteRange", remove)};
   for (FakeCall* call : calls) call->room = false;  // while they are on their way
   server.RunUntilIdle();
   for (FakeCall* call : calls) {

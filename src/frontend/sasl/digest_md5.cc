@@ -65,7 +65,8 @@ class DigestExchange final : public SaslExchange {
   Result<Step> ProcessToken(std::string_view token) override {
     if (nonce_.empty() && token.empty()) return MakeChallenge();
     const bool response_expected = !nonce_.empty() && !std::exchange(response_received_, true);
-    Directives directives = response_expected && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
+    Directives directives =
+        response_expected && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
     if (directives["cnonce"].empty() || net::LowerCase(directives["digest-uri"]) != "zookeeper/zk-sasl-md5") {
       return Status::InvalidArgument("it does not speak ZooKeeper's DIGEST-MD5");
     }
@@ -90,7 +91,8 @@ class DigestExchange final : public SaslExchange {
     const std::string utf8_login = user + ":zk-sasl-md5:" + password;
     for (const std::string& login : {utf8_login, ToLatin1(user) + ":zk-sasl-md5:" + ToLatin1(password)}) {
       const std::string expected = ComputeDigest(login, "AUTHENTICATE:", directives);
-      if (user_exists && response.size() == expected.size() && CRYPTO_memcmp(response.data(), expected.data(), expected.size()) == 0) {
+      if (user_exists && response.size() == expected.size() &&
+          CRYPTO_memcmp(response.data(), expected.data(), expected.size()) == 0) {
         return Step{"rspauth=" + ComputeDigest(login, ":", directives), user};
       }
     }

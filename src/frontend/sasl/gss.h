@@ -48,7 +48,8 @@ struct Gss {
   Code (*acquire_cred_from)(Code* minor, Handle name, Code seconds, Oid mechanisms, int usage, const Store* store,
                             Handle* credentials, Oid* actual_mechanisms, Code* lifetime);
   Code (*accept_sec_context)(Code* minor, Handle* context, Handle credentials, const Buffer* in, void* bindings,
-                             Handle* client, Oid* mechanism, Buffer* out, Code* flags, Code* lifetime, Handle* delegated);
+                             Handle* client, Oid* mechanism, Buffer* out, Code* flags, Code* lifetime,
+                             Handle* delegated);
   Code (*wrap)(Code* minor, Handle context, int encrypt, Code qop, const Buffer* in, int* encrypted, Buffer* out);
   Code (*unwrap)(Code* minor, Handle context, const Buffer* in, Buffer* out, int* encrypted, Code* qop);
   Code (*delete_sec_context)(Code* minor, Handle* context, Buffer* out);

@@ -24,7 +24,7 @@ SaslMechanism MakeDigestMd5Mechanism(PasswordsByUser passwords);
 // RFC 4752, by the machine's MIT Kerberos, which is loaded now. The server never speaks to the KDC.
 struct KerberosOptions {
   std::string keytab;
-  std::string principal;      // "*": any of the keytab's
+  std::string principal;    // "*": any of the keytab's
   std::string config_file;  // krb5.conf; empty: the machine's
   // From names of the default realm only: another realm's "admin" is somebody else.
   bool remove_host = false, remove_realm = false;

@@ -18,10 +18,10 @@ constexpr std::size_t kOutputFullBytes = 256 << 10;  // no request is taken whil
 constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
 constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
-constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
+constexpr std::size_t kQueuedReadsMax = 64;                     // they are answered however full the output is
 constexpr std::uint64_t kRequestOverheadBytes = 512;            // a request, besides its body
 constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
-constexpr std::size_t kReplyCodeOffset = 16;               // behind length, xid and zxid
+constexpr std::size_t kReplyCodeOffset = 16;                    // behind length, xid and zxid
 constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
 // The four-letter words whose answers grow with the connections, watches or ephemerals.
@@ -86,7 +86,8 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
   const auto& handler = service_.hooks_.handle_four_letter_word;
   const bool accepts_word = state_ == State::kNew && handler;
   const bool is_listing = std::ranges::count(kListingWords, input.substr(0, kLengthBytes)) > 0;
-  if (accepts_word && is_listing && (awaits_turn_ || !service_.read_scheduler_.CanBuildResponse())) return WaitForTurn();
+  if (accepts_word && is_listing && (awaits_turn_ || !service_.read_scheduler_.CanBuildResponse()))
+    return WaitForTurn();
   const std::optional<std::string> answer = accepts_word ? handler(input) : std::nullopt;
   if (answer) output_ += *answer;
   if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());
@@ -168,9 +169,9 @@ void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   command.envelope.sequence = queued.sequence = ++sequence_;
   Enqueue(std::move(queued));
   service_.context_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
-                                   [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
-                                     if (!outcome.ok()) self->Close("a write failed: " + outcome.status().message());
-                                   });
+                                    [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
+                                      if (!outcome.ok()) self->Close("a write failed: " + outcome.status().message());
+                                    });
 }
 
 // ---- answers
@@ -183,7 +184,8 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &quota_exceeded;
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) return Close("a write failed: " + outcome.status.message());
-  Reply(write.request, [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
+  Reply(write.request,
+        [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
   ServeQueuedReads();
 }
 
@@ -298,7 +300,8 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
   if (request.xid >= 0) traffic_.xid = request.xid;
   traffic_.last_response_ns = service_.context_.clock.MonotonicNs();
   PortStats& port_traffic = service_.traffic_;
-  for (SampleStats* latency : {&traffic_.latency_ns, &port_traffic.latency_ns, IsWrite(request.op) ? &port_traffic.write_ns : &port_traffic.read_ns}) {
+  for (SampleStats* latency : {&traffic_.latency_ns, &port_traffic.latency_ns,
+                               IsWrite(request.op) ? &port_traffic.write_ns : &port_traffic.read_ns}) {
     latency->Add(traffic_.last_response_ns - request.received_ns);
   }
   port_traffic.response_bytes.Add(output_.size() - frame - kLengthBytes);
@@ -374,7 +377,8 @@ void Connection::Drop() {
 }
 
 bool Connection::IsTimedOut(std::uint64_t now_ns) const {
-  return !attached_ && now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
+  return !attached_ &&
+         now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -54,7 +54,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void ResumeReading();  // It is the turn of its long read.
   void KeepAlive();      // Counts the client as heard. Its pings are behind what it waits for.
   std::uint64_t output_progress_tick() const { return output_progress_tick_; }  // when output last began or advanced
-  bool IsTimedOut(std::uint64_t now_ns) const;                             // of those that no session's end will close
+  bool IsTimedOut(std::uint64_t now_ns) const;  // of those that no session's end will close
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
   ConnectionId id() const { return id_; }
@@ -151,18 +151,18 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool long_read_queued_ = false;    // the same
   SessionId session_;
   std::uint64_t timeout_ms_ = 0;
-  std::uint64_t sequence_ = 0;    // of the last write that was proposed
-  std::uint64_t last_activity_ns_ = 0;    // last; of a closed one: since when
-  std::uint64_t next_renewal_ns_ = 0;  // what is heard before this is covered by a renewal that is yet to leave
+  std::uint64_t sequence_ = 0;          // of the last write that was proposed
+  std::uint64_t last_activity_ns_ = 0;  // last; of a closed one: since when
+  std::uint64_t next_renewal_ns_ = 0;   // what is heard before this is covered by a renewal that is yet to leave
   Identity identity_;
   std::unique_ptr<SaslExchange> sasl_;
   std::list<QueuedRequest> queue_;  // the first is a write
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
-  std::size_t sent_bytes_ = 0;                // of output_
+  std::size_t sent_bytes_ = 0;          // of output_
   std::size_t unread_event_bytes_ = 0;  // at most
   std::uint64_t buffered_bytes_ = 0;
-  std::uint64_t output_bytes_ = 0;       // its part of buffered_bytes_
+  std::uint64_t output_bytes_ = 0;          // its part of buffered_bytes_
   std::uint64_t output_progress_tick_ = 0;  // Ticks need no clock, and do not pass while the server stalls.
   ConnectionStats traffic_;
 };

@@ -62,15 +62,18 @@ void Connection::HandleConnect(std::string_view frame) {
 void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_up) {
   const Service::Context& context = service_.context_;
   const bool behind = handshake.last_zxid_seen > context.feed.revision();
-  if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_)) return SendConnectResponse(handshake);
+  if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_))
+    return SendConnectResponse(handshake);
   if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !context.feed.LastSequence(session_))
     return SendSessionExpired(handshake);
   if (QUORATE_BUG(zk_expired_session_replaced) && caught_up && !context.feed.LastSequence(session_)) session_ = {};
   if (behind || (session_ && !PasswordMatches(context.feed.tree(), session_, handshake.password))) {
     if (read_only_ || context.feed.tree().importing()) return Close();
-    if (caught_up) return behind ? Close("it has seen a higher zxid than this cluster has") : SendSessionExpired(handshake);
-    return context.backend.ReadBarrier(
-        {}, SuspendUntil([this, handshake](const Status& status) { status.ok() ? EstablishSession(handshake, true) : Close(); }));
+    if (caught_up)
+      return behind ? Close("it has seen a higher zxid than this cluster has") : SendSessionExpired(handshake);
+    return context.backend.ReadBarrier({}, SuspendUntil([this, handshake](const Status& status) {
+                                         status.ok() ? EstablishSession(handshake, true) : Close();
+                                       }));
   }
   ConnectRequest granted = handshake;
   coord::CommandBody body = coord::AttachZnodeSession{session_, timeout_ms_};
@@ -89,11 +92,11 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
   if (read_only_) return SendConnectResponse(granted);
   auto on_attached = SuspendUntil([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
   context.backend.Propose({}, {{}, std::move(body)},
-                         [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
-                          on_attached = std::move(on_attached)](const Result<coord::CommandOutcome>& outcome) {
-                           if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
-                           on_attached(outcome);
-                         });
+                          [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
+                           on_attached = std::move(on_attached)](const Result<coord::CommandOutcome>& outcome) {
+                            if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
+                            on_attached(outcome);
+                          });
 }
 
 void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord::CommandOutcome>& outcome) {
@@ -129,7 +132,8 @@ void Connection::SendSessionExpired(const ConnectRequest& handshake) {
 void Connection::ScheduleRenewal() {
   if (!attached_ || last_activity_ns_ < next_renewal_ns_) return;
   const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
-  next_renewal_ns_ = std::max(last_activity_ns_, next_renewal_ns_ + std::min(timeout_ns / kRenewalsPerTimeout, kRenewalIntervalMaxNs));
+  next_renewal_ns_ =
+      std::max(last_activity_ns_, next_renewal_ns_ + std::min(timeout_ns / kRenewalsPerTimeout, kRenewalIntervalMaxNs));
   service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns / 3});
 }
 
@@ -207,13 +211,15 @@ void Connection::Reconfigure(const Request& request, JuteReader in) {
   const coord::ZnodeTree& tree = service_.context_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
   const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
-  ReconfigRequest reconfig{OptionalString(in.Buffer()), OptionalString(in.Buffer()), OptionalString(in.Buffer()), in.Long(), allowed};
+  ReconfigRequest reconfig{OptionalString(in.Buffer()), OptionalString(in.Buffer()), OptionalString(in.Buffer()),
+                           in.Long(), allowed};
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
   service_.hooks_.reconfigure(std::move(reconfig), SuspendUntil([this, request](std::optional<Code> code) {
                                 if (!code) return Close("the outcome of its reconfig is unknown");
                                 const coord::ZnodeTree& updated_tree = service_.context_.feed.tree();
-                                const coord::Znode node = updated_tree.Find(coord::kConfigZnode).value_or(coord::Znode());
+                                const coord::Znode node =
+                                    updated_tree.Find(coord::kConfigZnode).value_or(coord::Znode());
                                 Reply(request, [&, reply_code = *code](JuteWriter* out) {
                                   out->Buffer(node.data).Stat(updated_tree.StatOf(coord::kConfigZnode, node));
                                   return reply_code;

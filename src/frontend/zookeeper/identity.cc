@@ -75,7 +75,8 @@ bool Identity::IsSchemeEnabled(std::string_view scheme) const {
 
 bool Identity::HasRequiredScheme() const {
   const std::vector<std::string>& required = options_.required_schemes;
-  return required.empty() || std::ranges::any_of(required, [this](const std::string& scheme) { return HasScheme(scheme); });
+  return required.empty() ||
+         std::ranges::any_of(required, [this](const std::string& scheme) { return HasScheme(scheme); });
 }
 
 std::vector<coord::AclId> Identity::ExpandId(const coord::AclId& acl_id) const {
@@ -91,7 +92,8 @@ std::vector<coord::AclId> Identity::ExpandId(const coord::AclId& acl_id) const {
 std::optional<coord::Acl> Identity::ResolveAcl(const coord::Acl& requested, std::int64_t* bytes_left) const {
   if (requested.empty()) return std::nullopt;
   coord::Acl acl;
-  if (requested.size() == 1 && requested[0].permissions == coord::AclEntry::kAll && IsAnyone(requested[0].id)) return acl;
+  if (requested.size() == 1 && requested[0].permissions == coord::AclEntry::kAll && IsAnyone(requested[0].id))
+    return acl;
   if (*bytes_left < 0) return std::nullopt;
   std::set<coord::AclEntry> seen;
   for (const coord::AclEntry& entry : requested) {

@@ -72,8 +72,8 @@ class JuteReader {
   std::int32_t Int();
   std::int64_t Long() { return static_cast<std::int64_t>(in_.GetOrdered64()); }
   std::optional<std::string_view> Buffer();  // nothing: null
-  std::string_view String();                   // null fails
-  std::vector<std::string_view> Strings();     // here too
+  std::string_view String();                 // null fails
+  std::vector<std::string_view> Strings();   // here too
   coord::Acl Acl();                          // null is empty
   coord::ZnodeStat Stat();
   std::optional<Op> NextMultiOp();  // nothing: its end

@@ -53,8 +53,9 @@ struct LoadedPort : TestPort {
     backend.set_quota_bytes(0);
     Write(CreateFrame("/a"));
     if (children > 0)
-      Write(MultiFrame(children,
-                       [](std::size_t i, JuteWriter& out) { AddCreate(out, NumberedPath("/a/", i), {}, kEphemeralFlag); }));
+      Write(MultiFrame(children, [](std::size_t i, JuteWriter& out) {
+        AddCreate(out, NumberedPath("/a/", i), {}, kEphemeralFlag);
+      }));
   }
   // The request must succeed and change something.
   void Write(const std::string& frame) {

@@ -34,9 +34,9 @@ struct Options {
 
   std::uint64_t request_bytes_max = 0xfffff;
   std::uint64_t response_bytes_max = 256 << 20;
-  std::uint64_t buffered_bytes_max = 512 << 20;  // of all connections, in both directions; who holds most is closed
-  std::uint64_t watch_bytes_max = 1 << 30;       // the same
-  std::uint64_t inflight_write_bytes_max = 8 << 20;     // of all writes under way; further ones wait
+  std::uint64_t buffered_bytes_max = 512 << 20;      // of all connections, in both directions; who holds most is closed
+  std::uint64_t watch_bytes_max = 1 << 30;           // the same
+  std::uint64_t inflight_write_bytes_max = 8 << 20;  // of all writes under way; further ones wait
   // 0: no limit.
   std::uint64_t connections_max = 0;
   std::uint64_t connections_per_address_max = 0;

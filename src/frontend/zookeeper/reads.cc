@@ -103,7 +103,8 @@ class ReadHandler {
     return tree_.AclOf(node_)->Allows(context_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
-    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, context_.connection, WatchMode::kOnce);
+    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed())
+      table.Add(path_, context_.connection, WatchMode::kOnce);
   }
   Code AppendStat() {
     out_.Stat(tree_.StatOf(path_, node_));
@@ -310,8 +311,8 @@ bool ReadsData(Op op) {
          op == Op::kFilteredList || op == Op::kGetEphemerals || op == Op::kMultiRead;
 }
 
-std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
-                               std::size_t* work) {
+std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long,
+                                JuteWriter* out, std::size_t* work) {
   const std::size_t work_max = may_be_long ? context.options.response_bytes_max : kShortResponseBytes;
   if (may_be_long && op == Op::kMultiRead) {
     // A small request can ask for a huge answer. Refuse it before building any of it, or else allocate it once.
@@ -346,7 +347,8 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
   };
   for (const std::string_view path : data) {
     const std::optional<coord::Znode> node = context.tree.Find(path);
-    restore(path, !node || node->mzxid > last_zxid_seen, node ? Type::kDataChanged : Type::kDeleted, context.watches.data);
+    restore(path, !node || node->mzxid > last_zxid_seen, node ? Type::kDataChanged : Type::kDeleted,
+            context.watches.data);
   }
   for (const std::string_view path : absent) {
     restore(path, context.tree.Find(path).has_value(), Type::kCreated, context.watches.data);

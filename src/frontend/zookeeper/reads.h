@@ -31,8 +31,8 @@ inline constexpr std::size_t kShortResponseBytes = 8 << 10;
 // Writes the body of the answer, which means nothing unless the code is kOk. Not for the two that RestoreWatches has.
 // If the answer is long and `may_be_long` is false, it stops early, sets no watch and returns nothing.
 // Adds the bytes that it wrote or skipped to `work`.
-std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
-                               std::size_t* work);
+std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long,
+                                JuteWriter* out, std::size_t* work);
 // Whether the answer would be long now. It has no effect.
 bool IsLongRead(const ReadContext& context, Op op, std::string_view body);
 // Whether the size of the answer depends on the tree.

@@ -36,13 +36,14 @@ Service::Service(Options options, Hooks hooks, const Context& context)
       hooks_(std::move(hooks)),
       context_(context),
       renewer_(context.backend, context.executor, context.clock,
-                [this](ConnectionId id) {
-                  if (const auto connection = FindConnection(id)) connection->Close("its session could not be renewed in time");
-                }),
+               [this](ConnectionId id) {
+                 if (const auto connection = FindConnection(id))
+                   connection->Close("its session could not be renewed in time");
+               }),
       read_scheduler_(context.executor, options_.buffered_bytes_max / kLongResponseMemoryDivisor,
-             [this](ConnectionId id) {
-               if (const auto connection = FindConnection(id)) connection->ResumeReading();
-             }),
+                      [this](ConnectionId id) {
+                        if (const auto connection = FindConnection(id)) connection->ResumeReading();
+                      }),
       serves_until_ns_(context.clock.MonotonicNs() + options_.leaderless_grace_ns) {
   context_.feed.SetListener(this);
   Tick();
@@ -164,7 +165,8 @@ void Service::UpdateMode() {
 // ---- limits
 
 bool Service::AdmitSession(SessionId session, const std::string& address) {
-  if (LimitReached(std::max(context_.feed.tree().sessions().size(), session_addresses_.size()), options_.sessions_max) ||
+  if (LimitReached(std::max(context_.feed.tree().sessions().size(), session_addresses_.size()),
+                   options_.sessions_max) ||
       LimitReached(sessions_per_address_[address], options_.sessions_per_address_max)) {
     return false;
   }
@@ -187,8 +189,9 @@ void Service::ReleaseWriteBytes(std::uint64_t bytes) {
 
 template <class Measure>
 void Service::DropLargest(Measure measure, const char* reason) {
-  Connection& largest =
-      *std::ranges::max_element(connections_, {}, [&](const auto& candidate) { return measure(*candidate.second); })->second;
+  Connection& largest = *std::ranges::max_element(connections_, {}, [&](const auto& candidate) {
+                           return measure(*candidate.second);
+                         })->second;
   largest.Close(reason);
   largest.Drop();
 }

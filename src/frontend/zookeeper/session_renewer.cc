@@ -46,7 +46,8 @@ void SessionRenewer::ProposeDue() {
 
 void SessionRenewer::Retry(const std::vector<Renewal>& failed) {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  for (const Renewal& renewal : failed) now_ns < renewal.deadline_ns ? Add(now_ns, renewal) : on_failure_(renewal.connection);
+  for (const Renewal& renewal : failed)
+    now_ns < renewal.deadline_ns ? Add(now_ns, renewal) : on_failure_(renewal.connection);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -27,7 +27,7 @@ class SessionRenewer {
   };
 
   SessionRenewer(coord::Backend& backend, env::Executor& executor, const env::Clock& clock,
-           std::function<void(ConnectionId)> on_failure)
+                 std::function<void(ConnectionId)> on_failure)
       : backend_(backend), executor_(executor), clock_(clock), on_failure_(std::move(on_failure)) {}
   ~SessionRenewer() { executor_.Cancel(timer_); }
 

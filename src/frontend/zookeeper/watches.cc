@@ -66,8 +66,8 @@ void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<
     if (before == recursive_.begin()) break;
     const auto& [watched, watchers] = *--before;
     const auto common_length = static_cast<std::size_t>(std::ranges::mismatch(rest, watched).in1 - rest.begin());
-    const bool covers =
-        common_length == watched.size() && common_length > 0 && (common_length == path.size() || path[common_length] == '/' || watched == "/");
+    const bool covers = common_length == watched.size() && common_length > 0 &&
+                        (common_length == path.size() || path[common_length] == '/' || watched == "/");
     if (covers) notified->insert(notified->end(), watchers.begin(), watchers.end());
     rest = rest.substr(0, common_length == watched.size() && common_length > 0 ? common_length - 1 : common_length);
   }

@@ -160,7 +160,8 @@ std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identi
   return WriteParser(body, identity, options).Parse(op);
 }
 
-Code EncodeWriteResponse(Op op, const std::vector<Op>& multi_ops, const coord::ZnodesWritten& written, JuteWriter* out) {
+Code EncodeWriteResponse(Op op, const std::vector<Op>& multi_ops, const coord::ZnodesWritten& written,
+                         JuteWriter* out) {
   const std::size_t succeeded = written.results.size();
   if (op != Op::kMulti) {
     if (succeeded > 0) EncodeOpResult(op, written.results[0], out);

@@ -8,7 +8,8 @@ constexpr std::uint64_t kNoDeadline = ~std::uint64_t{0};
 
 }  // namespace
 
-CatchUpState::CatchUpState(replica::Group& group, std::function<void()> on_caught_up) : group_(group), on_caught_up_(std::move(on_caught_up)) {}
+CatchUpState::CatchUpState(replica::Group& group, std::function<void()> on_caught_up)
+    : group_(group), on_caught_up_(std::move(on_caught_up)) {}
 
 std::optional<CatchUpState::LeaderTerm> CatchUpState::CurrentLeader() const {
   const consensus::Leadership leadership = group_.leadership();

@@ -31,7 +31,7 @@ class CatchUpState {
   // Whether they ever were of the present in this life: they are newer then than what it was told at its start.
   bool caught_up_once() const { return caught_up_once_; }
 
-  void Poll();                     // about every 100 ms
+  void Poll();                                            // about every 100 ms
   void OnReadBarrierPassed() { caught_up_once_ = true; }  // a read barrier that somebody else had asked for
 
  private:

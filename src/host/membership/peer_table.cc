@@ -12,8 +12,9 @@ constexpr std::uint32_t kTableLevel = 2;  // from this feature level on there is
 
 }  // namespace
 
-PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group, const coord::Machine& machine,
-                     const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks)
+PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group,
+                     const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor,
+                     Sinks sinks)
     : self_(self),
       startup_members_(std::move(startup_members)),
       group_(group),
@@ -25,7 +26,8 @@ PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::
 }
 
 bool PeerTable::NeedsSync() const {
-  return catch_up_state_.caught_up() && (synced_changes_ != machine_.member_changes() || synced_membership_ != group_.membership());
+  return catch_up_state_.caught_up() &&
+         (synced_changes_ != machine_.member_changes() || synced_membership_ != group_.membership());
 }
 
 void PeerTable::OnApplied() {
@@ -48,8 +50,7 @@ void PeerTable::Sync() {
     known_[member.id] = member;
     peers[member.id] = member;
   }
-  for (const auto* ids :
-       {&synced_membership_.voters, &synced_membership_.outgoing, &synced_membership_.learners}) {
+  for (const auto* ids : {&synced_membership_.voters, &synced_membership_.outgoing, &synced_membership_.learners}) {
     for (const ReplicaId id : *ids) {
       const auto known = known_.find(id);
       if (known != known_.end()) peers.insert(*known);

@@ -46,8 +46,8 @@ class PeerTable {
   const CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const Sinks sinks_;
-  std::map<ReplicaId, coord::MemberInfo> known_;  // all that were ever followed in this life
-  std::uint64_t synced_changes_ = ~std::uint64_t{0};    // Machine::member_changes
+  std::map<ReplicaId, coord::MemberInfo> known_;      // all that were ever followed in this life
+  std::uint64_t synced_changes_ = ~std::uint64_t{0};  // Machine::member_changes
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

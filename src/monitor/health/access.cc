@@ -36,7 +36,7 @@ struct Grant {
 Remedy EnableUsersRemedy(const std::string& space) {
   const std::string space_flag = space.empty() ? "" : " --space " + space;
   return {Concat("Enable users in ", space.empty() ? "default" : "each of these spaces",
-              ", or close the ports that expose it (docs/access.md)"),
+                 ", or close the ports that expose it (docs/access.md)"),
           Concat("quorate user add root", space_flag, " && quorate auth enable", space_flag)};
 }
 
@@ -50,9 +50,10 @@ Grant GrantForEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
   if (space.has_users && anyone_is_root) return GrantForRoot(space);
   if (space.has_users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
   const std::string name = space.is_default ? "" : ShellQuote(space.names.empty() ? "" : space.names[0], "SPACE");
-  return {Concat("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
-              "and take a snapshot with all znodes and Consul tokens"),
-          0, kAllAssets, EnableUsersRemedy(name)};
+  return {
+      Concat("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
+             "and take a snapshot with all znodes and Consul tokens"),
+      0, kAllAssets, EnableUsersRemedy(name)};
 }
 
 Grant GrantForZooKeeper(const Port& port, const SpaceAccess& space) {
@@ -73,7 +74,8 @@ Grant GrantForConsul(const Port& port, const SpaceAccess& space) {
   const std::string capability =
       Concat("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
   const Remedy fix{"Start the members with --consul acl.enabled=true,acl.default_policy=deny"};
-  if (port.protection == Port::kAclAllow) return {capability + ", but not read tokens", kConsulTokens, kConsulData, fix};
+  if (port.protection == Port::kAclAllow)
+    return {capability + ", but not read tokens", kConsulTokens, kConsulData, fix};
   return {capability, 0, kConsulData | kConsulTokens, fix};
 }
 
@@ -137,7 +139,8 @@ std::string FormatFirstNames(std::vector<std::string> names, bool more) {
 std::string FormatSpaces(const SpaceAccess& group) {
   if (group.is_default) return "space default";
   if (group.names.empty()) return "some spaces";
-  return Concat(group.names.size() == 1 && !group.has_more_names ? "space " : "spaces ", FormatFirstNames(group.names, group.has_more_names));
+  return Concat(group.names.size() == 1 && !group.has_more_names ? "space " : "spaces ",
+                FormatFirstNames(group.names, group.has_more_names));
 }
 
 // One kind of listener, with the members that have it.
@@ -153,8 +156,9 @@ std::vector<GrantedPort> PortsOfGroup(const SpaceAccess& group, const std::vecto
   const auto add = [&](std::string_view member, const char* prefix, const Port& port, std::optional<Grant> grant) {
     if (!grant) return;
     const std::string title = Concat(prefix, port.protocol, " port");
-    auto existing = std::ranges::find_if(
-        ports, [&](const GrantedPort& one) { return one.title == title && one.grant.description == grant->description; });
+    auto existing = std::ranges::find_if(ports, [&](const GrantedPort& one) {
+      return one.title == title && one.grant.description == grant->description;
+    });
     if (existing == ports.end()) existing = ports.insert(existing, {title, {}, *std::move(grant)});
     const std::string location = Concat(member, port.address.empty() ? "" : " at ", port.address);
     if (std::ranges::count(existing->locations, location) == 0) existing->locations.push_back(location);
@@ -191,7 +195,8 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   std::vector<std::string> exposing, protecting;
   for (const GrantedPort& port : ports) {
     const Grant& grant = port.grant;
-    finding.details.push_back(Concat(port.title, " (", FormatFirstNames(port.locations, false), "): ", grant.description));
+    finding.details.push_back(
+        Concat(port.title, " (", FormatFirstNames(port.locations, false), "): ", grant.description));
     if ((grant.protects & all_exposed & ~grant.exposes) != 0) AddOnce(port.title, &protecting);
     if ((grant.exposes & all_protected) == 0) continue;
     AddOnce(port.title, &exposing);
@@ -202,8 +207,8 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   if (!exposing.empty()) {
     finding.severity = Severity::kWarning;
     if (protecting.empty()) protecting.emplace_back("the login of its users");
-    state = Concat(FormatNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ", FormatNames(protecting),
-                protecting.size() == 1 ? " protects" : " protect");
+    state = Concat(FormatNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ",
+                   FormatNames(protecting), protecting.size() == 1 ? " protects" : " protect");
   }
   finding.message = Concat(FormatSpaces(group), ": ", state);
   return finding;
@@ -217,7 +222,8 @@ void AccessReport::Add(const SpaceAccess& group) {
   if (existing == spaces.end()) return spaces.push_back(group);
   for (const std::string& name : group.names) AddOnce(name, &existing->names);
   std::ranges::sort(existing->names);
-  existing->has_more_names = existing->has_more_names || group.has_more_names || existing->names.size() > kAccessNamesMax;
+  existing->has_more_names =
+      existing->has_more_names || group.has_more_names || existing->names.size() > kAccessNamesMax;
   existing->names.resize(std::min(existing->names.size(), kAccessNamesMax));
 }
 

@@ -44,7 +44,7 @@ struct SpaceAccess {
   bool znode_acls = false;
   std::vector<ListenerAccess> listeners;  // They lead to these spaces only.
   std::vector<std::string> names;         // The first few, sorted.
-  bool has_more_names = false;                      // The group has spaces that `names` omits.
+  bool has_more_names = false;            // The group has spaces that `names` omits.
 };
 
 struct AccessReport {

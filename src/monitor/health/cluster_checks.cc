@@ -23,7 +23,7 @@ std::int64_t MaxOverMembers(const ClusterHealth& cluster, std::int64_t HealthRep
 
 Remedy CompactRemedy(const HealthReport& report) {
   return {Concat("Forget old revisions (", FormatBytes(report.size_bytes - report.in_use_bytes),
-              "); watchers that are behind then read anew"),
+                 "); watchers that are behind then read anew"),
           Concat("quorate compact ", report.revision)};
 }
 
@@ -45,10 +45,11 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
   }
   if (best.alarm_no_space) {
     fixes.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
-    out->push_back({Severity::kCritical, Check::kAlarm, "", Concat("the alarm NOSPACE refuses writes: ", usage), fixes});
-  } else if (near_quota(best.size_bytes)) {
     out->push_back(
-        {Severity::kWarning, Check::kQuota, "", Concat("the quota is near, at which writes are refused: ", usage), fixes});
+        {Severity::kCritical, Check::kAlarm, "", Concat("the alarm NOSPACE refuses writes: ", usage), fixes});
+  } else if (near_quota(best.size_bytes)) {
+    out->push_back({Severity::kWarning, Check::kQuota, "",
+                    Concat("the quota is near, at which writes are refused: ", usage), fixes});
   }
   if (best.alarm_corrupt) {
     out->push_back({Severity::kCritical,
@@ -60,7 +61,8 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
                      {"Then end the alarm", "quorate alarm disarm"}}});
   }
   const auto history = best.size_bytes - best.in_use_bytes;  // znodes and locks take revisions, and leave none
-  const bool large_history = (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
+  const bool large_history =
+      (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
   if (large_history && best.compact_revision <= 0 && !best.auto_compaction) {
     out->push_back(
         {Severity::kWarning,
@@ -78,7 +80,7 @@ void CheckTransactions(const HealthReport& best, Findings* out) {
        Check::kTransactions,
        "",
        Concat("a database still holds the locks of a transaction that was begun ", FormatSeconds(best.in_doubt_seconds),
-           " ago"),
+              " ago"),
        {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
 }
 
@@ -109,14 +111,15 @@ void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
 void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* out) {
   const std::int64_t saved_ms = MaxOverMembers(cluster, &HealthReport::backup_ms);
   if (saved_ms == 0 && cluster.IsLocalCluster()) return;
-  const std::int64_t age =
-      saved_ms == 0 ? MaxOverMembers(cluster, &HealthReport::uptime_seconds) : (cluster.best_report().wall_ms - saved_ms) / 1000;
+  const std::int64_t age = saved_ms == 0 ? MaxOverMembers(cluster, &HealthReport::uptime_seconds)
+                                         : (cluster.best_report().wall_ms - saved_ms) / 1000;
   if (age <= age_max) return;
   out->push_back({Severity::kWarning,
                   Check::kBackup,
                   "",
-                  saved_ms == 0 ? Concat("no backup was saved in the ", FormatSeconds(age), " that the members remember")
-                                : Concat("the last backup was saved ", FormatSeconds(age), " ago"),
+                  saved_ms == 0
+                      ? Concat("no backup was saved in the ", FormatSeconds(age), " that the members remember")
+                      : Concat("the last backup was saved ", FormatSeconds(age), " ago"),
                   {BackupRemedy("")}});
 }
 
@@ -136,9 +139,10 @@ void CheckClocks(const ClusterHealth& cluster, Findings* out) {
   out->push_back({Severity::kWarning,
                   Check::kClocks,
                   "",
-                  Concat("clocks are ", FormatSeconds((max_skew_ms + 500) / 1000), " apart: ",
-                      FormatNames({ahead.begin(), ahead.end()}), " ahead of ", FormatNames({behind.begin(), behind.end()}),
-                      ". Leases do not mind; certificates, JWTs and restores to a moment do"),
+                  Concat("clocks are ", FormatSeconds((max_skew_ms + 500) / 1000),
+                         " apart: ", FormatNames({ahead.begin(), ahead.end()}), " ahead of ",
+                         FormatNames({behind.begin(), behind.end()}),
+                         ". Leases do not mind; certificates, JWTs and restores to a moment do"),
                   {{"On each machine", "timedatectl set-ntp true"}}});
 }
 
@@ -158,7 +162,8 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
   if (names_by_version.size() > 1) {
     const std::int64_t seconds = MaxOverMembers(cluster, &HealthReport::mixed_versions_seconds);
     std::string list;
-    for (const auto& [version, names] : names_by_version) list += Concat(list.empty() ? "" : "; ", version, " on ", FormatNames(names));
+    for (const auto& [version, names] : names_by_version)
+      list += Concat(list.empty() ? "" : "; ", version, " on ", FormatNames(names));
     out->push_back({seconds > kSecondsPerDay ? Severity::kWarning : Severity::kNote,
                     Check::kVersions,
                     "",
@@ -192,7 +197,8 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
   std::map<std::string, std::vector<std::string>> names_by_machine;
   for (const MemberStatus& peer : best.members) {
     const HealthReport* report = cluster.FindReport(peer.id);
-    if (peer.is_voter && report != nullptr && !report->machine.empty()) names_by_machine[report->machine].push_back(report->name);
+    if (peer.is_voter && report != nullptr && !report->machine.empty())
+      names_by_machine[report->machine].push_back(report->name);
   }
   for (const auto& [machine, names] : names_by_machine) {
     if (names.size() < 2 || 2 * std::ssize(names) < voters) continue;

@@ -22,7 +22,8 @@ ClusterHealth::ClusterHealth(std::vector<HealthReport> reports) : reports_(std::
 }
 
 const HealthReport* ClusterHealth::FindReport(ReplicaId member) const {
-  const auto found = std::find_if(reports_.begin(), reports_.end(), [&](const HealthReport& report) { return report.id == member; });
+  const auto found =
+      std::find_if(reports_.begin(), reports_.end(), [&](const HealthReport& report) { return report.id == member; });
   return found == reports_.end() ? nullptr : &*found;
 }
 
@@ -33,7 +34,8 @@ bool ClusterHealth::IsUp(ReplicaId member) const {
 
 std::string ClusterHealth::NameOf(ReplicaId member) const {
   if (const HealthReport* report = FindReport(member)) return report->name;
-  if (const MemberStatus* peer = best_report().FindMember(member); peer != nullptr && !peer->name.empty()) return peer->name;
+  if (const MemberStatus* peer = best_report().FindMember(member); peer != nullptr && !peer->name.empty())
+    return peer->name;
   char hex[16];
   return {hex, std::to_chars(hex, hex + sizeof hex, member.value, 16).ptr};
 }
@@ -46,9 +48,10 @@ bool ClusterHealth::IsLocalCluster() const {
 std::string ClusterHealth::Summary() const {
   const std::vector<MemberStatus>& members = best_report().members;
   if (members.size() == 1 && best_report().leader) return Concat(best_report().name, " is up, the only member");
-  const auto up = std::count_if(members.begin(), members.end(), [this](const MemberStatus& peer) { return IsUp(peer.id); });
-  return Concat(best_report().leader ? NameOf(best_report().leader) : "nobody", " leads, ", up, " of ", members.size(), " members ",
-             up == 1 ? "is" : "are", " up", IsLocalCluster() ? " (a trial on one machine)" : "");
+  const auto up =
+      std::count_if(members.begin(), members.end(), [this](const MemberStatus& peer) { return IsUp(peer.id); });
+  return Concat(best_report().leader ? NameOf(best_report().leader) : "nobody", " leads, ", up, " of ", members.size(),
+                " members ", up == 1 ? "is" : "are", " up", IsLocalCluster() ? " (a trial on one machine)" : "");
 }
 
 Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds) {
@@ -70,8 +73,9 @@ Remedy ReplaceRemedy(const std::string& condition, const std::string& name) {
 }
 
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir) {
-  return {Concat(condition, " and begin a new cluster from what it has; the newest writes may be missing (docs/drills.md)"),
-          Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
+  return {
+      Concat(condition, " and begin a new cluster from what it has; the newest writes may be missing (docs/drills.md)"),
+      Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
 }
 
 Remedy BackupRemedy(const std::string& folder) {

@@ -26,7 +26,7 @@ class ClusterHealth {
   // Whose word counts for the whole: the leader's, or else that of who has come furthest.
   const HealthReport& best_report() const { return reports_.front(); }
   const HealthReport* FindReport(ReplicaId member) const;  // null: it was not heard
-  bool IsUp(ReplicaId member) const;         // it was heard, or somebody reaches it
+  bool IsUp(ReplicaId member) const;                       // it was heard, or somebody reaches it
   std::string NameOf(ReplicaId member) const;
   // Several members on 127.0.0.1, as `quorate local` makes them: nobody counts on those outliving their machine.
   bool IsLocalCluster() const;

@@ -164,7 +164,8 @@ void FromJson(const json::value& from, T& to) {
 }  // namespace
 
 const MemberStatus* HealthReport::FindMember(ReplicaId member) const {
-  const auto found = std::find_if(members.begin(), members.end(), [&](const MemberStatus& peer) { return peer.id == member; });
+  const auto found =
+      std::find_if(members.begin(), members.end(), [&](const MemberStatus& peer) { return peer.id == member; });
   return found == members.end() ? nullptr : &*found;
 }
 
@@ -178,7 +179,8 @@ std::int64_t HealthReport::VoterCount() const {
 }
 
 std::int64_t HealthReport::ReachableVoterCount() const {
-  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.is_voter && peer.reachable; });
+  return std::count_if(members.begin(), members.end(),
+                       [](const MemberStatus& peer) { return peer.is_voter && peer.reachable; });
 }
 
 std::string EncodeHealthReports(const std::vector<HealthReport>& reports) {

@@ -37,7 +37,7 @@ struct Certificate {
   std::string flag;  // that names its file: "--peer-cert-file"
   std::string file;
   std::int64_t not_after = 0;  // seconds since 1970
-  std::string problem;    // why the file cannot be used; then there is no end
+  std::string problem;         // why the file cannot be used; then there is no end
 };
 
 struct DiskSpace {
@@ -87,7 +87,7 @@ struct HealthReport {
   std::int64_t size_bytes = 0;
   std::int64_t in_use_bytes = 0;
   std::int64_t quota_bytes = 0;  // 0: none
-  bool auto_compaction = false;         // by itself
+  bool auto_compaction = false;  // by itself
   bool alarm_no_space = false;
   bool alarm_corrupt = false;
   std::int64_t in_doubt_seconds = 0;  // of the oldest transaction of which a database holds a branch
@@ -101,7 +101,7 @@ struct HealthReport {
   std::int64_t syncs = 0;  // of the log, in the last minute
   std::int64_t sync_mean_us = 0;
   std::int64_t sync_in_flight_ms = 0;  // so long the one that is under way has taken
-  std::string archive_folder;           // the folder in which it has kept what it had when it was set back
+  std::string archive_folder;          // the folder in which it has kept what it had when it was set back
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;

@@ -16,8 +16,8 @@ inline std::vector<HealthReport> HealthyMembers(int count) {
   std::vector<MemberStatus> members;
   std::vector<HealthReport> reports;
   for (int n = 1; n <= count; ++n) {
-    members.push_back(
-        {ReplicaId(n), Concat("n", n), Concat("http://n", n, ":2380"), Concat("http://n", n, ":2379"), true, true, false, ""});
+    members.push_back({ReplicaId(n), Concat("n", n), Concat("http://n", n, ":2380"), Concat("http://n", n, ":2379"),
+                       true, true, false, ""});
     HealthReport& report = reports.emplace_back();
     report.cluster = ClusterId(7);
     report.id = ReplicaId(n);
@@ -50,7 +50,7 @@ inline std::string Headings(const Findings& findings) {
   std::string text;
   for (const Finding& finding : findings) {
     text += Concat(text.empty() ? "" : ", ", SeverityName(finding.severity), " ", CheckName(finding.check),
-                finding.member.empty() ? "" : " ", finding.member);
+                   finding.member.empty() ? "" : " ", finding.member);
   }
   return text;
 }

@@ -62,7 +62,8 @@ struct HealthReporter::HostProbe {
   void Refresh() {
     pending.disk = DiskSpaceAt(pending.data_dir);
     pending.certificates = certificates.Scan();
-    if (!pending.archive_folder.empty()) pending.archive_folder = FindArchiveFolder(pending.data_dir);  // only a start makes one
+    if (!pending.archive_folder.empty())
+      pending.archive_folder = FindArchiveFolder(pending.data_dir);  // only a start makes one
   }
 
   CertificateScanner certificates;
@@ -144,17 +145,20 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     if (!member.client_urls.empty()) status.client_url = member.client_urls.front();
     status.is_voter = std::find(voters.begin(), voters.end(), member.id) != voters.end();
     status.reachable = member.id == sources_.config.self;
-    if (const auto known = known_peers.find(member.id); known != known_peers.end()) status.rolled_back = known->second.rolled_back;
+    if (const auto known = known_peers.find(member.id); known != known_peers.end())
+      status.rolled_back = known->second.rolled_back;
     if (const auto peer = peers.find(member.id); peer != peers.end()) status.problem = peer->second.trouble;
     const auto found = exchange_.peers().find(member.id);
     if (found == exchange_.peers().end()) continue;
     const ReportExchange::PeerState& state = found->second;
     status.reachable = state.linked && !IsSilent(state);
     if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
-    status.silent_ms = state.linked && !state.report ? 0 : (sources_.clock.MonotonicNs() - state.last_contact_ns) / kNsPerMs;
+    status.silent_ms =
+        state.linked && !state.report ? 0 : (sources_.clock.MonotonicNs() - state.last_contact_ns) / kNsPerMs;
     status.clock_ahead_ms = state.clock_ahead_ms;
   }
-  std::stable_sort(statuses.begin(), statuses.end(), [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
+  std::stable_sort(statuses.begin(), statuses.end(),
+                   [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
   return statuses;
 }
 
@@ -180,7 +184,8 @@ HealthReport HealthReporter::LocalReport() const {
   report.disk_full = sources_.is_disk_full();
   report.syncs = syncs_.back().count - syncs_.front().count;
   if (report.syncs > 0) {
-    report.sync_mean_us = static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
+    report.sync_mean_us =
+        static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
   }
   report.sync_in_flight_ms = env::SyncUnderWayNs() / kNsPerMs;
   for (const ThreadCounters::Thread& thread : sources_.reactors.threads())

@@ -3,10 +3,10 @@
 #include <filesystem>
 
 #include "monitor/health/diagnosis.h"
-#include "monitor/health/report_exchange.h"
-#include "monitor/health/lag_tracker.h"
-#include "monitor/health/host_probes.h"
 #include "monitor/health/health_report_testing.h"
+#include "monitor/health/host_probes.h"
+#include "monitor/health/lag_tracker.h"
+#include "monitor/health/report_exchange.h"
 
 namespace quorate::server::health {
 namespace {
@@ -45,7 +45,8 @@ TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(FindingsPastLimit(n2.certificates[0].not_after, soon, kTestNow), "critical certificate n2");
   EXPECT_EQ(FindingsPastLimit(n2.members[2].clock_ahead_ms, 999, 1000), "warning clocks");
   EXPECT_EQ(FindingsPastLimit(n2.uptime_seconds, 26 * 3600, 27 * 3600), "warning backup");
-  EXPECT_EQ(FindingsPastLimit(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000), "warning backup");
+  EXPECT_EQ(FindingsPastLimit(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000),
+            "warning backup");
   n1.size_bytes = n1.in_use_bytes + 1;
   EXPECT_EQ(FindingsPastLimit(n1.revision, 99'999, 100'000), "warning compaction");
   EXPECT_EQ(FindingsPastLimit(n1.in_doubt_seconds, 60, 61), "warning transactions");
@@ -66,7 +67,8 @@ TEST_F(DiagnosisTest, LostQuorumAdvisesRecoveryFromTheHighestCommitIndex) {
   PartitionAfter(2, &reports);
   reports.resize(2);
   reports[1].commit = 9;
-  EXPECT_EQ(FindingHeadings(), "critical quorum, warning member-down n3, warning member-down n4, warning member-down n5");
+  EXPECT_EQ(FindingHeadings(),
+            "critical quorum, warning member-down n3, warning member-down n4, warning member-down n5");
   EXPECT_EQ(AdvisedCommands(), "quorate recover --data-dir /data/n2;");
   reports[1].certificates = {{"--peer-cert-file", "c.pem", kTestNow, ""}};
   EXPECT_EQ(CommandsOf(Diagnose(ClusterHealth(reports)).at(1)), "") << "the others may only be refusing it";
@@ -129,7 +131,8 @@ TEST(HealthReportTest, AnyReportThatDecodesCanBeDiagnosed) {
   EXPECT_EQ(EncodeHealthReports(DecodeHealthReports(text).value()), text);
   for (const char* invalid : {"", "[]", "{}", "[1]", R"([{"id":1}])", R"([{"id":"1")"})
     EXPECT_FALSE(DecodeHealthReports(invalid)) << invalid;
-  const auto unusual = DecodeHealthReports(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
+  const auto unusual =
+      DecodeHealthReports(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
   EXPECT_EQ(unusual.value()[0].size_bytes, std::int64_t{1} << 53);
   EXPECT_EQ(VerdictOf(Diagnose(ClusterHealth(*unusual))), "critical");
 }

@@ -74,7 +74,7 @@ std::string FindArchiveFolder(const std::string& data_dir) {
 }
 
 void CertificateScanner::Add(const env::TlsOptions& files, const std::string& certificate_flag,
-                            const std::string& ca_flag) {
+                             const std::string& ca_flag) {
   if (!files.certificate_file.empty() || !files.ca_file.empty()) sources_.push_back({files, certificate_flag, ca_flag});
 }
 

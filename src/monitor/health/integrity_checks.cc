@@ -8,10 +8,11 @@ namespace {
 
 Remedy RebuildRemedy(const std::string& condition, const HealthReport& member) {
   const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
-  return {Concat(condition, ", stop ", member.name,
-              ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
-              "First move away every space whose only replica is there"),
-          Concat("mv -T ", ShellQuote(keyspace), " ", ShellQuote(keyspace + ".diverged"))};
+  return {
+      Concat(condition, ", stop ", member.name,
+             ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
+             "First move away every space whose only replica is there"),
+      Concat("mv -T ", ShellQuote(keyspace), " ", ShellQuote(keyspace + ".diverged"))};
 }
 
 std::string DescribeSpace(const Divergence& divergence) {
@@ -30,7 +31,7 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
                       Check::kDiverged,
                       member.name,
                       Concat("the replica of ", DescribeSpace(divergence), " on ", member.name,
-                          " has diverged and serves no client: ", divergence.description),
+                             " has diverged and serves no client: ", divergence.description),
                       {RebuildRemedy("If the majority has the right data", member),
                        {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
     }
@@ -38,14 +39,15 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
   for (const HealthReport& member : cluster.reports()) {
     for (const Divergence& divergence : member.integrity.examples) {
       if (!reported.insert(divergence.space).second) continue;
-      out->push_back({Severity::kCritical,
-                      Check::kDiverged,
-                      member.name,
-                      Concat("the replicas of ", DescribeSpace(divergence), " have diverged, and all still serve clients. ",
-                          member.name, " reports that ", divergence.description),
-                      {{"Start all members on one build. A majority of the voters then quarantines the replica that "
-                        "differs from it"},
-                       {"If there is no such majority, see \"Diverged replicas\" in docs/operate.md"}}});
+      out->push_back(
+          {Severity::kCritical,
+           Check::kDiverged,
+           member.name,
+           Concat("the replicas of ", DescribeSpace(divergence), " have diverged, and all still serve clients. ",
+                  member.name, " reports that ", divergence.description),
+           {{"Start all members on one build. A majority of the voters then quarantines the replica that "
+             "differs from it"},
+            {"If there is no such majority, see \"Diverged replicas\" in docs/operate.md"}}});
     }
   }
 }

@@ -6,7 +6,7 @@
 namespace quorate::server::health {
 namespace {
 
-constexpr std::int64_t kDiskFullBytes = 16 << 20;    // not for one more file of the log
+constexpr std::int64_t kDiskFullBytes = 16 << 20;     // not for one more file of the log
 constexpr std::int64_t kLogReserveBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
 constexpr std::int64_t kSlowSyncUs = 50'000;
 constexpr std::int64_t kSyncSamplesMin = 5;  // one slow sync makes no slow disk
@@ -18,18 +18,20 @@ constexpr std::int64_t kOpenFilesMin = 4096;
 void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
   const bool size_known = disk.size_bytes > 0;
-  const std::int64_t needed_bytes = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
-  const std::string free_space = Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
+  const std::int64_t needed_bytes =
+      kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
+  const std::string free_space =
+      Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
   const Remedy free_up_space{
       "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
       Concat("df -h ", ShellQuote(member.data_dir))};
   if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
-    Finding finding{
-        Severity::kCritical,
-        Check::kDiskFull,
-        member.name,
-        Concat("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", free_space),
-        {free_up_space}};
+    Finding finding{Severity::kCritical,
+                    Check::kDiskFull,
+                    member.name,
+                    Concat("the disk of ", member.name, " is full",
+                           member.disk_full ? ", and it refuses writes: " : ": ", free_space),
+                    {free_up_space}};
     if (disk.free_bytes > needed_bytes) finding.message += ", so its user's quota or the inodes are used up";
     if (member.leader && member.leader == member.id && member.VoterCount() > 2) {
       finding.fixes.push_back(
@@ -40,7 +42,8 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kDiskSpace,
                     member.name,
-                    Concat(member.name, " has little room: ", free_space, ", log and snapshots may need ", FormatBytes(needed_bytes)),
+                    Concat(member.name, " has little room: ", free_space, ", log and snapshots may need ",
+                           FormatBytes(needed_bytes)),
                     {free_up_space}});
   }
 }
@@ -51,7 +54,7 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
                     Check::kSlowDisk,
                     member.name,
                     Concat("the disk of ", member.name, " hangs: a sync has not returned for ",
-                        FormatSeconds(member.sync_in_flight_ms / 1000)),
+                           FormatSeconds(member.sync_in_flight_ms / 1000)),
                     {{"See what its kernel says", "dmesg --level err,warn"},
                      ReplaceRemedy("If the disk is failing", member.name)}});
   } else if (member.syncs >= kSyncSamplesMin && member.sync_mean_us >= kSlowSyncUs) {
@@ -60,7 +63,7 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
          Check::kSlowDisk,
          member.name,
          Concat("the disk of ", member.name, " is slow: in the last minute a sync took ", member.sync_mean_us / 1000,
-             " ms on average, and every write waits for one"),
+                " ms on average, and every write waits for one"),
          {{"Give it a disk of its own that syncs in under 10 ms; see what else uses this one", "iostat -x 1"}}});
   }
   if (member.installing) {
@@ -82,7 +85,7 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
 
 void CheckCertificate(const HealthReport& member, const Certificate& certificate, Findings* out) {
   const std::string subject = Concat("the certificate in ", certificate.flag, " of ", member.name,
-                                certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
+                                     certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
   const Remedy renew{
       "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
       Concat("openssl x509 -noout -text -in ", ShellQuote(certificate.file, "FILE"))};
@@ -100,8 +103,11 @@ void CheckCertificate(const HealthReport& member, const Certificate& certificate
                     Concat(subject, " ended ", FormatSeconds(-seconds_left), " ago: every new connection fails"),
                     {renew}});
   } else if (seconds_left < kRenewSeconds) {
-    out->push_back(
-        {Severity::kWarning, Check::kCertificate, member.name, Concat(subject, " ends in ", FormatSeconds(seconds_left)), {renew}});
+    out->push_back({Severity::kWarning,
+                    Check::kCertificate,
+                    member.name,
+                    Concat(subject, " ends in ", FormatSeconds(seconds_left)),
+                    {renew}});
   }
 }
 
@@ -109,11 +115,11 @@ void CheckDescriptors(const HealthReport& member, Findings* out) {
   if (member.connections_max <= 0) return;
   if (member.open_files_max >= kOpenFilesMin && 5 * member.connections < 4 * member.connections_max) return;
   Finding finding{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
-                Check::kDescriptors,
-                member.name,
-                Concat(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
-                    " clients; it has ", member.connections),
-                {}};
+                  Check::kDescriptors,
+                  member.name,
+                  Concat(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
+                         " clients; it has ", member.connections),
+                  {}};
   if (member.open_files_max < member.connections_max + kOpenFilesMin) {
     finding.fixes.push_back(
         {"Start it again with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
@@ -131,7 +137,7 @@ void CheckPorts(const HealthReport& member, Findings* out) {
                   Check::kSpaces,
                   member.name,
                   Concat(member.name, " cannot open ", ports,
-                      " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
+                         " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
                   {{"See on its machine what has the port", "ss -lntup"},
                    {"Or give the space another", "quorate space update --help"}}});
 }

@@ -13,7 +13,8 @@ bool IsTlsProblem(const std::string& problem) {
 
 bool HasExpiredPeerCertificate(const HealthReport& member) {
   return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& certificate) {
-    return certificate.flag.starts_with("--peer") && certificate.problem.empty() && certificate.not_after <= member.wall_ms / 1000;
+    return certificate.flag.starts_with("--peer") && certificate.problem.empty() &&
+           certificate.not_after <= member.wall_ms / 1000;
   });
 }
 
@@ -38,24 +39,27 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
   const std::string name = cluster.NameOf(peer.id);
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
   if (peer.rolled_back) {
-    return {Severity::kWarning,
-            Check::kReplaced,
-            name,
-            Concat(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
-            {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
+    return {
+        Severity::kWarning,
+        Check::kReplaced,
+        name,
+        Concat(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
+        {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
   }
   if (peer.name.empty()) {
-    return {Severity::kWarning,
-            Check::kReplaced,
-            name,
-            Concat("member ", name, " was added or took another's place, and has not started", FormatUrlAndProblem(peer)),
-            {{"Start it there with an empty directory and --join"},
-             {"If it is not wanted", Concat("quorate member remove ", name)}}};
+    return {
+        Severity::kWarning,
+        Check::kReplaced,
+        name,
+        Concat("member ", name, " was added or took another's place, and has not started", FormatUrlAndProblem(peer)),
+        {{"Start it there with an empty directory and --join"},
+         {"If it is not wanted", Concat("quorate member remove ", name)}}};
   }
   Finding finding{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
   if (peer.silent_ms >= 0) finding.message += Concat(", last heard ", FormatSeconds(peer.silent_ms / 1000), " ago");
   finding.message += FormatUrlAndProblem(peer);
-  if (has_leader && peer.is_voter && cluster.best_report().ReachableVoterCount() == cluster.best_report().VoterCount() / 2 + 1) {
+  if (has_leader && peer.is_voter &&
+      cluster.best_report().ReachableVoterCount() == cluster.best_report().VoterCount() / 2 + 1) {
     finding.message += "; one more loss stops the cluster";
   }
   if (IsTlsProblem(peer.problem) || HasExpiredPeerCertificate(cluster.best_report())) {
@@ -80,18 +84,21 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
       if (peer.reachable || other == nullptr) continue;
       if (other > &member || other->CanReach(member.id)) unreachable.push_back(other->name + FormatUrlAndProblem(peer));
     }
-    if (!unreachable.empty()) broken_links += Concat(broken_links.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(unreachable));
+    if (!unreachable.empty())
+      broken_links +=
+          Concat(broken_links.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(unreachable));
   }
   if (broken_links.empty()) return;
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
-  Finding finding{
-      has_leader ? Severity::kWarning : Severity::kCritical,
-      Check::kSplit,
-      "",
-      Concat(has_leader ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
-          broken_links),
-      {HasTlsFailure(cluster) ? RenewRemedy()
-                           : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
+  Finding finding{has_leader ? Severity::kWarning : Severity::kCritical,
+                  Check::kSplit,
+                  "",
+                  Concat(has_leader ? "members run and are cut off from each other: "
+                                    : "the members are split, and nothing is written: ",
+                         broken_links),
+                  {HasTlsFailure(cluster)
+                       ? RenewRemedy()
+                       : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
   if (!has_leader)
     finding.fixes.push_back(
         {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/drills.md)"});
@@ -103,11 +110,11 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
   const std::int64_t needed = best.VoterCount() / 2 + 1;
   const std::int64_t up = best.VoterCount() - std::ssize(down_voters);
   Finding finding{Severity::kCritical,
-                Check::kQuorum,
-                "",
-                Concat("no quorum for ", FormatSeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
-                    best.VoterCount(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
-                {}};
+                  Check::kQuorum,
+                  "",
+                  Concat("no quorum for ", FormatSeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
+                         best.VoterCount(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
+                  {}};
   if (HasTlsFailure(cluster)) {
     finding.fixes = {RenewRemedy()};  // who fails in a handshake is there
     return finding;
@@ -118,14 +125,14 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
   }
   if (std::ssize(names) >= needed - up) {
     finding.fixes.push_back({Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "",
-                              FormatNames(names), ": the cluster then goes on by itself, and nothing is lost")});
+                                    FormatNames(names), ": the cluster then goes on by itself, and nothing is lost")});
     finding.fixes.push_back(
         {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
          "sides"});
   }
-  finding.fixes.push_back(
-      RecoverRemedy(Concat("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
-                    best.data_dir));
+  finding.fixes.push_back(RecoverRemedy(
+      Concat("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
+      best.data_dir));
   return finding;
 }
 
@@ -156,7 +163,8 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
                     Concat(member.name, " still runs, but was removed or replaced"),
                     {{"Stop it, and take it out of the clients' endpoints"}}});
   }
-  if (!best.leader && 2 * std::ssize(down_voters) >= best.VoterCount()) return out->push_back(NoQuorumFinding(cluster, down_voters));
+  if (!best.leader && 2 * std::ssize(down_voters) >= best.VoterCount())
+    return out->push_back(NoQuorumFinding(cluster, down_voters));
   const std::size_t before = out->size();
   CheckLinks(cluster, out);
   if (best.leader || out->size() > before) return;

@@ -30,7 +30,7 @@ class ReportExchange final : public env::TransportListener {
   };
 
   ReportExchange(env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
-           std::function<HealthReport()> local_report)
+                 std::function<HealthReport()> local_report)
       : transport_(transport), group_(group), clock_(clock), local_report_(std::move(local_report)) {}
 
   void Broadcast();

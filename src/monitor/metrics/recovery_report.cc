@@ -56,10 +56,11 @@ class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinde
     if (std::exchange(tracked_key_, cursor_) != cursor_) first_seen_ms_ = dtx::MonotonicMs();
     const auto names = txn::ParseOpenKeys(open);
     if (names.empty()) return Skip(done);
-    ReadLedgerKeys(machine_, txn::EntryRangeOf(names[0].first), 0, [self = shared_from_this(), done](const StoredValues& found) {
-      const std::vector<txn::Entry> attempts = txn::ParseEntries(found);
-      attempts.empty() ? self->Skip(done) : done(self->MakeReport(attempts.back()));
-    });
+    ReadLedgerKeys(machine_, txn::EntryRangeOf(names[0].first), 0,
+                   [self = shared_from_this(), done](const StoredValues& found) {
+                     const std::vector<txn::Entry> attempts = txn::ParseEntries(found);
+                     attempts.empty() ? self->Skip(done) : done(self->MakeReport(attempts.back()));
+                   });
   }
 
   void Skip(const Done& done) {
@@ -77,7 +78,7 @@ class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinde
   }
 
   coord::Machine& machine_;
-  std::string cursor_;    // The key at which the next page begins; empty for the first page.
+  std::string cursor_;       // The key at which the next page begins; empty for the first page.
   std::string tracked_key_;  // The key of the open transaction that was first seen at first_seen_ms_.
   std::uint64_t first_seen_ms_ = 0;
 };
@@ -91,13 +92,14 @@ void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std
     }
     done({});
   };
-  ReadLedgerKeys(
-      machine, {std::string(txn::kReportKey), {}}, 1, [&machine, examine, done = std::move(done)](const StoredValues& report) {
-        if (!report.empty()) return done({});
-        const txn::KeyRange all = txn::AllEntriesRange({});
-        const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
-        ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
-      });
+  ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1,
+                 [&machine, examine, done = std::move(done)](const StoredValues& report) {
+                   if (!report.empty()) return done({});
+                   const txn::KeyRange all = txn::AllEntriesRange({});
+                   const std::string stop =
+                       machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
+                   ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
+                 });
 }
 
 RecoveryReport::ReadFunction RecoveryReport::MakeLocalReader(coord::Machine& machine) {
@@ -163,14 +165,15 @@ void RecoveryReport::AddMetrics(Exposition* out) {
     }
   };
   add_per_database("quorate_transactions_prepared", "branches that a database holds",
-       [](const txn::DatabaseSummary& line) { return line.prepared; });
-  add_per_database("quorate_transactions_for_people", "of those: what only a person can end, since something was restored",
-       [](const txn::DatabaseSummary& line) { return line.needs_operator; });
+                   [](const txn::DatabaseSummary& line) { return line.prepared; });
+  add_per_database("quorate_transactions_for_people",
+                   "of those: what only a person can end, since something was restored",
+                   [](const txn::DatabaseSummary& line) { return line.needs_operator; });
   add_per_database("quorate_transactions_missing",
-       "transactions that a person has decided, and of which the database held no branch: it may not agree",
-       [](const txn::DatabaseSummary& line) { return line.missing; });
+                   "transactions that a person has decided, and of which the database held no branch: it may not agree",
+                   [](const txn::DatabaseSummary& line) { return line.missing; });
   add_per_database("quorate_transactions_trouble", "1 while a database does not answer, or does not let go of a branch",
-       [](const txn::DatabaseSummary& line) { return line.problem.empty() ? 0 : 1; });
+                   [](const txn::DatabaseSummary& line) { return line.problem.empty() ? 0 : 1; });
 }
 
 }  // namespace quorate::server

@@ -19,7 +19,7 @@ class ThreadCounters {
     std::string name;  // "home", "edge-1", ...
     clockid_t clock{};
     std::uint64_t busy_ns = 0;        // on a core, since its start
-    double utilization = 0;                  // the share of the last second
+    double utilization = 0;           // the share of the last second
     net::ServerMetrics metrics = {};  // as of the last Count
   };
 
@@ -30,7 +30,7 @@ class ThreadCounters {
   virtual bool has_port() const = 0;
   virtual const std::vector<Thread>& threads() const = 0;
   virtual net::ServerMetrics TotalMetrics() const = 0;  // as of the last Count
-  virtual std::uint64_t stalled_ns() const = 0;  // The total length of the stalled intervals.
+  virtual std::uint64_t stalled_ns() const = 0;         // The total length of the stalled intervals.
 };
 
 }  // namespace quorate::server

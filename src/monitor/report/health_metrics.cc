@@ -13,11 +13,13 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
   gauge("quorate_voters_reached", "voters that this member hears, itself included", report.ReachableVoterCount());
   gauge("quorate_lag_seconds", "since this member heard of the oldest decided entry that it has not executed",
         report.lag_seconds);
-  gauge("quorate_versions_mixed_seconds", "for so long another member has had another version", report.mixed_versions_seconds);
+  gauge("quorate_versions_mixed_seconds", "for so long another member has had another version",
+        report.mixed_versions_seconds);
   gauge("quorate_auto_compaction", "1 when old revisions are forgotten by themselves", report.auto_compaction);
   gauge("quorate_connections_max", "client connections that this member takes", report.connections_max);
   gauge("quorate_disk_full", "1 while writes are refused for want of room on the disk", report.disk_full);
-  gauge("quorate_disk_sync_waiting_seconds", "so long the sync that is under way has taken", report.sync_in_flight_ms / 1e3);
+  gauge("quorate_disk_sync_waiting_seconds", "so long the sync that is under way has taken",
+        report.sync_in_flight_ms / 1e3);
   gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
         report.integrity.quarantined);
   gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",

@@ -11,7 +11,8 @@ constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecondNs;
 constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecondNs;  // between two lines of the same trouble
 
 // "a, b and c", if these are the words between two and between the last two.
-std::string JoinList(const std::vector<std::string>& parts, std::string_view separator, std::string_view last_separator) {
+std::string JoinList(const std::vector<std::string>& parts, std::string_view separator,
+                     std::string_view last_separator) {
   std::string out;
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (i > 0) out += i + 1 == parts.size() ? last_separator : separator;
@@ -52,15 +53,16 @@ std::vector<LeaderLog::Line> LeaderLog::Update(std::uint64_t now_ns, const View&
   }
   UpdateLeader(now_ns, view, &lines);
   const auto report = [&](ProblemTimer& problem, bool active, const std::string& description, const std::string& reason,
-                        const std::string& resolved) {
+                          const std::string& resolved) {
     const ProblemTimer::Event event = problem.Update(now_ns, active);
-    if (event == ProblemTimer::Event::kOngoing) lines.push_back({true, description + " since " + problem.duration() + ": " + reason});
+    if (event == ProblemTimer::Event::kOngoing)
+      lines.push_back({true, description + " since " + problem.duration() + ": " + reason});
     if (event == ProblemTimer::Event::kResolved) lines.push_back({false, resolved + ", after " + problem.duration()});
   };
-  report(awaiting_snapshot_, view.awaiting_snapshot, "reads wait here", "a snapshot of the state has yet to come from the leader",
-       "reads are answered here again");
+  report(awaiting_snapshot_, view.awaiting_snapshot, "reads wait here",
+         "a snapshot of the state has yet to come from the leader", "reads are answered here again");
   report(behind_, view.apply_backlog > 0 && !view.awaiting_snapshot, "this member is behind",
-       std::to_string(view.apply_backlog) + " decided entries wait to be executed", "this member has caught up");
+         std::to_string(view.apply_backlog) + " decided entries wait to be executed", "this member has caught up");
   return lines;
 }
 

@@ -28,11 +28,11 @@ class LeaderLog {
     std::function<std::vector<SilentVoter>()> silent_voters;  // the voters that there is no link to
   };
   struct View {
-    ReplicaId leader;            // 0: none is known, or none that serves yet
-    consensus::Ballot ballot;    // that it leads with
-    bool learner = false;        // this member has no vote
-    bool awaiting_snapshot = false;  // it waits for a snapshot: no reads
-    std::uint64_t apply_backlog = 0;   // decided entries that it has yet to execute
+    ReplicaId leader;                 // 0: none is known, or none that serves yet
+    consensus::Ballot ballot;         // that it leads with
+    bool learner = false;             // this member has no vote
+    bool awaiting_snapshot = false;   // it waits for a snapshot: no reads
+    std::uint64_t apply_backlog = 0;  // decided entries that it has yet to execute
   };
   struct Line {
     bool is_warning = false;

@@ -47,8 +47,8 @@ TEST_F(LeaderLogTest, MissingLeaderIsLoggedWithBackoffAndNamesSilentVoters) {
   RunFor(1, ViewWithLeader(2, 5));
   silent_ = {{"n2", "connection refused"}, {"n3", ""}};
   EXPECT_EQ(RunFor(25, {}), Lines({"6! no leader since 5 s: n2 and n3 do not answer (n2: connection refused)",
-                                 "11! no leader since 10 s: n2 and n3 do not answer (n2: connection refused)",
-                                 "21! no leader since 20 s: n2 and n3 do not answer (n2: connection refused)"}));
+                                   "11! no leader since 10 s: n2 and n3 do not answer (n2: connection refused)",
+                                   "21! no leader since 20 s: n2 and n3 do not answer (n2: connection refused)"}));
   silent_.resize(1);
   EXPECT_EQ(RunFor(20, {}), Lines({"41! no leader since 40 s: n2 does not answer (n2: connection refused)"}));
   silent_.clear();
@@ -66,9 +66,10 @@ TEST_F(LeaderLogTest, LearnerRoleSnapshotWaitAndApplyBacklogAreLogged) {
   view.awaiting_snapshot = false;
   view.apply_backlog = 70;
   EXPECT_EQ(RunFor(6, view), Lines({"8 reads are answered here again, after 8 s",
-                                  "13! this member is behind since 5 s: 70 decided entries wait to be executed"}));
+                                    "13! this member is behind since 5 s: 70 decided entries wait to be executed"}));
   EXPECT_EQ(log_.Summary(view), "serves as a learner; n2 leads");
-  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)), Lines({"14 this member votes now", "14 this member has caught up, after 6 s"}));
+  EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)),
+            Lines({"14 this member votes now", "14 this member has caught up, after 6 s"}));
 }
 
 }  // namespace

@@ -14,8 +14,9 @@ constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // several elections
 
 }  // namespace
 
-LeaderReporter::LeaderReporter(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
-                           const env::TcpTransport& transport, ServiceManager& manager)
+LeaderReporter::LeaderReporter(const ServeConfig& config, const replica::Group& group,
+                               const host::GroupBackend& backend, const env::TcpTransport& transport,
+                               ServiceManager& manager)
     : self_(config.self),
       group_(group),
       backend_(backend),
@@ -28,7 +29,8 @@ void LeaderReporter::Poll(std::uint64_t now_ns) {
   const LeaderLog::View view = CurrentView();
   last_poll_ns_ = now_ns;
   view.leader ? peer_activity_.clear() : UpdatePeerActivity(now_ns);
-  for (const LeaderLog::Line& line : log_.Update(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
+  for (const LeaderLog::Line& line : log_.Update(now_ns, view))
+    line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
   if (ready_log_pending_ && view.leader && !view.awaiting_snapshot) {
     LogInfo("ready to serve client requests");
     ready_log_pending_ = false;
@@ -44,7 +46,8 @@ LeaderLog::View LeaderReporter::CurrentView() const {
   view.ballot = status.leadership.ballot;
   view.learner = std::find(learners.begin(), learners.end(), self_) != learners.end();
   view.awaiting_snapshot = status.installing;
-  const bool backlogged = status.apply_queue_entries > kBacklogEntriesMax || status.apply_queue_bytes > kBacklogBytesMax;
+  const bool backlogged =
+      status.apply_queue_entries > kBacklogEntriesMax || status.apply_queue_bytes > kBacklogBytesMax;
   view.apply_backlog = backlogged ? status.apply_queue_entries : 0;
   return view;
 }

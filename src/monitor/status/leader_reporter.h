@@ -21,7 +21,7 @@ namespace quorate::server {
 class LeaderReporter {
  public:
   LeaderReporter(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
-               const env::TcpTransport& transport, ServiceManager& manager);
+                 const env::TcpTransport& transport, ServiceManager& manager);
   void Poll(std::uint64_t now_ns);
 
  private:

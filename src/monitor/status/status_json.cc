@@ -75,8 +75,9 @@ json::value Transactions(RecoveryReport& recovery) {
                                      {"missing", line.missing},
                                      {"trouble", line.problem}});
   }
-  return json::object{
-      {"by", report.reporter}, {"oldest_seconds", recovery.OldestPreparedAgeSeconds()}, {"databases", std::move(databases)}};
+  return json::object{{"by", report.reporter},
+                      {"oldest_seconds", recovery.OldestPreparedAgeSeconds()},
+                      {"databases", std::move(databases)}};
 }
 
 json::object Seconds(Meter& meter, std::uint64_t now_ns) {

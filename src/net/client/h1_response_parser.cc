@@ -68,7 +68,8 @@ bool H1ResponseParser::ParseStatusLine(std::string_view line) {
   if (!line.starts_with("HTTP/1.") || space == std::string_view::npos) return false;
   const std::string_view status_text = TrimWhitespace(line.substr(space));
   std::uint64_t status = 0;
-  if (!ParseUnsigned(status_text.substr(0, status_text.find(' ')), 10, &status) || status < 100 || status > 999) return false;
+  if (!ParseUnsigned(status_text.substr(0, status_text.find(' ')), 10, &status) || status < 100 || status > 999)
+    return false;
   reply_ = {.status = static_cast<int>(status), .status_text = std::string(status_text)};
   keep_alive_ = line.starts_with("HTTP/1.1");
   state_ = State::kFields;

@@ -22,7 +22,7 @@ class H1ResponseParser {
       : is_head_request_(is_head_request), body_bytes_max_(body_bytes_max) {}
 
   Status Parse(std::string_view input);  // not ok: it is no HTTP
-  void OnEof();                       // of the connection
+  void OnEof();                          // of the connection
 
   bool has_head() const { return state_ > State::kFields; }
   bool done() const { return state_ == State::kDone; }
@@ -53,9 +53,9 @@ class H1ResponseParser {
   const std::size_t body_bytes_max_;
   State state_ = State::kStatus;
   bool keep_alive_ = false;
-  std::string line_;            // unfinished
-  std::size_t line_bytes_ = 0;  // of all lines, those around chunks too
-  std::uint64_t body_bytes_left_ = 0;      // of the body or the chunk
+  std::string line_;                   // unfinished
+  std::size_t line_bytes_ = 0;         // of all lines, those around chunks too
+  std::uint64_t body_bytes_left_ = 0;  // of the body or the chunk
   HttpReply reply_;
 };
 

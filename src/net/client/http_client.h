@@ -25,8 +25,8 @@ namespace quorate::net {
 
 struct HttpReply {
   int status = 0;
-  std::string status_text = {};             // "200 OK"
-  HttpHeaders headers = {};                 // names in lower case
+  std::string status_text = {};                    // "200 OK"
+  HttpHeaders headers = {};                        // names in lower case
   std::vector<std::string> raw_header_names = {};  // those names as they came
   std::string body = {};
   bool complete = false;  // else the body was longer than was asked for, or broke off

@@ -11,7 +11,7 @@
 namespace quorate::net {
 
 std::string_view TrimWhitespace(std::string_view text);  // spaces and tabs at both ends
-std::string LowerCase(std::string_view text);        // of ASCII
+std::string LowerCase(std::string_view text);            // of ASCII
 
 // The elements of all lines of that name, in lower case; empty ones are passed over.
 std::vector<std::string> ListElements(const HttpHeaders& headers, std::string_view lower_case_name);

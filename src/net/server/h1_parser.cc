@@ -74,7 +74,9 @@ std::size_t H1Parser::Parse(std::string_view input) {
   while (consumed < input.size() && !complete() && !refusal_.has_value()) {
     const std::string_view rest = input.substr(consumed);
     const bool in_body = state_ == State::kBody || state_ == State::kChunk;
-    const std::size_t used = in_body ? ParseBody(rest) : state_ == State::kChunkEnd ? ParseChunkEnd(rest) : ParseLine(rest);
+    const std::size_t used = in_body                      ? ParseBody(rest)
+                             : state_ == State::kChunkEnd ? ParseChunkEnd(rest)
+                                                          : ParseLine(rest);
     if (used == 0) break;
     consumed += used;
   }

@@ -36,7 +36,7 @@ const std::string kFinalRequest = kGet + "Connection: close\r\n\r\n";
 struct Row {
   std::string_view section;
   std::string bytes;
-  std::string_view statuses;  // with that of the request behind it
+  std::string_view statuses;          // with that of the request behind it
   std::string_view go_statuses = {};  // where Go's server differs; "-": it is not asked
 };
 
@@ -118,7 +118,8 @@ std::vector<Row> BodyRows() {
       {"7 chunked twice", kPost + kChunked + kChunked + "\r\n" + kChunks, "400", "501"},
       {"7 no parameters", kPost + "Transfer-Encoding: chunked;a=b\r\n\r\n" + kChunks, "400", "501"},
       {"6.2", kPost + kLength + "\r\n" + kBody, "200 200"},
-      {"6.2 of any method", kGet + "Content-Length: " + std::to_string(kFinalRequest.size()) + "\r\n\r\n" + kFinalRequest, "200 200"},
+      {"6.2 of any method",
+       kGet + "Content-Length: " + std::to_string(kFinalRequest.size()) + "\r\n\r\n" + kFinalRequest, "200 200"},
       {"6.3 the same twice", kPost + kLength + kLength + "\r\n" + kBody, "200 200"},
       {"6.3 two lengths", kPost + kLength + "Content-Length: 0\r\n\r\n" + kBody, "400"},
       {"6.3", kPost + "Content-Length: 14, 14\r\n\r\n" + kBody, "400"},
@@ -197,8 +198,9 @@ TEST(Rfc9112Test, EachRuleYieldsExpectedStatus) {
   limits.http1_body_bytes = 10'000;
   TestServer server(nullptr, &service, limits);
   for (const Row& row : Rows()) {
-    EXPECT_EQ(SendAndCollectStatuses({"127.0.0.1", server.port()}, "", row.bytes + kFinalRequest), row.statuses) << row.section << "\n"
-                                                                                     << row.bytes.substr(0, 300);
+    EXPECT_EQ(SendAndCollectStatuses({"127.0.0.1", server.port()}, "", row.bytes + kFinalRequest), row.statuses)
+        << row.section << "\n"
+        << row.bytes.substr(0, 300);
   }
 }
 
@@ -243,7 +245,8 @@ TEST(H1ParserTest, ResultDoesNotDependOnInputChunkSize) {
   for (const Row& row : Rows()) {
     if (row.bytes.size() > 100'000) continue;
     const std::string expected = ParseInChunks(row.bytes + kFinalRequest, std::string::npos / 2);
-    for (const std::size_t chunk_size : {1, 2, 3, 7}) EXPECT_EQ(ParseInChunks(row.bytes + kFinalRequest, chunk_size), expected) << row.section;
+    for (const std::size_t chunk_size : {1, 2, 3, 7})
+      EXPECT_EQ(ParseInChunks(row.bytes + kFinalRequest, chunk_size), expected) << row.section;
   }
 }
 

@@ -253,7 +253,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     });
   }
 
-  std::unique_ptr<Stream> Wrap(Acceptor::Protocol::socket socket, env::TlsContext* tls, ConnectionOrigin entrance) const {
+  std::unique_ptr<Stream> Wrap(Acceptor::Protocol::socket socket, env::TlsContext* tls,
+                               ConnectionOrigin entrance) const {
     std::unique_ptr<Stream> stream = std::make_unique<TcpStream>(context.reactor, std::move(socket));
     if (tls != nullptr) stream = TlsStream::Accept(context.reactor, std::move(stream), *tls);
     if (entrance.address != nullptr) stream->entrance = std::make_shared<ConnectionOrigin>(std::move(entrance));
@@ -365,7 +366,8 @@ Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t po
 }
 
 Result<std::shared_ptr<ListenAddress>> Listener::Add(const std::string& host, std::uint16_t port,
-                                               std::shared_ptr<env::TlsContext> tls, std::string label, Take take) {
+                                                     std::shared_ptr<env::TlsContext> tls, std::string label,
+                                                     Take take) {
   if (impl_->added.size() > impl_->limits.max_connections / 4) {
     return Status::Unavailable("cannot listen on port " + std::to_string(port) +
                                ": ports have a quarter of the clients' file descriptors already");

@@ -180,9 +180,10 @@ class Listener {
   // speak what that likes.
   using Take = std::function<void(std::unique_ptr<Stream>)>;
   Result<std::shared_ptr<ListenAddress>> Add(const std::string& host, std::uint16_t port,
-                                       std::shared_ptr<env::TlsContext> tls, std::string label, Take take = nullptr);
+                                             std::shared_ptr<env::TlsContext> tls, std::string label,
+                                             Take take = nullptr);
   void Remove(const std::shared_ptr<ListenAddress>& address);  // its connections are drained
-  void Serve(std::unique_ptr<Stream> stream);            // that was accepted elsewhere
+  void Serve(std::unique_ptr<Stream> stream);                  // that was accepted elsewhere
   // Graceful: accepts nothing more, tells clients to go elsewhere, calls `done` when the last connection is closed.
   void Drain(std::function<void()> done);
   void Close();                          // at once; every open call gets its OnDone

@@ -12,8 +12,8 @@ bool ClientsNeedCertificates(const ServeConfig& config) {
   const bool for_clients = !config.uses_etcd_flags || std::ranges::any_of(config.listen_etcd, &ClientAddress::tls);
   if (for_clients && RequiresCertificate(config.etcd_tls)) return true;
   const zookeeper::Settings* settings = config.zookeeper.get();
-  return config.listen_etcd.empty() && settings != nullptr && settings->listen.empty() && settings->auth.listen_secure &&
-         RequiresCertificate(settings->auth.tls->options());
+  return config.listen_etcd.empty() && settings != nullptr && settings->listen.empty() &&
+         settings->auth.listen_secure && RequiresCertificate(settings->auth.tls->options());
 }
 
 }  // namespace

@@ -306,7 +306,8 @@ Status SetAdvertised(const ServeFlags& flags, ServeConfig* config) {
     if (IsWildcard(address.host_port.host)) {
       return FlagError("advertise-etcd", !flags.advertise_etcd.empty()
                                              ? "nobody can reach the wildcard " + address.host_port.host
-                                             : "needed, because --listen-etcd is the wildcard " + address.host_port.host +
+                                             : "needed, because --listen-etcd is the wildcard " +
+                                                   address.host_port.host +
                                                    ": say the HOST:PORT that clients reach this member at");
     }
     config->advertise_etcd.push_back(address.ToUrl());

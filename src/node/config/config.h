@@ -151,9 +151,10 @@ struct FlagSpec {
   std::string ServeFlags::*field;
   FlagKind kind;
   FlagGroup group;
-  std::string_view value_name;     // what stands for its value: "HOST:PORT"; empty for a switch
-  std::string_view default_value;  // what holds when it is not given, as it is typed; empty: nothing, or what `help` says
-  std::string_view unit;      // of a number that stands alone
+  std::string_view value_name;  // what stands for its value: "HOST:PORT"; empty for a switch
+  std::string_view
+      default_value;      // what holds when it is not given, as it is typed; empty: nothing, or what `help` says
+  std::string_view unit;  // of a number that stands alone
   std::string_view help;
   bool common = false;  // `serve --help` explains it; the others are for --help-all and the manual page
 };
@@ -179,25 +180,25 @@ struct ServeConfig {
   ClusterId cluster;                      // 0 while joining and not yet told
   std::vector<ReplicaId> initial_voters;  // what consensus begins with when the log says nothing; never changes
   std::optional<std::vector<HostPort>> join;  // whom a member without data asks for admission; nothing = it begins one
-  bool rejoining = false;               // it was set back, and asks until it is admitted (node/directory/data_archive.h)
+  bool rejoining = false;             // it was set back, and asks until it is admitted (node/directory/data_archive.h)
   HostPort advertise_peer;            // where the others reach this member; port 0 = nobody said
   HostPort listen_peer;               // port 0 = none: a lone server
-  bool listen_peer_explicit = false;     // by --listen-peer: stays when the cluster file names another address
-  bool advertise_peer_explicit = false;  // by --advertise-peer: the member moves there
-  std::vector<Member> flag_members;         // names and addresses in --initial-cluster, whatever the directory says
-  std::vector<ClientAddress> listen_etcd;         // empty = none
-  HostPort listen_admin;                          // port 0 = none
-  bool uses_etcd_flags = false;                       // it was started with those: the log advises none of `quorate serve`
-  std::vector<ClientAddress> listen_metrics;      // /metrics and health without the rest of the client port
-  std::vector<std::string> advertise_etcd;        // URLs
-  env::TlsOptions etcd_tls;                       // of the client port
-  env::TlsOptions peer_tls;                       // of the links to the other members, in both directions
+  bool listen_peer_explicit = false;  // by --listen-peer: stays when the cluster file names another address
+  bool advertise_peer_explicit = false;       // by --advertise-peer: the member moves there
+  std::vector<Member> flag_members;           // names and addresses in --initial-cluster, whatever the directory says
+  std::vector<ClientAddress> listen_etcd;     // empty = none
+  HostPort listen_admin;                      // port 0 = none
+  bool uses_etcd_flags = false;               // it was started with those: the log advises none of `quorate serve`
+  std::vector<ClientAddress> listen_metrics;  // /metrics and health without the rest of the client port
+  std::vector<std::string> advertise_etcd;    // URLs
+  env::TlsOptions etcd_tls;                   // of the client port
+  env::TlsOptions peer_tls;                   // of the links to the other members, in both directions
   std::int64_t quota_bytes = kDefaultQuotaBytes;  // of the keyspace; 0 = no limit
   host::CompactionPolicy auto_compaction;
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
   std::size_t max_request_bytes = 0;
   std::size_t max_txn_operations = 0;
-  std::uint32_t max_streams = 0;        // that a client may have open on one connection
+  std::uint32_t max_streams = 0;              // that a client may have open on one connection
   std::optional<std::size_t> worker_threads;  // beside home; nothing: as suits the machine
   std::size_t main_thread_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;

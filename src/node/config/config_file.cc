@@ -96,8 +96,8 @@ Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& pat
       if (flag == nullptr) {
         const std::string suggestion = SuggestFlag(key, "");
         return ErrorAt(path, value.source(),
-                       "unknown key \"" + key +
-                           "\": " + (suggestion.empty() ? "`quorate serve --example-config` shows them all" : suggestion));
+                       "unknown key \"" + key + "\": " +
+                           (suggestion.empty() ? "`quorate serve --example-config` shows them all" : suggestion));
       }
       std::optional<std::string> flag_value;
       if (!value.is_table() || flag->kind == FlagKind::kList) flag_value = ToFlagValue(value);
@@ -107,7 +107,8 @@ Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& pat
   } catch (const toml::parse_error& error) {
     const std::string hint = MissingQuotesHint(*text, error.source().begin.line);
     const std::string message = hint.empty() ? std::string(error.description()) : hint;
-    return ErrorAt(path, error.source(), message + (message.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));
+    return ErrorAt(path, error.source(),
+                   message + (message.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));
   }
   return values;
 }

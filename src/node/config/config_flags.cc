@@ -258,7 +258,8 @@ std::string SuggestFlag(std::string_view name, std::string_view dashes) {
   name = name.substr(0, name.find('='));
   if (const EtcdFlag* const flag = FindEtcdFlag(name); flag != nullptr) {
     return with_dashes(name) + " is etcd's" +
-           (flag->equivalent.empty() ? ", and nothing is like it here" : ": here it is " + with_dashes(flag->equivalent)) +
+           (flag->equivalent.empty() ? ", and nothing is like it here"
+                                     : ": here it is " + with_dashes(flag->equivalent)) +
            ". `quorate etcd` takes all of etcd's as they are";
   }
   std::vector<std::string_view> known{"config"};

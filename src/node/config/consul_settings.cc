@@ -40,7 +40,8 @@ void TakeAcls(Properties& properties, frontend::consul::AclOptions* acl) {
   acl->default_allow = policy == "allow";
   if (!acl->default_allow && policy != "deny")
     properties.Refuse("acl.default_policy", "\"" + policy + "\" is neither allow nor deny");
-  if (!acl->default_allow && !enabled_is_set) properties.Refuse("acl.default_policy", "it denies nothing without acl.enabled=true");
+  if (!acl->default_allow && !enabled_is_set)
+    properties.Refuse("acl.default_policy", "it denies nothing without acl.enabled=true");
   acl->master_token =
       properties.Take("acl.tokens.master").value_or(properties.Take("acl.tokens.initial_management").value_or(""));
   acl->default_token = properties.Take("acl.tokens.default").value_or("");
@@ -48,7 +49,8 @@ void TakeAcls(Properties& properties, frontend::consul::AclOptions* acl) {
 
 void TakeOptions(Properties& properties, Options* options) {
   options->datacenter = coord::consul::Lower(properties.Take("datacenter").value_or(options->datacenter));
-  if (!frontend::consul::IsPlainName(options->datacenter)) properties.Refuse("datacenter", "letters, digits, - and _ only");
+  if (!frontend::consul::IsPlainName(options->datacenter))
+    properties.Refuse("datacenter", "letters, digits, - and _ only");
   TakeDuration(properties, "session_ttl_min", &options->session_ttl_min_ns);
   TakeDuration(properties, "check_deregister_interval_min", &options->deregister_after_min_ns);
   TakeSize(properties, "kv_max_value_size", &options->value_bytes_max);

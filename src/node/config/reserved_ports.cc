@@ -16,13 +16,15 @@ std::vector<std::pair<const char*, HostPort>> ReservedPorts(const ServeConfig& c
       {"listen-peer", config.listen_peer.port != 0 ? config.listen_peer : config.advertise_peer},
       {"listen-admin", config.listen_admin}};
   for (const ClientAddress& address : config.listen_etcd) reserved.emplace_back("listen-etcd", address.host_port);
-  for (const ClientAddress& address : config.listen_metrics) reserved.emplace_back("listen-metrics-urls", address.host_port);
+  for (const ClientAddress& address : config.listen_metrics)
+    reserved.emplace_back("listen-metrics-urls", address.host_port);
   if (config.zookeeper) {
     for (const HostPort& address : config.zookeeper->listen) reserved.emplace_back("listen-zookeeper", address);
     if (const auto& secure = config.zookeeper->auth.listen_secure) reserved.emplace_back("zookeeper", *secure);
   }
   if (config.consul) {
-    for (const ClientAddress& address : config.consul->listen) reserved.emplace_back("listen-consul", address.host_port);
+    for (const ClientAddress& address : config.consul->listen)
+      reserved.emplace_back("listen-consul", address.host_port);
     for (const HostPort& address : config.consul->listen_dns) reserved.emplace_back("listen-dns", address);
   }
   return reserved;

@@ -19,7 +19,8 @@ std::pair<std::string_view, std::string_view> SplitAddressAndSpace(std::string_v
   const std::size_t equals = item.rfind('=');
   if (equals == std::string_view::npos || equals + 1 == item.size()) return {item, {}};
   const std::string_view space = Trim(item.substr(equals + 1));
-  const bool part_of_path = item.starts_with(env::kSocketFileScheme) && space.find_first_of("./") != std::string_view::npos;
+  const bool part_of_path =
+      item.starts_with(env::kSocketFileScheme) && space.find_first_of("./") != std::string_view::npos;
   if (part_of_path) return {item, {}};
   return {Trim(item.substr(0, equals)), space};
 }
@@ -40,13 +41,15 @@ Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config) {
     if (domain.empty() || domain.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
       return invalid(std::string("\"").append(item).append("\" is no domain, like n1.example.com"));
     }
-    if (!config->etcd_tls.enabled()) return invalid("clients name a server in TLS only: give --cert-file and --key-file");
+    if (!config->etcd_tls.enabled())
+      return invalid("clients name a server in TLS only: give --cert-file and --key-file");
     config->space_domains.push_back(std::move(domain));
   }
   for (const std::string& url : config->advertise_etcd) {
     const Result<HostPort> advertised = ParseAddress(url);
     if (advertised.ok() && SpaceOfHost(advertised->host, config->space_domains)) {
-      return invalid("this member's own name " + advertised->host + " would choose a space: take that name as the domain");
+      return invalid("this member's own name " + advertised->host +
+                     " would choose a space: take that name as the domain");
     }
   }
   return Status::Ok();

@@ -75,8 +75,10 @@ void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& 
   for (const auto& [id, line] : ensemble.servers) {
     if (line.observer && id != myid) continue;
     const env::HostPort peer = ensemble.PeerAddress(line);
-    if (id != myid && IsAnyHost(peer.host)) properties.Refuse("server." + std::to_string(id), "nobody can reach a wildcard");
-    flags->initial_cluster += MemberNameOf(id) + "=" + (id == myid ? OwnPeerAddress(peer, *flags) : peer.ToString()) + ",";
+    if (id != myid && IsAnyHost(peer.host))
+      properties.Refuse("server." + std::to_string(id), "nobody can reach a wildcard");
+    flags->initial_cluster +=
+        MemberNameOf(id) + "=" + (id == myid ? OwnPeerAddress(peer, *flags) : peer.ToString()) + ",";
   }
   const ServerLine& own_line = ensemble.servers.at(myid);
   if (own_line.observer) SetIfEmpty(&flags->join, "true");

@@ -119,7 +119,8 @@ coord::CommandBody CreateZnode(const std::string& key, const std::string& value)
   return coord::WriteZnodes{{{.type = coord::ZnodeOp::Type::kCreate, .path = "/" + key, .data = value}}, {{}, true}};
 }
 coord::CommandBody PutConsulKey(const std::string& key, const std::string& value) {
-  return coord::consul::EncodeOperations({Op(coord::consul::Verb::kSet, coord::consul::Entry{.key = key, .value = value})});
+  return coord::consul::EncodeOperations(
+      {Op(coord::consul::Verb::kSet, coord::consul::Entry{.key = key, .value = value})});
 }
 
 class BlockDamageTest : public testing::TestWithParam<DataModel> {

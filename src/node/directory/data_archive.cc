@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view kArchivePrefix = "set-back-";
 // What a member makes, and what begins like it. A file system's own things, and a user's, stay where they are.
 constexpr std::array<std::string_view, 7> kDataFilePrefixes = {"cluster", "peers",    "lives",    "starts",
-                                                   "wal",     "keyspace", "snapshots"};
+                                                               "wal",     "keyspace", "snapshots"};
 
 // 0: no such folder.
 std::uint64_t ArchiveNumber(std::string_view name) {
@@ -41,8 +41,8 @@ Status MoveDataFiles(env::Disk& disk, const std::string& from, const std::string
     return folder.empty() ? name : folder + "/" + name;
   };
   for (const std::string& name : *names) {
-    const bool is_data_file =
-        std::any_of(kDataFilePrefixes.begin(), kDataFilePrefixes.end(), [&](std::string_view prefix) { return name.starts_with(prefix); });
+    const bool is_data_file = std::any_of(kDataFilePrefixes.begin(), kDataFilePrefixes.end(),
+                                          [&](std::string_view prefix) { return name.starts_with(prefix); });
     if (is_data_file) RETURN_IF_ERROR(disk.Rename(join_path(from, name), join_path(to, name)));
   }
   RETURN_IF_ERROR(disk.SyncDirectory(to));

@@ -95,7 +95,9 @@ TEST_F(DataArchiveTest, RecoveryInterruptedAfterAnyStepResumes) {
     const std::string backup_folder = "before-recovery-" + std::to_string(done + 1);
     EXPECT_EQ(FinishRecovery(*disk_).value(), backup_folder);
     EXPECT_EQ(fs::file_size(fs::path(root_) / "cluster"), 3u);
-    EXPECT_TRUE(Exists("wal/recovered") && !Exists("peers") && Exists(backup_folder + "/cluster") && Exists(backup_folder + "/wal")) << done;
+    EXPECT_TRUE(Exists("wal/recovered") && !Exists("peers") && Exists(backup_folder + "/cluster") &&
+                Exists(backup_folder + "/wal"))
+        << done;
   }
 }
 

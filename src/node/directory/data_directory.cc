@@ -8,9 +8,9 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "node/directory/data_archive.h"
 #include "node/directory/etcd_migration_advice.h"
 #include "node/directory/lineage.h"
-#include "node/directory/data_archive.h"
 
 namespace quorate::server {
 namespace {
@@ -242,7 +242,8 @@ Status DataDirectory::Load(ServeConfig* config) {
   }
   if (!config->advertise_peer_explicit) config->advertise_peer = self->peer;
   for (const Member& listed : config->flag_members) {
-    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_explicit) continue;
+    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_explicit)
+      continue;
     LogInfo("member " + config->name + " stays at " + self->peer.ToString() +
             "; if it has moved, say --advertise-peer " + listed.peer.ToString());
   }

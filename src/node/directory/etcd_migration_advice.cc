@@ -7,7 +7,8 @@
 namespace quorate::server::etcd_file {
 namespace {
 
-constexpr std::string_view kShellSafeBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./,:=@%+[]";
+constexpr std::string_view kShellSafeBytes =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./,:=@%+[]";
 constexpr std::uint16_t kPortOffset = 10'000;
 
 // As a shell takes it for one word.
@@ -27,8 +28,8 @@ std::string FormatInitialCluster(const ServeConfig& config) {
 }
 
 std::string RestoreCommand(const ServeConfig& config, const std::string& target) {
-  std::string command = "quorate snapshot restore " + ShellQuote(config.data_dir) + " --data-dir " + ShellQuote(target) +
-                        " --name " + ShellQuote(config.name);
+  std::string command = "quorate snapshot restore " + ShellQuote(config.data_dir) + " --data-dir " +
+                        ShellQuote(target) + " --name " + ShellQuote(config.name);
   const bool needs_initial_cluster = config.members.size() > 1 || (config.uses_etcd_flags && !config.members.empty());
   if (needs_initial_cluster) command += " --initial-cluster " + ShellQuote(FormatInitialCluster(config));
   if (config.token != ServeFlags().cluster_token) command += " --cluster-token " + ShellQuote(config.token);
@@ -40,11 +41,12 @@ std::string RestoreCommand(const ServeConfig& config, const std::string& target)
 
 // Whoever replaces the program in a start of etcd's has that etcd at the address that this start was to serve.
 std::string ImportCommand(const ServeConfig& config) {
-  HostPort etcd_address = config.listen_etcd.empty() ? HostPort{"127.0.0.1", 2379} : config.listen_etcd.front().host_port;
+  HostPort etcd_address =
+      config.listen_etcd.empty() ? HostPort{"127.0.0.1", 2379} : config.listen_etcd.front().host_port;
   if (etcd_address.host == "0.0.0.0" || etcd_address.host == "::") etcd_address.host = "127.0.0.1";
   HostPort new_address = etcd_address;
-  new_address.port = static_cast<std::uint16_t>(etcd_address.port < UINT16_MAX - kPortOffset ? etcd_address.port + kPortOffset
-                                                                                : etcd_address.port - kPortOffset);
+  new_address.port = static_cast<std::uint16_t>(
+      etcd_address.port < UINT16_MAX - kPortOffset ? etcd_address.port + kPortOffset : etcd_address.port - kPortOffset);
   return "quorate import etcd " + ShellQuote(etcd_address.ToString()) + " --to " + ShellQuote(new_address.ToString());
 }
 
@@ -57,11 +59,12 @@ std::string MigrationAdvice(const ServeConfig& config) {
   const bool multi_member = config.members.size() > 1;
   return "the data directory " + directory + " is etcd's, and was left as it is. To go on with what is in it:\n" +
          "  from its files, when that etcd is stopped" +
-         (multi_member ? " (name the directories of all its members that you have; make each new member from the same ones)"
-                  : "") +
+         (multi_member
+              ? " (name the directories of all its members that you have; make each new member from the same ones)"
+              : "") +
          ":\n    " + RestoreCommand(config, target) + "\n    and start again with --data-dir " + ShellQuote(target) +
-         "\n  from the running etcd: start here with --data-dir " + ShellQuote(target) + " and ports of its own, then\n    " +
-         ImportCommand(config);
+         "\n  from the running etcd: start here with --data-dir " + ShellQuote(target) +
+         " and ports of its own, then\n    " + ImportCommand(config);
 }
 
 }  // namespace quorate::server::etcd_file

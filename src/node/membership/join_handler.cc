@@ -37,9 +37,10 @@ std::string JoinHandler::HandleRequest(std::string_view encoded) {
 // A name says that a member has started. One that lost its disk before it could tell its name has started too.
 JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
   JoinHost cluster{config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
-                 host_.machine().feature_level(), host_.backend().members()};
+                   host_.machine().feature_level(), host_.backend().members()};
   for (coord::MemberInfo& member : cluster.members) {
-    if (member.name.empty() && HasPeerAddress(member, request.peer) && peers_.was_ever_seen(member.id)) member.name = request.name;
+    if (member.name.empty() && HasPeerAddress(member, request.peer) && peers_.was_ever_seen(member.id))
+      member.name = request.name;
   }
   return cluster;
 }
@@ -48,9 +49,12 @@ JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
 Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
   if (SupersededClusters(config_.token).contains(claim.cluster)) return Standing::kBegun;
   const JoinHost cluster = MakeJoinHost(claim.who);
-  const auto any_member = [&](const auto& predicate) { return std::any_of(cluster.members.begin(), cluster.members.end(), predicate); };
+  const auto any_member = [&](const auto& predicate) {
+    return std::any_of(cluster.members.begin(), cluster.members.end(), predicate);
+  };
   if (claim.cluster == config_.cluster) {
-    const bool first_start = !peers_.was_ever_seen(claim.founder) && any_member([&](const auto& member) { return member.id == claim.founder; });
+    const bool first_start = !peers_.was_ever_seen(claim.founder) &&
+                             any_member([&](const auto& member) { return member.id == claim.founder; });
     return first_start ? Standing::kNone : Standing::kBegun;
   }
   // Its list is not the first one: addresses have changed since, or the cluster was restored.
@@ -60,8 +64,10 @@ Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
 
 Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
   const JoinHost cluster = MakeJoinHost(request);
-  const bool compatible = !request.name.empty() && request.protocol == cluster.protocol && request.feature_level >= cluster.feature_level;
-  if (!compatible || !host_.catch_up_state().caught_up() || cluster.feature_level < coord::kMembersLevel) return Standing::kNone;
+  const bool compatible =
+      !request.name.empty() && request.protocol == cluster.protocol && request.feature_level >= cluster.feature_level;
+  if (!compatible || !host_.catch_up_state().caught_up() || cluster.feature_level < coord::kMembersLevel)
+    return Standing::kNone;
   for (const coord::MemberInfo& member : cluster.members) {
     if (member.name != request.name || !HasPeerAddress(member, request.peer)) continue;
     if (member.id == config_.self || peers_.is_linked(member.id)) break;

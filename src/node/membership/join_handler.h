@@ -21,8 +21,8 @@ namespace quorate::server {
 class JoinHandler {
  public:
   struct PeerHooks {
-    std::function<bool(ReplicaId)> is_linked;  // now
-    std::function<bool(ReplicaId)> was_ever_seen;     // ever, by this member or by one that told it
+    std::function<bool(ReplicaId)> is_linked;      // now
+    std::function<bool(ReplicaId)> was_ever_seen;  // ever, by this member or by one that told it
   };
   JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers);
 

@@ -30,9 +30,10 @@ std::vector<coord::MemberInfo> MemberReplacer::RolledBackMembers() const {
 }
 
 std::string MemberReplacer::Describe(const coord::MemberInfo& member) const {
-  const std::string description = "member " + member.name +
-                           " was set back: its data directory is older than what it had promised. It does not count "
-                           "under its old id";
+  const std::string description =
+      "member " + member.name +
+      " was set back: its data directory is older than what it had promised. It does not count "
+      "under its old id";
   if (HasLeader()) return description + ", and returns under a new one by itself";
   return description +
          ", and the others have no majority without it: nothing is written until another member is back. If none can "
@@ -43,7 +44,8 @@ void MemberReplacer::Tick(std::uint64_t now_ns) {
   const std::vector<coord::MemberInfo> members = RolledBackMembers();
   if (members.empty() || proposing_) return;
   if (!HasLeader()) {
-    if (next_warning_ns_ == 0) next_warning_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
+    if (next_warning_ns_ == 0)
+      next_warning_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
     if (now_ns < next_warning_ns_) return;
     next_warning_ns_ = now_ns + kWarningIntervalNs;
     for (const coord::MemberInfo& member : members) LogWarn(Describe(member));

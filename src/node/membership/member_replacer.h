@@ -1,5 +1,6 @@
-// SetBackMembers: what this member does about others that were set back (env/incarnation_tracker.h): it has each replaced by a
-// new member at the same address, which is how the old one returns (node/directory/data_archive.h), and says so.
+// SetBackMembers: what this member does about others that were set back (env/incarnation_tracker.h): it has each
+// replaced by a new member at the same address, which is how the old one returns (node/directory/data_archive.h), and
+// says so.
 //
 // Made by Node, ticked by Housekeeping. Thread rule: the reactor's thread. Any member that knows proposes it; who comes
 // second is refused, for the old one is no member any more.
@@ -19,7 +20,8 @@ namespace quorate::server {
 
 class MemberReplacer {
  public:
-  MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group, env::Random& random);
+  MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group,
+                 env::Random& random);
 
   void Tick(std::uint64_t now_ns);  // about every 100 ms
   // Proposes a new member in its place, unless such a proposal is under way. `why` is for the log: "was set back".

@@ -69,7 +69,8 @@ TEST(MemberReplacerTest, WithoutALeaderOrMemberTableNothingIsProposed) {
   EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("no majority without it")));
 
   TestMember old_member(coord::kFeatureLevelMin);
-  old_member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kRolledBackMember, "n3", {"http://h3:2380"}, {}}}));
+  old_member.group.ApplyCommand(
+      coord::EncodeCommand({{}, coord::PublishMember{kRolledBackMember, "n3", {"http://h3:2380"}, {}}}));
   ReplacerFixture old_fixture(old_member);
   old_fixture.memory.MarkRolledBack(kRolledBackMember);
   EXPECT_EQ(old_fixture.Tick(), 0u);

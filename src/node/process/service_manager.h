@@ -27,8 +27,8 @@ class ServiceManager {
 
   bool connected() const { return socket_ >= 0; }
   void NotifyStatus(const std::string& status);  // told when it is another than the last
-  void NotifyReady();                         // with the last status
-  void NotifyStopping();                      // the last status
+  void NotifyReady();                            // with the last status
+  void NotifyStopping();                         // the last status
   // From then on, as often as the manager wants to hear it, while `executor` turns.
   void StartWatchdog(env::Executor& executor);
 

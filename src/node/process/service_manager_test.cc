@@ -20,7 +20,8 @@ namespace {
 class FakeSystemd {
  public:
   // `name` as NOTIFY_SOCKET has it: a path, or '@' and an abstract name.
-  explicit FakeSystemd(const std::string& name) : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
+  explicit FakeSystemd(const std::string& name)
+      : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::memcpy(address.sun_path, name.data(), name.size());

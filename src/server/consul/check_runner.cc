@@ -28,7 +28,7 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
       redact_output_(options.acl.enabled),
       assigner_(options.node),
       scheduler_(context.reactor, context.executor, networks, connections_max,
-                [this](const std::string& key) { unreported_.insert(key); }),
+                 [this](const std::string& key) { unreported_.insert(key); }),
       tick_timer_(context.executor) {
   tick_timer_.Set(kCheckTickNs, [this] { Tick(); });
 }
@@ -51,7 +51,8 @@ void CheckRunner::Tick() {
   AddReports(store, &operations);
   if (operations.empty()) return;
   *proposing_ = true;
-  backend_.Propose({}, {{}, EncodeOperations(operations)}, [proposing = proposing_](const auto&) { *proposing = false; });
+  backend_.Propose({}, {{}, EncodeOperations(operations)},
+                   [proposing = proposing_](const auto&) { *proposing = false; });
 }
 
 void CheckRunner::ScanChecks(const coord::consul::Store& store) {
@@ -65,11 +66,12 @@ void CheckRunner::ScanChecks(const coord::consul::Store& store) {
       if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);
     } else if (HasTarget(check.definition) && !check.run_by_agent) {
       has_targets_ = true;
-      const CheckAssigner::Assignment assignment = probes_enabled_ ? assigner_.AssignmentOf(check) : CheckAssigner::Assignment::kNone;
+      const CheckAssigner::Assignment assignment =
+          probes_enabled_ ? assigner_.AssignmentOf(check) : CheckAssigner::Assignment::kNone;
       if (assignment == CheckAssigner::Assignment::kRun) assigned[KeyOf(check)] = &check;
       if (assignment != CheckAssigner::Assignment::kMarkCritical) continue;
       derived_results_[KeyOf(check)] = {coord::consul::kCritical,
-                                "Only the member " + check.node + " can run this check, and it does not"};
+                                        "Only the member " + check.node + " can run this check, and it does not"};
     }
   }
   for (const auto& derived : derived_results_) unreported_.insert(derived.first);

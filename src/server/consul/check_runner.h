@@ -16,8 +16,8 @@
 
 #include "env/scoped_timer.h"
 #include "frontend/consul/options.h"
-#include "server/consul/checks/probe_scheduler.h"
 #include "server/consul/checks/check_assigner.h"
+#include "server/consul/checks/probe_scheduler.h"
 #include "server/consul/port.h"
 
 namespace quorate::server::consul {
@@ -39,7 +39,7 @@ class CheckRunner {
   const bool probes_enabled_, redact_output_;
   CheckAssigner assigner_;
   ProbeScheduler scheduler_;
-  std::set<std::string> unreported_;            // checks, by key, whose verdicts the catalogue may lack
+  std::set<std::string> unreported_;                    // checks, by key, whose verdicts the catalogue may lack
   std::map<std::string, CheckResult> derived_results_;  // without a probe
   // As of the last survey.
   coord::consul::Index scanned_index_ = 0;

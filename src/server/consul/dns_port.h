@@ -8,8 +8,8 @@
 
 #include "frontend/dns/responder.h"
 #include "server/consul/dns/catalog_directory.h"
-#include "server/consul/dns/udp_server.h"
 #include "server/consul/dns/tcp_server.h"
+#include "server/consul/dns/udp_server.h"
 #include "server/consul/port.h"
 
 namespace quorate::server::consul {

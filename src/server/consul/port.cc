@@ -69,7 +69,8 @@ class PortImpl final : public Port {
     const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", context_.config.etcd_tls);
     if (!tls.ok()) return tls.status();
     for (const ClientAddress& address : addresses) {
-      const Status status = listener_.Bind(address.host_port.host, address.host_port.port, address.tls ? *tls : nullptr).status();
+      const Status status =
+          listener_.Bind(address.host_port.host, address.host_port.port, address.tls ? *tls : nullptr).status();
       if (!status.ok()) return {status.code(), "--listen-consul: " + status.message()};
     }
     listener_.Accept();
@@ -85,7 +86,9 @@ class PortImpl final : public Port {
   }
 
   void Serve(std::unique_ptr<net::Stream> stream) override { listener_.Serve(std::move(stream)); }
-  void ServeDns(std::unique_ptr<net::Stream> stream) override { GetDnsPort().Serve(std::move(stream), context_.descriptors); }
+  void ServeDns(std::unique_ptr<net::Stream> stream) override {
+    GetDnsPort().Serve(std::move(stream), context_.descriptors);
+  }
   std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) override {
     return GetDnsPort().AnswerDatagram(query, from);
   }
@@ -110,7 +113,8 @@ class PortImpl final : public Port {
  private:
   DnsPort& GetDnsPort() {
     if (!dns_)
-      dns_.emplace(context_, api_.options(), api_.acl_resolver(), api_.pacer(/*small=*/false), context_.config.consul->dns);
+      dns_.emplace(context_, api_.options(), api_.acl_resolver(), api_.pacer(/*small=*/false),
+                   context_.config.consul->dns);
     return *dns_;
   }
 
@@ -121,7 +125,8 @@ class PortImpl final : public Port {
     for (const coord::MemberInfo& member : context_.members ? context_.members() : context_.host.backend().members()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
       const HostPort address = peer.ok() ? *peer : HostPort{member.name};
-      members.push_back({member.id, member.name, address.host, address.port, !member.learner, alive.contains(member.id)});
+      members.push_back(
+          {member.id, member.name, address.host, address.port, !member.learner, alive.contains(member.id)});
     }
     return members;
   }

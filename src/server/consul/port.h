@@ -33,7 +33,7 @@ class Port {
     const env::Clock& clock;
     env::Random& random;
     std::size_t descriptors = 0;                                        // for connections
-    std::function<std::set<ReplicaId>()> connected_peers;                        // by their ids in that group
+    std::function<std::set<ReplicaId>()> connected_peers;               // by their ids in that group
     std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // of a space, which has no table of them
   };
 

@@ -26,7 +26,8 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
     return ListenerAccess{protocol, protection, address.host_port.ToString()};
   };
   if (protocol_kind == PortProtocol::kDns) {
-    const bool denies = config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.default_allow;
+    const bool denies =
+        config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.default_allow;
     return make_listener(ListenerAccess::kDns, denies ? ListenerAccess::kAclDeny : ListenerAccess::kOpen);
   }
   if (protocol_kind == PortProtocol::kZooKeeper) {
@@ -39,10 +40,13 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
   }
   const char* protocol = protocol_kind == PortProtocol::kEtcd ? ListenerAccess::kEtcd : ListenerAccess::kConsul;
   if (address.tls && RequiresCertificate(config.etcd_tls)) return make_listener(protocol, ListenerAccess::kCertificate);
-  if (address.host_port.host.starts_with(env::kSocketFileScheme)) return make_listener(protocol, ListenerAccess::kSocketFile);
-  const bool acls = protocol_kind == PortProtocol::kConsul && config.consul != nullptr && config.consul->api.acl.enabled;
+  if (address.host_port.host.starts_with(env::kSocketFileScheme))
+    return make_listener(protocol, ListenerAccess::kSocketFile);
+  const bool acls =
+      protocol_kind == PortProtocol::kConsul && config.consul != nullptr && config.consul->api.acl.enabled;
   if (!acls) return make_listener(protocol, ListenerAccess::kOpen);
-  return make_listener(protocol, config.consul->api.acl.default_allow ? ListenerAccess::kAclAllow : ListenerAccess::kAclDeny);
+  return make_listener(protocol,
+                       config.consul->api.acl.default_allow ? ListenerAccess::kAclAllow : ListenerAccess::kAclDeny);
 }
 
 const char* ProtectionOfPeerPort(const ServeConfig& config) {
@@ -82,7 +86,8 @@ std::vector<ListenerAccess> ListenersOfDefault(const ServeConfig& config) {
   }
   for (const ClientAddress& address : config.listen_metrics) {
     const bool needs_certificate = address.tls && RequiresCertificate(config.etcd_tls);
-    all.push_back({ListenerAccess::kMetrics, needs_certificate ? ListenerAccess::kCertificate : ListenerAccess::kMonitoring,
+    all.push_back({ListenerAccess::kMetrics,
+                   needs_certificate ? ListenerAccess::kCertificate : ListenerAccess::kMonitoring,
                    address.host_port.ToString()});
   }
   if (config.zookeeper == nullptr) return all;
@@ -90,7 +95,8 @@ std::vector<ListenerAccess> ListenersOfDefault(const ServeConfig& config) {
   if (const auto& at = config.zookeeper->auth.listen_secure) add(PortProtocol::kZooKeeper, {*at, true});
   const zookeeper::AdminSettings& admin_settings = config.zookeeper->admin;
   if (admin_settings.admin_server.endpoint.port != 0) {
-    all.push_back({ListenerAccess::kAdminServer, ListenerAccess::kOpen, admin_settings.admin_server.endpoint.ToString()});
+    all.push_back(
+        {ListenerAccess::kAdminServer, ListenerAccess::kOpen, admin_settings.admin_server.endpoint.ToString()});
   }
   if (admin_settings.metrics.endpoint.port != 0) {
     all.push_back({ListenerAccess::kMetrics, ListenerAccess::kMonitoring, admin_settings.metrics.endpoint.ToString()});

@@ -42,7 +42,7 @@ class AccessMonitor {
   health::AccessReport report_;
   std::size_t warnings_ = 0;
   std::set<std::vector<std::string>> logged_;  // The details of the previous survey's findings.
-  std::uint64_t earliest_refresh_ns_ = 0;              // Of the next survey.
+  std::uint64_t earliest_refresh_ns_ = 0;      // Of the next survey.
 };
 
 }  // namespace quorate::server

@@ -7,8 +7,7 @@
 
 namespace quorate::server {
 
-Admin::Admin(MetricsSources sources, StatusSources status, const SpaceOverview& overview,
-             net::HttpService& client_port)
+Admin::Admin(MetricsSources sources, StatusSources status, const SpaceOverview& overview, net::HttpService& client_port)
     : sources_(std::move(sources)), status_(std::move(status)), overview_(overview), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {

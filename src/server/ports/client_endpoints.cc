@@ -44,8 +44,10 @@ Status ClientEndpoints::Bind() {
   limits.http_filter = EtcdPortFilter(config_);
   Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
   if (!tls.ok()) return tls.status();
-  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
-  if (!etcd_listener_) etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+  RETURN_IF_ERROR(
+      Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
+  if (!etcd_listener_)
+    etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
   client_tls_ = *tls;
   limits.max_connections = descriptors_.admin_connections;
   limits.http_filter = AdminPortFilter(config_);
@@ -128,14 +130,14 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
   cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
-                  frontend_options);
+                               frontend_options);
   metered_.emplace(deps_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
   deps_->spaces.backups().SetFullBackupCallback([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
   space_endpoints_ = SpaceEndpoints::Make(
       {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_});
   space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
-                 space_endpoints_->registry(), nullptr, 0);
+                        space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
   reactors_.emplace(*metered_, executor_, has_port ? etcd_listener_.get() : nullptr);
   deps_->host.backend().SetWatchBackpressure([this] { return reactors_->HasEventBacklog(); });
@@ -149,8 +151,9 @@ void ClientEndpoints::StartFrontends() {
                     [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
       deps_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
-  frontend_->ServeMetrics(
-      [this] { return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(!machine().auth().enabled()); });
+  frontend_->ServeMetrics([this] {
+    return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(!machine().auth().enabled());
+  });
   const Front::Count count = [this](std::function<void()> done) { reactors_->CollectMetrics(std::move(done)); };
   fronts_.etcd.Become(&*space_router_, *space_router_, count);
   fronts_.admin.Become(nullptr, *admin_, count);
@@ -168,9 +171,8 @@ std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
 
 Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
-  Result<std::unique_ptr<zookeeper::Port>> port =
-      zookeeper::Port::Open({config_, deps_->host, *metered_, reactor_, executor_, clock_, random_,
-                             ZooKeeperDescriptors(), deps_->linked});
+  Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
+      {config_, deps_->host, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(), deps_->linked});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
@@ -191,11 +193,10 @@ Status ClientEndpoints::OpenConsul() {
 }
 
 void ClientEndpoints::StartHealthReporter() {
-  health_reporter_.emplace(health::HealthReporter::Sources{config_, deps_->host.group(), deps_->host.backend(), deps_->transport,
-                                        deps_->node.transport, deps_->peer_memory, deps_->node.disk, clock_,
-                                        *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        deps_->is_disk_full, [this] { return Problems(); },
-                                        [this] { return deps_->spaces.integrity().Report(); }, access_->report()});
+  health_reporter_.emplace(health::HealthReporter::Sources{
+      config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->peer_memory,
+      deps_->node.disk, clock_, *reactors_, meter_, *recovery_, descriptors_.client_connections, deps_->is_disk_full,
+      [this] { return Problems(); }, [this] { return deps_->spaces.integrity().Report(); }, access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeHealthReports(health_reporter_->AllReports());
@@ -224,21 +225,22 @@ MetricsSources ClientEndpoints::MakeMetricsSources() {
             Exposition cross_space;
             cross_space_service_->AddMetrics(&cross_space);
             cross_space.Gauge("quorate_access_warnings",
-                         "Groups of spaces in which one port of this member exposes what another protects.",
-                         access_->warnings());
-            return cross_space.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
-                   space_endpoints_->Metrics();
+                              "Groups of spaces in which one port of this member exposes what another protects.",
+                              access_->warnings());
+            return cross_space.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") +
+                   (consul_ ? consul_->Metrics() : "") + space_endpoints_->Metrics();
           }};
 }
 
 // The addresses are taken; nobody is accepted yet.
-Status ClientEndpoints::Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
-                     net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
-                     const std::shared_ptr<env::TlsContext>& tls) {
+Status ClientEndpoints::Bind(const std::vector<ClientAddress>& addresses, const char* flag,
+                             const net::ServerLimits& limits, net::HttpService* http, net::GrpcService* grpc,
+                             std::unique_ptr<net::Listener>* out, const std::shared_ptr<env::TlsContext>& tls) {
   if (addresses.empty()) return Status::Ok();
   *out = std::make_unique<net::Listener>(reactor_, limits, grpc, http);
   for (const ClientAddress& address : addresses) {
-    const Result<std::uint16_t> port = (*out)->Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr);
+    const Result<std::uint16_t> port =
+        (*out)->Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr);
     if (!port.ok()) return PrefixWithFlag(flag, port.status());
   }
   return Status::Ok();

@@ -27,8 +27,8 @@
 #include "server/ports/front.h"
 #include "server/ports/probe_port.h"
 #include "server/reactors/reactors.h"
-#include "server/routing/space_router.h"
 #include "server/routing/space_endpoints.h"
+#include "server/routing/space_router.h"
 #include "server/services/cross_space_service.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/port.h"
@@ -48,12 +48,12 @@ class ClientEndpoints {
     std::function<bool()> is_disk_full;
   };
 
-  ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
-          net::Reactor& reactor)
+  ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors,
+                  env::AsioExecutor& executor, net::Reactor& reactor)
       : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
 
   Status LoadFlagFiles();  // that its flags name
-  Status Bind();       // probes are answered from here on, with what Say has said
+  Status Bind();           // probes are answered from here on, with what Say has said
   void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
   Status Open(Dependencies deps);
   env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1

@@ -26,7 +26,8 @@ std::string HostWithoutPort(const std::string& host) {
 // The frontend allows every origin. This narrows its headers to `origin`, or removes them.
 net::HttpHeaderEdit RestrictOrigin(std::string origin, bool allowed) {
   return [origin = std::move(origin), allowed](net::HttpHeaders* headers) {
-    if (!allowed) std::erase_if(*headers, [](const auto& header) { return header.first.starts_with("Access-Control-"); });
+    if (!allowed)
+      std::erase_if(*headers, [](const auto& header) { return header.first.starts_with("Access-Control-"); });
     for (auto& [name, value] : *headers) {
       if (name == "Access-Control-Allow-Origin") value = origin;
     }

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "server/reactors/worker_thread.h"
 #include "server/reactors/stall_monitor.h"
+#include "server/reactors/worker_thread.h"
 
 namespace quorate::server {
 namespace {
@@ -94,7 +94,8 @@ void Reactors::Poll(std::uint64_t now_ns) {
 }
 
 void Reactors::LogIfSaturated() {
-  const bool saturated = std::ranges::any_of(threads_, [](const Thread& thread) { return thread.utilization >= kSaturatedUtilization; });
+  const bool saturated =
+      std::ranges::any_of(threads_, [](const Thread& thread) { return thread.utilization >= kSaturatedUtilization; });
   saturated_seconds_ = saturated ? saturated_seconds_ + 1 : 0;
   if (saturated_seconds_ % kLogIntervalSeconds != kLogAfterSeconds) return;
   std::string line = "a reactor is at its limit:";

@@ -41,7 +41,7 @@ class Reactors final : public ThreadCounters {
   void Publish() {
     if (!workers_.empty()) hub_.Publish();
   }
-  bool HasEventBacklog();             // any edge (worker/watch_feed.h)
+  bool HasEventBacklog();           // any edge (worker/watch_feed.h)
   void Poll(std::uint64_t now_ns);  // several times a second
 
   void CollectMetrics(std::function<void()> done) override;

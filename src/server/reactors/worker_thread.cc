@@ -16,16 +16,16 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, worker::F
 
 }  // namespace
 
-WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, SpaceRegistry& registry,
-           const frontend::etcd::Options& options)
+WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port,
+                           net::HttpService& main_http, SpaceRegistry& registry, const frontend::etcd::Options& options)
     : main_http_(main_http),
       // The frontend outlives the listener, and cancels its own watches when it ends.
       backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool paused) { reactor_.HoldReading(paused); }}),
       frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
-      space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry, &backend_.bridge(),
-             number),
+      space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry,
+                    &backend_.bridge(), number),
       listener_(reactor_, port.limits(), &space_router_, this) {
   port.ShareWith(listener_);
 }
@@ -59,7 +59,7 @@ void WorkerThread::CollectMetrics(std::function<void(const net::ServerMetrics&)>
 
 void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
   http_calls_.Start({request.method, request.target, {}}, std::move(done),
-               [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
+                    [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
 }
 
 std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {

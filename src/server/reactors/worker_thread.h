@@ -24,8 +24,8 @@ namespace quorate::server {
 class WorkerThread final : private net::HttpService {
  public:
   // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
-  WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, SpaceRegistry& registry,
-       const frontend::etcd::Options& options);
+  WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http,
+               SpaceRegistry& registry, const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
   // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.

@@ -20,8 +20,8 @@ bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
   }
   for (SpaceAddress port : open) {
     std::string& host = port.address.host_port.host;
-    const bool same_host_as_default =
-        std::ranges::any_of(config_.listen_etcd, [&host](const auto& listener) { return listener.host_port.host == host; });
+    const bool same_host_as_default = std::ranges::any_of(
+        config_.listen_etcd, [&host](const auto& listener) { return listener.host_port.host == host; });
     if (same_host_as_default || host == "0.0.0.0" || host == "::") host = advertised_host;
     if (port.protocol != coord::SpacePort::Wire::kEtcd || port.address.host_port.port == 0 || host.empty()) continue;
     const std::string url = port.address.ToUrl();

@@ -7,11 +7,11 @@ namespace {
 
 // A message is this, an id, and what is named here (spaces/forwarding/wire_codec.h).
 enum class RelayMessage : std::uint8_t {
-  kOpen = 1,      // SpacePort::Wire, the client's address, its certificate's subject
-  kStream = 2,    // Pipe::Word, data
-  kDnsQuery = 3,  // a datagram, its sender's address
-  kDnsReply = 4,    // a datagram
-  kAdvertisedUrls = 5,     // Signs::own
+  kOpen = 1,            // SpacePort::Wire, the client's address, its certificate's subject
+  kStream = 2,          // Pipe::Word, data
+  kDnsQuery = 3,        // a datagram, its sender's address
+  kDnsReply = 4,        // a datagram
+  kAdvertisedUrls = 5,  // Signs::own
 };
 
 constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
@@ -27,13 +27,15 @@ ConnectionRelay::~ConnectionRelay() {
 
 // ---- connections
 
-void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> client) {
-  const auto accepted =
-      std::make_shared<SplicedConnection>(deps_.reactor, std::move(client), [this](const auto& closed) { connections_.erase(closed); });
+void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire protocol,
+                             std::unique_ptr<net::Stream> client) {
+  const auto accepted = std::make_shared<SplicedConnection>(deps_.reactor, std::move(client),
+                                                            [this](const auto& closed) { connections_.erase(closed); });
   connections_.insert(accepted);
   accepted->AwaitHandshake([this, space, protocol](const std::shared_ptr<SplicedConnection>& connection) {
     deps_.registry.Resolve(space, [this, protocol, connection](const SpaceRegistry::ResolveResult& handle) {
-      if (connection->open()) handle.ok() ? RouteConnection(*connection, (*handle)->group, protocol) : connection->Close();
+      if (connection->open())
+        handle.ok() ? RouteConnection(*connection, (*handle)->group, protocol) : connection->Close();
     });
   });
 }
@@ -67,9 +69,10 @@ void ConnectionRelay::DeliverToStream(StreamId stream_id, RelayedStream::Message
 
 // ---- datagrams
 
-void ConnectionRelay::ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from, Reply reply) {
+void ConnectionRelay::ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from,
+                                      Reply reply) {
   deps_.registry.Resolve(space, [this, datagram = std::string(query), sender = std::string(from.bytes()),
-                             reply = std::move(reply)](const SpaceRegistry::ResolveResult& handle) {
+                                 reply = std::move(reply)](const SpaceRegistry::ResolveResult& handle) {
     if (!handle.ok()) return;
     const GroupId group = (*handle)->group;
     const ReplicaId node = deps_.backends.ServedBy(group);
@@ -96,7 +99,8 @@ void ConnectionRelay::OnMessage(ReplicaId node, GroupId group, const Bytes& mess
   const StreamId stream_id(node, id ^ 1);
   std::string from, payload;
   if (auto protocol = coord::SpacePort::Wire::kDns; kind == RelayMessage::kOpen && in.Get(&protocol, &from, &payload)) {
-    if (id % 2 == 0 && !streams_.contains(stream_id)) deps_.services.Serve(group, protocol, MakeStream(stream_id, group, from), payload);
+    if (id % 2 == 0 && !streams_.contains(stream_id))
+      deps_.services.Serve(group, protocol, MakeStream(stream_id, group, from), payload);
   } else if (auto type = RelayedStream::MessageType::kClose; kind == RelayMessage::kStream && in.Get(&type)) {
     DeliverToStream(stream_id, type, in.in()->rest());
   } else if (kind == RelayMessage::kDnsQuery && in.Get(&payload, &from) && mux_.HasCapacity(node, group)) {
@@ -116,20 +120,24 @@ void ConnectionRelay::OnNodeLost(ReplicaId node) {
 void ConnectionRelay::OnSilent(ReplicaId node) {
   for (auto at = streams_.lower_bound({node, 0}); at != streams_.end() && at->first.first == node;) {
     const auto [stream_id, stream] = *at++;
-    mux_.Send(node, stream.first, Encode(RelayMessage::kStream, stream_id.second, RelayedStream::MessageType::kClose));  // for when it is back
+    mux_.Send(
+        node, stream.first,
+        Encode(RelayMessage::kStream, stream_id.second, RelayedStream::MessageType::kClose));  // for when it is back
     DeliverToStream(stream_id, RelayedStream::MessageType::kClose, {});
   }
 }
 
 void ConnectionRelay::Poll() {
   const spaces::SpaceContext& context = deps_.context;
-  while (!pending_queries_.empty() && pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
+  while (!pending_queries_.empty() &&
+         pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
     pending_queries_.erase(pending_queries_.begin());
   }
   if (context.table().all().empty()) return;  // an older build may be among them
   for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !announced_to_.insert(peer.node).second) continue;
-    mux_.Send(peer.node, coord::kSystemGroup, Encode(RelayMessage::kAdvertisedUrls, spaces::forwarding::kNoId, deps_.advertised_urls.local()));
+    mux_.Send(peer.node, coord::kSystemGroup,
+              Encode(RelayMessage::kAdvertisedUrls, spaces::forwarding::kNoId, deps_.advertised_urls.local()));
   }
 }
 

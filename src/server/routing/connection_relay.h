@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "net/ip_address.h"
+#include "server/routing/advertised_urls.h"
 #include "server/routing/space_registry.h"
 #include "server/routing/space_services.h"
-#include "server/routing/advertised_urls.h"
 #include "server/routing/spliced_connection.h"
 #include "spaces/forwarding/fair_mux.h"
 
@@ -37,7 +37,8 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   ~ConnectionRelay() override;
 
   void Accept(const std::string& space, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> client);
-  void ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from, Reply reply);  // of DNS
+  void ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from,
+                       Reply reply);  // of DNS
   void Poll();
   void ReannounceUrls() { announced_to_.clear(); }
 

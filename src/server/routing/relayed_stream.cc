@@ -5,7 +5,8 @@
 namespace quorate::server {
 
 void RelayedStream::OnMessage(MessageType type, std::string_view data) {
-  if (type == MessageType::kEnd || type == MessageType::kClose || input_.size() + data.size() > kWindowBytes) input_ended_ = true;
+  if (type == MessageType::kEnd || type == MessageType::kClose || input_.size() + data.size() > kWindowBytes)
+    input_ended_ = true;
   if (type == MessageType::kData && !input_ended_) input_.append(data);
   if (type == MessageType::kAck) in_flight_bytes_ -= std::min(in_flight_bytes_, kAckBytes);
   if (type == MessageType::kClose) send_ = nullptr;
@@ -17,7 +18,8 @@ net::IoResult RelayedStream::Read(std::span<char> into) {
   const std::size_t bytes = input_.copy(into.data(), into.size());
   input_.erase(0, bytes);
   if (input_.empty()) input_.shrink_to_fit();
-  for (unacked_read_bytes_ += bytes; unacked_read_bytes_ >= kAckBytes && !broken(); unacked_read_bytes_ -= kAckBytes) send_(MessageType::kAck, {});
+  for (unacked_read_bytes_ += bytes; unacked_read_bytes_ >= kAckBytes && !broken(); unacked_read_bytes_ -= kAckBytes)
+    send_(MessageType::kAck, {});
   return {.bytes = bytes};
 }
 

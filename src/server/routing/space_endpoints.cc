@@ -93,7 +93,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   SpaceRegistry registry_{context_, deps_.backends, deps_.config.space_domains};
   AdvertisedUrls advertised_urls_{deps_.config};
   SpaceServices services_{deps_.config, deps_.manager, deps_.backends, deps_.reactor,
-                       deps_.listener.limits().max_connections};
+                          deps_.listener.limits().max_connections};
   ConnectionRelay relay_{{context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_}};
   SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, relay_};
   std::vector<GroupId> consul_spaces_;

@@ -30,7 +30,8 @@ Status DeletedWhileInFlight() {
 // A call's handler, around that of the frontend.
 class SpaceFrontend::TrackedCall final : public net::CallHandler {
  public:
-  TrackedCall(SpaceFrontend& owner, net::ServerCall& call) : owner_(&owner), slot_(owner.open_calls_.size()), call_(&call) {
+  TrackedCall(SpaceFrontend& owner, net::ServerCall& call)
+      : owner_(&owner), slot_(owner.open_calls_.size()), call_(&call) {
     owner.open_calls_.push_back(this);
   }
   ~TrackedCall() override { Detach(); }
@@ -119,21 +120,24 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
     wiring.options.shortcuts = &handle_->access.fast_path;
   }
   if (handle_ != nullptr && handle_->access.hub != nullptr) {
-    worker_backend_ = std::make_shared<worker::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path, wiring.executor, window_);
+    worker_backend_ = std::make_shared<worker::WorkerBackend>(*handle_->access.hub, handle_->access.fast_path,
+                                                              wiring.executor, window_);
     backend = worker_backend_.get();
     wiring.options.shortcuts = worker_backend_.get();
   }
-  frontend_ =
-      std::make_unique<frontend::etcd::EtcdFrontend>(*backend, wiring.executor, wiring.random, std::move(wiring.options));
+  frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*backend, wiring.executor, wiring.random,
+                                                             std::move(wiring.options));
   for (TrackedCall* tracked : open_calls_) tracked->Resume();
-  for (QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) Handle(queued.request, std::move(queued.done));
+  for (QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {}))
+    Handle(queued.request, std::move(queued.done));
 }
 
 void SpaceFrontend::CancelCalls(const Status& error) {
   for (std::size_t i = open_calls_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
     if (i < open_calls_.size() && !open_calls_[i]->may_write()) open_calls_[i]->End(error);
   }
-  for (const QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {})) queued.done(frontend::etcd::ErrorResponse(error));
+  for (const QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {}))
+    queued.done(frontend::etcd::ErrorResponse(error));
 }
 
 void SpaceFrontend::EndOverdueCalls() {

@@ -33,8 +33,8 @@ class SpaceFrontend {
 
   bool initialized() const { return frontend_ != nullptr; }
   bool deleted() const { return handle_ != nullptr && handle_->deleted; }
-  int UpdateIdleSweeps();         // for how many calls of this in a row nobody was in it
-  bool TryShutDown();  // false: not yet
+  int UpdateIdleSweeps();  // for how many calls of this in a row nobody was in it
+  bool TryShutDown();      // false: not yet
 
  private:
   class TrackedCall;

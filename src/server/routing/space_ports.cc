@@ -72,7 +72,8 @@ Status SpacePorts::Open(Port& port) {
     return Status(error.code(), "space " + port.target.space + ": " + error.message());
   };
   if (protocol == PortProtocol::kDns) {
-    port.datagrams = std::make_unique<consul::DnsUdpServer>(reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));
+    port.datagrams = std::make_unique<consul::DnsUdpServer>(
+        reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));
     if (const Status bound = port.datagrams->Listen(address.host_port); !bound.ok()) return failed(bound);
   }
   net::Listener::Take on_accept;

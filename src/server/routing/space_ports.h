@@ -18,8 +18,8 @@ namespace quorate::server {
 class SpacePorts {
  public:
   // `listener` accepts, and is closed before this goes; `tls` is its own.
-  SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener, std::shared_ptr<env::TlsContext> tls,
-        ConnectionRelay& relay)
+  SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener,
+             std::shared_ptr<env::TlsContext> tls, ConnectionRelay& relay)
       : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), relay_(relay) {}
 
   Status OpenConfiguredPorts();
@@ -31,7 +31,7 @@ class SpacePorts {
  private:
   struct Port {
     SpaceAddress target;
-    GroupId group = {};                               // 0: it is of the flags
+    GroupId group = {};                                     // 0: it is of the flags
     std::shared_ptr<net::ListenAddress> address = nullptr;  // null: it is not open
     std::unique_ptr<consul::DnsUdpServer> datagrams = nullptr;
     std::string problem = {};

@@ -25,7 +25,8 @@ bool IsKnownMethod(std::string_view path) {
 }
 
 Status ConflictingSpaceError(const std::string& chosen_by, const std::string& other) {
-  return {StatusCode::kPermissionDenied, "quorate: " + chosen_by + " has chosen a space, and " + other + " names another"};
+  return {StatusCode::kPermissionDenied,
+          "quorate: " + chosen_by + " has chosen a space, and " + other + " names another"};
 }
 
 struct PlainHttpHandler final : net::HttpHandler {
@@ -35,8 +36,8 @@ struct PlainHttpHandler final : net::HttpHandler {
 
 }  // namespace
 
-SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, worker::ThreadBridge* crossing,
-             std::size_t reactor)
+SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring,
+                         SpaceRegistry& registry, worker::ThreadBridge* crossing, std::size_t reactor)
     : default_frontend_(default_frontend),
       wiring_(std::move(wiring)),
       registry_(registry),
@@ -65,7 +66,8 @@ std::unique_ptr<net::CallHandler> SpaceRouter::Open(std::string_view path, net::
 
 std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   namespace etcd = frontend::etcd;
-  const Result<SpaceFrontend*> space = Route(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
+  const Result<SpaceFrontend*> space =
+      Route(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
   if (space.ok() && *space == nullptr) return default_frontend_.OpenHttp(request, exchange);
   const std::string_view path = std::string_view(request.target).substr(0, request.target.find('?'));
   auto handler = std::make_unique<PlainHttpHandler>();
@@ -81,7 +83,8 @@ std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& reques
   return handler;
 }
 
-Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested) {
+Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
+                                          const std::optional<std::string>& requested) {
   const net::ListenAddress* address = entrance == nullptr ? nullptr : entrance->address.get();
   const std::optional<std::string> host_space =
       entrance == nullptr ? std::nullopt : SpaceOfHost(entrance->server_name, registry_.domains());
@@ -91,7 +94,8 @@ Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
     if (requested && *requested != address->label) return ConflictingSpaceError("this port", "quorate-space");
     return GetOrCreateFrontend(address->label);
   }
-  if (host_space && requested && *requested != *host_space) return ConflictingSpaceError("the server name", "quorate-space");
+  if (host_space && requested && *requested != *host_space)
+    return ConflictingSpaceError("the server name", "quorate-space");
   if (host_space) return GetOrCreateFrontend(*host_space);
   if (requested && *requested != coord::kDefaultSpace) return GetOrCreateFrontend(*requested);
   return {nullptr};
@@ -109,7 +113,8 @@ Result<SpaceFrontend*> SpaceRouter::GetOrCreateFrontend(const std::string& name)
   if (name == coord::kDefaultSpace) {
     on_resolved({nullptr});
   } else if (resolve_calls_) {
-    resolve_calls_->Start(std::string(name), on_resolved, [this](auto& call) { registry_.Resolve(call.request, call.ReplyCallback()); });
+    resolve_calls_->Start(std::string(name), on_resolved,
+                          [this](auto& call) { registry_.Resolve(call.request, call.ReplyCallback()); });
   } else {
     registry_.Resolve(name, on_resolved);  // which refuses only behind a barrier
   }
@@ -139,10 +144,12 @@ void SpaceRouter::ScheduleSweep() {
 void SpaceRouter::Sweep() {
   timer_ = 0;
   for (const auto& space : closed_) space->EndOverdueCalls();
-  std::erase_if(closed_, [](const auto& space) { return space->UpdateIdleSweeps() >= kIdleSweepsMax && space->TryShutDown(); });
+  std::erase_if(closed_,
+                [](const auto& space) { return space->UpdateIdleSweeps() >= kIdleSweepsMax && space->TryShutDown(); });
   for (auto at = frontends_.begin(); at != frontends_.end();) {
     SpaceFrontend& space = *at->second;
-    at = space.initialized() && (space.deleted() || space.UpdateIdleSweeps() >= kIdleSweepsMax) ? Close(at) : std::next(at);
+    at = space.initialized() && (space.deleted() || space.UpdateIdleSweeps() >= kIdleSweepsMax) ? Close(at)
+                                                                                                : std::next(at);
   }
   ScheduleSweep();
 }

@@ -26,8 +26,8 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
   // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
   // `reactor` is 0.
-  SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry, worker::ThreadBridge* crossing,
-        std::size_t reactor);
+  SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry,
+              worker::ThreadBridge* crossing, std::size_t reactor);
   ~SpaceRouter() override;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
@@ -45,7 +45,8 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  private:
   using FrontendMap = std::map<std::string, std::unique_ptr<SpaceFrontend>>;
 
-  Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested);  // null: plain_
+  Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance,
+                               const std::optional<std::string>& requested);  // null: plain_
   Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
   void OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved);
   FrontendMap::iterator Close(FrontendMap::iterator space);

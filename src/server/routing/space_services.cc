@@ -28,8 +28,8 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
 
 }  // namespace
 
-SpaceServices::SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends, net::Reactor& reactor,
-                     std::size_t connections_max)
+SpaceServices::SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends,
+                             net::Reactor& reactor, std::size_t connections_max)
     : config_(ConfigForSpaces(config)),
       manager_(manager),
       backends_(backends),
@@ -49,15 +49,15 @@ SpaceServices::Services* SpaceServices::Open(GroupId group) {
 }
 
 void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
-                      const std::string& subject) {
+                          const std::string& subject) {
   Services* services = Open(group);
   if (services == nullptr) return;
   if (protocol == coord::SpacePort::Wire::kConsul) return GetOrStartConsul(group)->Serve(std::move(stream));
   if (protocol == coord::SpacePort::Wire::kDns) return GetOrStartConsul(group)->ServeDns(std::move(stream));
   if (services->zookeeper == nullptr) {  // without addresses it cannot fail
     services->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend,
-                                                  reactor_, context_.node.executor, context_.node.clock, context_.random,
-                                                  connections_max_, [this] { return LinkedNodes(); }});
+                                                  reactor_, context_.node.executor, context_.node.clock,
+                                                  context_.random, connections_max_, [this] { return LinkedNodes(); }});
   }
   services->zookeeper->Serve(std::move(stream), subject);
 }
@@ -66,10 +66,11 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
   Services* services = Open(group);
   if (services == nullptr) return nullptr;
   if (services->consul == nullptr) {
-    services->consul = *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
-                                            context_.node.executor, context_.node.clock, context_.random, connections_max_,
-                                            [this] { return LinkedNodes(); }, [this, group] { return ReplicaNodes(group); }},
-                                           {}, {});
+    services->consul =
+        *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
+                             context_.node.executor, context_.node.clock, context_.random, connections_max_,
+                             [this] { return LinkedNodes(); }, [this, group] { return ReplicaNodes(group); }},
+                            {}, {});
   }
   return services->consul.get();
 }

@@ -13,22 +13,22 @@
 #include "net/stream.h"
 #include "server/consul/port.h"
 #include "server/zookeeper/port.h"
-#include "spaces/space_backends.h"
 #include "spaces/manager/space_manager.h"
+#include "spaces/space_backends.h"
 
 namespace quorate::server {
 
 class SpaceServices {
  public:
-  SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends, net::Reactor& reactor,
-            std::size_t connections_max);
+  SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends,
+                net::Reactor& reactor, std::size_t connections_max);
 
   // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
   void Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
              const std::string& subject);
   consul::Port* GetOrStartConsul(GroupId group);  // null: it is not served from here
-  void OnRouteChanged(GroupId group);           // its route may have changed
-  void Sweep();                          // at the table, and at who is still needed
+  void OnRouteChanged(GroupId group);             // its route may have changed
+  void Sweep();                                   // at the table, and at who is still needed
 
  private:
   struct Services {

@@ -14,7 +14,9 @@
 
 namespace quorate::server {
 
-class SplicedConnection final : public std::enable_shared_from_this<SplicedConnection>, private net::StreamEvents, private net::Timer {
+class SplicedConnection final : public std::enable_shared_from_this<SplicedConnection>,
+                                private net::StreamEvents,
+                                private net::Timer {
  public:
   using Callback = std::function<void(const std::shared_ptr<SplicedConnection>&)>;
 

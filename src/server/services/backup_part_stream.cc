@@ -4,7 +4,8 @@
 
 namespace quorate::server {
 
-Result<std::unique_ptr<BackupPartStream>> BackupPartStream::Open(host::GroupHost& host, SpaceFilePart part, wal::Log* log) {
+Result<std::unique_ptr<BackupPartStream>> BackupPartStream::Open(host::GroupHost& host, SpaceFilePart part,
+                                                                 wal::Log* log) {
   Result<std::unique_ptr<coord::SnapshotDownload>> snapshot = host.backend().OpenSnapshot(coord::SnapshotFormat::kOurs);
   if (!snapshot.ok()) return snapshot.status();
   std::unique_ptr<BackupPartStream> stream(new BackupPartStream());

@@ -21,7 +21,7 @@ class BackupPartStream {
   // acknowledged. REQUIRES part.space then.
   static Result<std::unique_ptr<BackupPartStream>> Open(host::GroupHost& host, SpaceFilePart part, wal::Log* log);
 
-  void Next(ChunkCallback done);                   // one call at a time, none after the last piece
+  void Next(ChunkCallback done);                       // one call at a time, none after the last piece
   LogIndex last_index() const { return last_index_; }  // of what it has given
 
  private:

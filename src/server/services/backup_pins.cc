@@ -52,7 +52,7 @@ Status BackupPins::PinNow(const v1::BackupPart& part) {
   }
   Result<std::unique_ptr<BackupPartStream>> stream =
       BackupPartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
-                       part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr);
+                             part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr);
   if (!stream.ok()) return stream.status();
   backups_[part.pin()].parts[group] = {std::move(main_thread_pin), *std::move(stream)};
   Renew(part.pin());
@@ -90,7 +90,8 @@ void BackupPins::OnReplicaStopping(spaces::Replica& replica) {
 }
 
 void BackupPins::Tick() {
-  std::erase_if(backups_, [this](const auto& backup) { return backup.second.expires_ns <= manager_.context().now_ns(); });
+  std::erase_if(backups_,
+                [this](const auto& backup) { return backup.second.expires_ns <= manager_.context().now_ns(); });
 }
 
 }  // namespace quorate::server

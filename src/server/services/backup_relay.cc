@@ -17,7 +17,8 @@ Writer RelayFrame(BackupRelay::MessageType type, std::uint64_t request_id) {
 
 }  // namespace
 
-BackupRelay::BackupRelay(spaces::SpaceContext& context, Handler handler) : context_(context), handler_(std::move(handler)) {
+BackupRelay::BackupRelay(spaces::SpaceContext& context, Handler handler)
+    : context_(context), handler_(std::move(handler)) {
   context_.router.Listen(spaces::Channel::kBackups, this);
 }
 
@@ -60,7 +61,8 @@ void BackupRelay::OnFrame(ReplicaId node, Bytes body) {
 
 void BackupRelay::OnReply(ReplicaId node, std::uint64_t request_id, Result<std::string> reply) {
   const auto pending = pending_.find(request_id);
-  if (pending != pending_.end() && pending->second.node == node) pending_.extract(pending).mapped().reply(std::move(reply));
+  if (pending != pending_.end() && pending->second.node == node)
+    pending_.extract(pending).mapped().reply(std::move(reply));
 }
 
 void BackupRelay::OnLinkDown(ReplicaId node) {

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "server/services/deleted_spaces.h"
-#include "server/services/space_messages.h"
 #include "server/services/backup_pins.h"
 #include "server/services/backup_relay.h"
+#include "server/services/deleted_spaces.h"
+#include "server/services/space_messages.h"
 #include "spaces/manager/space_restorer.h"
 
 namespace quorate::server {
@@ -46,30 +46,38 @@ ReplicaId BestSource(const coord::Space& space, ReplicaId self, const spaces::Re
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
                           [&](const spaces::ReplicaReport& report) {
-                            return std::tuple(report.is_serving, std::ranges::binary_search(space.desired, report.replica),
-                                              coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
+                            return std::tuple(
+                                report.is_serving, std::ranges::binary_search(space.desired, report.replica),
+                                coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
                           })
       .replica;
 }
 
 class BackupServiceImpl final : public BackupService {
  public:
-  BackupServiceImpl(spaces::SpaceManager& manager, const SpaceAdminService& space_service, spaces::TransactionManager& transactions)
-      : manager_(manager), space_context_(manager.context()), space_service_(space_service), transactions_(transactions) {
+  BackupServiceImpl(spaces::SpaceManager& manager, const SpaceAdminService& space_service,
+                    spaces::TransactionManager& transactions)
+      : manager_(manager),
+        space_context_(manager.context()),
+        space_service_(space_service),
+        transactions_(transactions) {
     RegisterHandler("Backups/Pin", &BackupServiceImpl::Pin);
     RegisterHandler("Backups/Deleted", &BackupServiceImpl::ListDeleted);
     RegisterHandler("Backups/Read", &BackupServiceImpl::Read);
     RegisterHandler("Backups/Plant", &BackupServiceImpl::Restore);
   }
 
-  void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override { deleted_.Save(replica, std::move(done)); }
+  void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override {
+    deleted_.Save(replica, std::move(done));
+  }
   void SetFullBackupCallback(std::function<void()> callback) override { on_full_backup_ = std::move(callback); }
   void Tick() override {
     relay_.Tick();
     pins_.Tick();
     deleted_.Tick();
     restorer_.Tick();
-    std::erase_if(pin_renewed_ns_, [this](const auto& entry) { return entry.second + kPinRenewIntervalNs <= space_context_.now_ns(); });
+    std::erase_if(pin_renewed_ns_,
+                  [this](const auto& entry) { return entry.second + kPinRenewIntervalNs <= space_context_.now_ns(); });
   }
 
  private:
@@ -78,7 +86,8 @@ class BackupServiceImpl final : public BackupService {
   using Context = coord::RequestContext;
 
   template <class Request>
-  void RegisterHandler(const char* method, void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
+  void RegisterHandler(const char* method,
+                       void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
     space_context_.system_group.backend().RegisterCallHandler(
         method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {
           Request request;
@@ -112,7 +121,8 @@ class BackupServiceImpl final : public BackupService {
 
   Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const spaces::Reports& reports) const {
     const spaces::Nodes nodes = manager_.repairer().nodes();
-    const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
+    const std::uint64_t pin =
+        (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
       v1::BackupPart& part = *parts.add_parts();
@@ -131,7 +141,8 @@ class BackupServiceImpl final : public BackupService {
       return parts;
     }
     const bool all_spaces = request.name().empty();
-    if (all_spaces || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
+    if (all_spaces || request.name() == coord::kDefaultSpace)
+      add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
     const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
     for (const auto& [group, row] : space_context_.table().all()) {
       const bool wanted = all_spaces ? !ignored.contains(row.name) : row.name == request.name();
@@ -166,7 +177,8 @@ class BackupServiceImpl final : public BackupService {
       PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kNsPerMs),
                   std::min(3 * closed_ms, kLongGateMs), done);
     };
-    const std::uint64_t wait_ms = (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
+    const std::uint64_t wait_ms =
+        (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
     transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<spaces::BackupGate>& gate) {
       if (!gate.ok()) return done(gate.status());
       PinEach(parts, [=, this](const Status& pinned) {
@@ -179,7 +191,7 @@ class BackupServiceImpl final : public BackupService {
     const spaces::Done part_done = AfterAll(parts.parts_size(), std::move(done));
     for (const v1::BackupPart& part : parts.parts()) {
       relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
-                 [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
+                         [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
     }
   }
 
@@ -193,8 +205,9 @@ class BackupServiceImpl final : public BackupService {
   spaces::Nodes ReachableNodes() const {
     spaces::Nodes nodes = manager_.repairer().nodes();
     const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
-    std::erase_if(nodes,
-                  [&](const spaces::NodeInfo& node) { return !node.reachable || (!peers_support_spaces && node.id != space_context_.self); });
+    std::erase_if(nodes, [&](const spaces::NodeInfo& node) {
+      return !node.reachable || (!peers_support_spaces && node.id != space_context_.self);
+    });
     return nodes;
   }
 
@@ -205,7 +218,8 @@ class BackupServiceImpl final : public BackupService {
 
   void Read(const Context&, const v1::ReadPartRequest& request, const ReplyFn& reply) {
     const v1::BackupPart& part = request.part();
-    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second) Broadcast(MessageType::kRenew, part);
+    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second)
+      Broadcast(MessageType::kRenew, part);
     const bool last_part_of_full_backup = (part.pin() & kAllSpacesPin) != 0 && part.parts_behind() == 0;
     const auto forward = [this, last_part_of_full_backup, reply](Result<std::string> read) {
       v1::PartPiece chunk;
@@ -221,22 +235,24 @@ class BackupServiceImpl final : public BackupService {
     const spaces::Done node_done =
         AfterAll(nodes.size() + 1, [merged, reply](const Status&) { reply(merged->SerializeAsString()); });
     for (const spaces::NodeInfo& node : nodes) {
-      relay_.SendRequest(node.id, MessageType::kListDeleted, {}, [merged, node_done, node](const Result<std::string>& response) {
-        v1::BackupParts node_parts;
-        if (!response.ok() || !node_parts.ParseFromString(*response)) return node_done({});
-        for (v1::BackupPart& part : *node_parts.mutable_parts()) {
-          part.set_node_id(node.id.value);
-          part.set_node(node.name);
-        }
-        merged->MergeFrom(node_parts);
-        node_done({});
-      });
+      relay_.SendRequest(node.id, MessageType::kListDeleted, {},
+                         [merged, node_done, node](const Result<std::string>& response) {
+                           v1::BackupParts node_parts;
+                           if (!response.ok() || !node_parts.ParseFromString(*response)) return node_done({});
+                           for (v1::BackupPart& part : *node_parts.mutable_parts()) {
+                             part.set_node_id(node.id.value);
+                             part.set_node(node.name);
+                           }
+                           merged->MergeFrom(node_parts);
+                           node_done({});
+                         });
     }
     node_done({});
   }
 
   void Restore(const Context&, const v1::PlantRequest& request, const ReplyFn& reply) {
-    if (request.space_id() != 0) return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
+    if (request.space_id() != 0)
+      return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
     Result<coord::Space> space = space_service_.NewSpace(request.settings());
     if (!space.ok()) return reply(space.status());
     restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
@@ -291,7 +307,9 @@ class BackupServiceImpl final : public BackupService {
 
 }  // namespace
 
-std::unique_ptr<BackupService> BackupService::Make(spaces::SpaceManager& manager, const SpaceAdminService& space_service, spaces::TransactionManager& transactions) {
+std::unique_ptr<BackupService> BackupService::Make(spaces::SpaceManager& manager,
+                                                   const SpaceAdminService& space_service,
+                                                   spaces::TransactionManager& transactions) {
   return std::make_unique<BackupServiceImpl>(manager, space_service, transactions);
 }
 

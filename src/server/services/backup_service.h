@@ -14,12 +14,13 @@ namespace quorate::server {
 
 class BackupService {
  public:
-  static std::unique_ptr<BackupService> Make(spaces::SpaceManager& manager, const SpaceAdminService& space_service, spaces::TransactionManager& transactions);
+  static std::unique_ptr<BackupService> Make(spaces::SpaceManager& manager, const SpaceAdminService& space_service,
+                                             spaces::TransactionManager& transactions);
   virtual ~BackupService() = default;
 
   virtual void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) = 0;  // FleetOptions::keep_last
-  virtual void Tick() = 0;                                         // with the fleet's
-  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;         // a client has read such a file to its end
+  virtual void Tick() = 0;                                                          // with the fleet's
+  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;  // a client has read such a file to its end
 };
 
 }  // namespace quorate::server

@@ -43,7 +43,8 @@ std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<Nam
     part.set_compares_hold(part_answer.compares_hold);
     part.set_revision(part_answer.revision);
     etcdserverpb::TxnResponse response;
-    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(part_answer.responses)}, part_answer.revision, &response);
+    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(part_answer.responses)}, part_answer.revision,
+                           &response);
     bytes += response.ByteSizeLong();
     part.set_responses_lost(part_answer.responses_lost || (bytes_max != 0 && bytes > bytes_max));
     if (!part.responses_lost()) part.mutable_responses()->Swap(response.mutable_responses());

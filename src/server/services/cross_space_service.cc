@@ -55,7 +55,8 @@ class CrossSpaceService::Impl {
       : manager_(manager),
         spaces_(spaces),
         transactions_(transactions),
-        wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random, frontend_options} {
+        wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random,
+                frontend_options} {
     RegisterHandler("Transactions/Run", &Impl::Run);
     RegisterHandler("Transactions/Prepare", &Impl::Prepare);
     RegisterHandler("Transactions/Finish", &Impl::Finish);
@@ -69,7 +70,7 @@ class CrossSpaceService::Impl {
   template <class Request>
   void RegisterHandler(const char* method, void (Impl::*handler)(Request&, const Call&)) {
     const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
-                                     std::function<void(Result<std::string>)> done) {
+                                          std::function<void(Result<std::string>)> done) {
       const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);
       const coord::Space* row = manager_.context().table().Find(decoded.origin_space);
       if (row == nullptr && decoded.origin_space != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
@@ -78,9 +79,9 @@ class CrossSpaceService::Impl {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
       }
       NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.origin_space};
-      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own_space), decoded.confined,
-                                                                           std::string(decoded.certificate),
-                                                                           decoded.reserved_bytes, std::move(done)}));
+      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{
+                                    context, std::move(own_space), decoded.confined, std::string(decoded.certificate),
+                                    decoded.reserved_bytes, std::move(done)}));
     };
     manager_.context().system_group.backend().RegisterCallHandler(method, dispatch);
   }
@@ -98,8 +99,9 @@ class CrossSpaceService::Impl {
     if (!record.ok()) return call->reply(record.status());
     call->transaction.deadline_ns = DeadlineOf(*call);
     call->parts.Swap(request.mutable_parts());
-    ParseParts(call,
-              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), ReplyCallback(call)); });
+    ParseParts(call, [this, call, record] {
+      transactions_.Prepare(*record, std::move(call->transaction), ReplyCallback(call));
+    });
   }
 
   void Finish(v1::FinishRequest& request, const Call& call) {
@@ -120,17 +122,18 @@ class CrossSpaceService::Impl {
 
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
     const bool all_spaces = call->own_space.group == coord::kSystemGroup;
-    transactions_.List(all_spaces ? std::nullopt : std::optional(call->own_space.group), [this, call, all_spaces](txn::PreparedParts held) {
-      const spaces::Nodes nodes = manager_.repairer().nodes();
-      v1::ListHeldResponse response;
-      for (txn::PreparedPart& part : held.parts) {
-        if (!all_spaces) part.spaces = {part.space};
-        v1::HeldPart& proto = *response.add_parts() = HeldPartToProto(part);
-        proto.set_asked(NameOfNode(nodes, part.coordinator));
-      }
-      for (const std::string& space : held.unreachable_spaces) response.add_unheard(space);
-      call->reply(response.SerializeAsString());
-    });
+    transactions_.List(all_spaces ? std::nullopt : std::optional(call->own_space.group),
+                       [this, call, all_spaces](txn::PreparedParts held) {
+                         const spaces::Nodes nodes = manager_.repairer().nodes();
+                         v1::ListHeldResponse response;
+                         for (txn::PreparedPart& part : held.parts) {
+                           if (!all_spaces) part.spaces = {part.space};
+                           v1::HeldPart& proto = *response.add_parts() = HeldPartToProto(part);
+                           proto.set_asked(NameOfNode(nodes, part.coordinator));
+                         }
+                         for (const std::string& space : held.unreachable_spaces) response.add_unheard(space);
+                         call->reply(response.SerializeAsString());
+                       });
   }
 
   // Gives each of the call's spaces its group, or fails the call.
@@ -147,7 +150,7 @@ class CrossSpaceService::Impl {
     }
     if (call->bound_to_space) {
       return call->reply(Status(StatusCode::kPermissionDenied,
-                                 "quorate: a call in the space " + call->own_space.name + " reaches no other"));
+                                "quorate: a call in the space " + call->own_space.name + " reaches no other"));
     }
     spaces_.Resolve(space.name, [this, call, &space, next = std::move(next)](const Result<GroupId>& group) mutable {
       if (!group.ok()) return call->reply(group.status());
@@ -178,7 +181,8 @@ class CrossSpaceService::Impl {
     transaction.read_bytes = call->reserved_bytes;
     if (call->reserved_bytes != 0) return next();
     EstimateResponseBytes(
-        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
+        spaces_, transaction.parts,
+        std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
         [call, next = std::move(next), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
           if (alive.expired()) return;
           if (!bytes.ok()) return call->reply(bytes.status());
@@ -202,8 +206,8 @@ class CrossSpaceService::Impl {
   }
 
   spaces::TransactionManager::AnswerCallback ReplyCallback(const Call& call) {
-    return [call,
-            bytes_max = manager_.context().system_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
+    return [call, bytes_max = manager_.context().system_group.machine().answer_bytes_max()](
+               Result<txn::TransactionResult> result) {
       if (!result.ok()) return call->reply(result.status());
       call->reply(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max));
     };
@@ -217,8 +221,9 @@ class CrossSpaceService::Impl {
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
-                             const frontend::etcd::Options& frontend_options)
+CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
+                                     spaces::TransactionManager& transactions,
+                                     const frontend::etcd::Options& frontend_options)
     : impl_(std::make_unique<Impl>(manager, spaces, transactions, frontend_options)) {}
 
 CrossSpaceService::~CrossSpaceService() = default;

@@ -55,7 +55,8 @@ void RemoveLater(env::Disk& disk, const std::string& path) {
 }
 
 // Synced now and then: the log's next segment waits for the same thread.
-Status AppendChunk(env::Disk& disk, const v1::BackupPart& part, std::uint64_t offset, const BackupPartStream::Chunk& chunk) {
+Status AppendChunk(env::Disk& disk, const v1::BackupPart& part, std::uint64_t offset,
+                   const BackupPartStream::Chunk& chunk) {
   constexpr std::uint64_t kSyncBytes = 8 << 20;
   const std::string path = UnfinishedPath(GroupId(part.space_id()));
   if (offset == 0) RETURN_IF_ERROR(disk.CreateDirectory(kDeletedFolder));
@@ -96,7 +97,8 @@ void DeletedSpaces::Save(spaces::Replica& replica, spaces::Done done) {
   row.group = group;
   row.name = replica.spec().name.substr(0, replica.spec().name.find('.'));
   row.protocol = replica.spec().protocol;
-  const bool closed = replica.host().machine().spaces().desired_config().closed && row.phase != coord::Space::Phase::kForceDeleting;
+  const bool closed =
+      replica.host().machine().spaces().desired_config().closed && row.phase != coord::Space::Phase::kForceDeleting;
   PendingSave& save = pending_saves_[group];
   save.done = std::move(done);
   save.part.set_name(row.name);

@@ -74,7 +74,8 @@ ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
 }
 
 std::string IntegrityGuard::SpaceName(GroupId group) const {
-  return group == coord::kSystemGroup ? std::string(coord::kDefaultSpace) : manager_.replicas().Find(group)->spec().name;
+  return group == coord::kSystemGroup ? std::string(coord::kDefaultSpace)
+                                      : manager_.replicas().Find(group)->spec().name;
 }
 
 std::string IntegrityGuard::Describe(const spaces::HashComparison& comparison) const {
@@ -84,7 +85,7 @@ std::string IntegrityGuard::Describe(const spaces::HashComparison& comparison) c
   for (const ReplicaId node : comparison.differing_nodes) names.push_back(NameOfNode(nodes, node));
   std::ranges::sort(names);
   return health::Concat("its state at entry ", comparison.differing_index.value, " differs from that of ",
-                     health::FormatNames(names));
+                        health::FormatNames(names));
 }
 
 health::Integrity IntegrityGuard::Report() const {

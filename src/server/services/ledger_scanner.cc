@@ -35,7 +35,8 @@ void LedgerScanner::Scan(spaces::Replica& replica) {
                        " has transactions with it, but no recovery; run quorate dtx recover --space " + space;
   };
   // The replica may run on a worker thread, so the result is posted back.
-  const auto post = [&main = manager_.context().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
+  const auto post = [&main = manager_.context().node.executor, record,
+                     alive = std::weak_ptr(alive_)](std::string database) {
     main.Post([record, alive, database = std::move(database)] {
       if (!alive.expired()) record(database);
     });

@@ -67,7 +67,7 @@ struct SizeEstimate {
 }  // namespace
 
 void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
-                std::function<void(Result<std::uint64_t>)> done) {
+                           std::function<void(Result<std::uint64_t>)> done) {
   const auto estimate = std::make_shared<SizeEstimate>(SizeEstimate{std::move(done)});
   for (const txn::Part& part : parts) {
     RangeCollector ranges;
@@ -80,7 +80,8 @@ void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::
     space->Read({deadline_ns, coord::ServerIdentity()},
                 coord::SizeQuery{std::make_shared<const coord::CommandBody>(std::move(ranges.request))},
                 [space, estimate, own_write_bytes](const Result<coord::Answer>& answer) {
-                  if (coord::ReasonOf(answer.status()) == coord::Reason::kTooManyOps) estimate->refusal = answer.status();
+                  if (coord::ReasonOf(answer.status()) == coord::Reason::kTooManyOps)
+                    estimate->refusal = answer.status();
                   estimate->Add(own_write_bytes + StoredBytesIn(answer));
                 });
   }

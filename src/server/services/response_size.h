@@ -17,6 +17,6 @@ namespace quorate::server {
 // once `done` is called, which is from inside unless a part reads at another node. Fails if a space refuses to visit
 // all the ranges of its part in one request, as it would for a plain transaction.
 void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
-                std::function<void(Result<std::uint64_t>)> done);
+                           std::function<void(Result<std::uint64_t>)> done);
 
 }  // namespace quorate::server

@@ -28,7 +28,8 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
 
 }  // namespace
 
-SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager) : config_(config), manager_(manager) {
+SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager)
+    : config_(config), manager_(manager) {
   RegisterHandler("Spaces/Create", &SpaceAdminService::Create);
   RegisterHandler("Spaces/Update", &SpaceAdminService::Update);
   RegisterHandler("Spaces/Delete", &SpaceAdminService::Delete);
@@ -40,7 +41,8 @@ SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceMan
 }
 
 template <class Request>
-void SpaceAdminService::RegisterHandler(const char* method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
+void SpaceAdminService::RegisterHandler(const char* method,
+                                        void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
   manager_.context().system_group.backend().RegisterCallHandler(
       method, [this, handler](const coord::RequestContext&, const std::string& encoded, const ReplyFn& done) {
         Request request;
@@ -78,16 +80,19 @@ spaces::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn rep
 void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& reply) {
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return reply(space.status());
-  if (const Status ports_free = CheckPortsNotReserved(config_, space->ports); !ports_free.ok()) return reply(ports_free);
-  manager_.admin().Create(*std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
-    reply_with_info(created.status());
-  });
+  if (const Status ports_free = CheckPortsNotReserved(config_, space->ports); !ports_free.ok())
+    return reply(ports_free);
+  manager_.admin().Create(
+      *std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
+        reply_with_info(created.status());
+      });
 }
 
 void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
   coord::Space requested;  // with none of the ports that the space has already
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
-  if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok()) return reply(ports_free);
+  if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok())
+    return reply(ports_free);
   const auto change = [request](coord::Space& space) {
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
       return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
@@ -132,10 +137,12 @@ void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn&
   manager_.admin().RunWithLatestTable(find, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const spaces::Reports&)> encode) {
+void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply,
+                                         std::function<std::string(const spaces::Reports&)> encode) {
   const spaces::Done collect = [this, reply, encode = std::move(encode)](const Status& barrier_status) {
     if (!barrier_status.ok()) return reply(barrier_status);
-    manager_.status_collector().Collect({}, [reply, encode](const spaces::Reports& reports) { reply(encode(reports)); });
+    manager_.status_collector().Collect({},
+                                        [reply, encode](const spaces::Reports& reports) { reply(encode(reports)); });
   };
   serializable ? collect({}) : manager_.context().system_group.backend().ReadBarrier({}, collect);
 }

@@ -41,7 +41,8 @@ class SpaceAdminService {
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 
   spaces::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
-  void ReplyFromReports(bool serializable, const ReplyFn& reply, std::function<std::string(const spaces::Reports&)> encode);
+  void ReplyFromReports(bool serializable, const ReplyFn& reply,
+                        std::function<std::string(const spaces::Reports&)> encode);
   const coord::SpaceTable& table() const { return manager_.context().table(); }
 
   const ServeConfig& config_;

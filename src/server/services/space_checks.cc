@@ -59,7 +59,8 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
   for (const v1::SpaceInfo& space : list.spaces()) {
     const bool just_created = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
     if (just_created && space.state() == "leaderless") continue;
-    const auto* problem = std::ranges::find_if(kSpaceProblems, [&](const SpaceProblem& candidate) { return candidate.matches(space); });
+    const auto* problem =
+        std::ranges::find_if(kSpaceProblems, [&](const SpaceProblem& candidate) { return candidate.matches(space); });
     if (problem != std::end(kSpaceProblems)) names_by_problem[problem].push_back(space.settings().name());
   }
   health::Findings findings;
@@ -68,12 +69,12 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
       names.resize(kListedSpacesMax);
       names.push_back(health::Concat(total - kListedSpacesMax, " more"));
     }
-    findings.push_back(
-        {problem->severity,
-         health::Check::kSpaces,
-         "",
-         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ", problem->description),
-         {{problem->remedy, problem->command + health::ShellQuote(names.front())}}});
+    findings.push_back({problem->severity,
+                        health::Check::kSpaces,
+                        "",
+                        health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ",
+                                       problem->description),
+                        {{problem->remedy, problem->command + health::ShellQuote(names.front())}}});
   }
   return findings;
 }

@@ -58,7 +58,8 @@ const spaces::ReplicaReport* FindReplicaReport(const spaces::Reports& reports, G
   return found == space_reports->second.end() ? nullptr : &*found;
 }
 
-const char* RoleOfReplica(const spaces::ReplicaReport* report, const spaces::NodeInfo* node, bool wanted, bool is_leader) {
+const char* RoleOfReplica(const spaces::ReplicaReport* report, const spaces::NodeInfo* node, bool wanted,
+                          bool is_leader) {
   if (is_leader) return "leader";
   if (!wanted) return "leaving";
   if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
@@ -127,8 +128,8 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
     const spaces::ReplicaReport* report = FindReplicaReport(reports, space.group, id);
     v1::SpaceInfo::Copy& replica = *info.add_copies();
     replica.set_node(NameOfNode(nodes, id));
-    replica.set_role(
-        RoleOfReplica(report, spaces::FindNode(nodes, id), std::ranges::binary_search(space.desired, id), id == leader));
+    replica.set_role(RoleOfReplica(report, spaces::FindNode(nodes, id), std::ranges::binary_search(space.desired, id),
+                                   id == leader));
     if (report == nullptr) continue;
     replica.set_asleep(report->quiesced);
     replica.set_applied(report->applied.value);
@@ -141,7 +142,7 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
 }
 
 v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const spaces::Nodes& nodes,
-                              const spaces::Reports& reports) {
+                                     const spaces::Reports& reports) {
   v1::ListSpacesResponse list;
   list.set_replace_after_ms(table.policy().replace_after_ms);
   list.set_moves_at_once(table.policy().moves_at_once);

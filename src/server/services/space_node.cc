@@ -11,8 +11,9 @@ namespace {
 constexpr std::uint64_t kSpacesCacheShare = 4;
 constexpr std::uint64_t kSpacesBacklogShare = 8;
 
-spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Dependencies& deps, const host::HostOptions& system_options,
-                                   host::OpenEtcdFile open_etcd_file) {
+spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Dependencies& deps,
+                                               const host::HostOptions& system_options,
+                                               host::OpenEtcdFile open_etcd_file) {
   spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
   options.machine.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
   options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
@@ -25,16 +26,19 @@ spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode:
   options.offload.space_load_min /= kSanitizerSlowdown / 2;
 #endif
   options.open_etcd_file = std::move(open_etcd_file);
-  options.save_final_snapshot = [node](spaces::Replica& replica, spaces::Done done) { node->backups().SaveFinalSnapshot(replica, std::move(done)); };
+  options.save_final_snapshot = [node](spaces::Replica& replica, spaces::Done done) {
+    node->backups().SaveFinalSnapshot(replica, std::move(done));
+  };
   return options;
 }
 
 }  // namespace
 
-SpaceNode::SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file)
+SpaceNode::SpaceNode(const Dependencies& deps, const host::HostOptions& system_options,
+                     host::OpenEtcdFile open_etcd_file)
     : deps_(deps),
-      manager_(MakeManagerOptions(this, deps, system_options, std::move(open_etcd_file)), deps.node, deps.store, deps.random,
-             deps.system_group) {}
+      manager_(MakeManagerOptions(this, deps, system_options, std::move(open_etcd_file)), deps.node, deps.store,
+               deps.random, deps.system_group) {}
 
 Status SpaceNode::Open() {
   const std::uint64_t start_ns = deps_.node.clock.MonotonicNs();

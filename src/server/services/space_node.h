@@ -7,10 +7,10 @@
 #include "server/services/backup_service.h"
 #include "server/services/integrity_guard.h"
 #include "server/services/ledger_scanner.h"
-#include "server/services/space_overview.h"
 #include "server/services/space_admin_service.h"
-#include "spaces/space_backends.h"
+#include "server/services/space_overview.h"
 #include "spaces/manager/space_manager.h"
+#include "spaces/space_backends.h"
 #include "spaces/txn/transaction_manager.h"
 
 namespace quorate::server {

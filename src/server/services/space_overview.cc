@@ -21,8 +21,10 @@ struct SpaceMetric {
   std::uint64_t (*value)(const ReplicaStats&);
 };
 constexpr SpaceMetric kSpaceMetrics[] = {
-    {"quorate_space_load", "writes and linearizable reads a second", [](const ReplicaStats& replica) { return replica.load; }},
-    {"quorate_space_size_bytes", "of keys and their history", [](const ReplicaStats& replica) { return replica.size_bytes; }},
+    {"quorate_space_load", "writes and linearizable reads a second",
+     [](const ReplicaStats& replica) { return replica.load; }},
+    {"quorate_space_size_bytes", "of keys and their history",
+     [](const ReplicaStats& replica) { return replica.size_bytes; }},
     {"quorate_space_is_leader", "1 where its copy leads",
      [](const ReplicaStats& replica) -> std::uint64_t { return replica.is_leader ? 1 : 0; }},
     {"quorate_space_copies", "1 where it has one", [](const ReplicaStats&) -> std::uint64_t { return 1; }},
@@ -83,8 +85,8 @@ const health::Findings& SpaceOverview::Findings() {
   if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
   last_refresh_ns_ = context.now_ns();
   manager_.status_collector().Collect({}, [this, &context](const spaces::Reports& reports) {
-    findings_ =
-        CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports), context.node.clock.WallNs() / 1'000'000);
+    findings_ = CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports),
+                            context.node.clock.WallNs() / 1'000'000);
   });
   return findings_;
 }

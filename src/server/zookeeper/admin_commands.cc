@@ -6,8 +6,8 @@
 #include <concepts>
 
 #include "frontend/json/writer.h"
-#include "server/zookeeper/monitor_metrics.h"
 #include "server/zookeeper/four_letter_words.h"
+#include "server/zookeeper/monitor_metrics.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -76,11 +76,11 @@ Fields ConnectionFields(const ServerInfo& info, bool with_sessions) {
   std::vector<Fields> connections;
   for (const ServerInfo::Client& client : info.Clients()) {
     connections.push_back(ConcatFields({{"remote_socket_address", Json(client.peer)},
-                          {"interest_ops", Json(client.interest_ops)},
-                          {"outstanding_requests", Json(client.queued)},
-                          {"packets_received", Json(client.traffic.received)},
-                          {"packets_sent", Json(client.traffic.sent)}},
-                         with_sessions ? SessionFields(client) : Fields()));
+                                        {"interest_ops", Json(client.interest_ops)},
+                                        {"outstanding_requests", Json(client.queued)},
+                                        {"packets_received", Json(client.traffic.received)},
+                                        {"packets_sent", Json(client.traffic.sent)}},
+                                       with_sessions ? SessionFields(client) : Fields()));
   }
   return {{"connections", JsonList(connections)}, {"secure_connections", "[ ]"}};
 }
@@ -102,8 +102,8 @@ Fields ServerFields(ServerInfo& info) {
   const frontend::zookeeper::PortStats& traffic = info.traffic();
   const ServerInfo::Load load = info.CountLoad();
   const Fields response_sizes{{"last_buffer_size", Json(traffic.response_bytes.last)},
-                       {"min_buffer_size", Json(traffic.response_bytes.min)},
-                       {"max_buffer_size", Json(traffic.response_bytes.max)}};
+                              {"min_buffer_size", Json(traffic.response_bytes.min)},
+                              {"max_buffer_size", Json(traffic.response_bytes.max)}};
   const Fields stats{{"packets_sent", Json(traffic.sent)},
                      {"packets_received", Json(traffic.received)},
                      {"client_response_stats", Json(response_sizes)},
@@ -239,14 +239,16 @@ constexpr auto kAdminCommands = std::to_array<AdminCommand>({
        return Fields{{"zxid", Json(ToHex(UINT64_MAX))}, {"timestamp", "-1"}};
      }},
     {{"leader", "lead"}, LeaderFields},
-    {{"monitor", "mntr"}, [](ServerInfo& info) { return ConcatFields(QuoteValues(MonitorStrings(info)), MonitorNumbers(info)); }},
+    {{"monitor", "mntr"},
+     [](ServerInfo& info) { return ConcatFields(QuoteValues(MonitorStrings(info)), MonitorNumbers(info)); }},
     {{"observer_connection_stat_reset", "orst"}, [](ServerInfo&) { return Fields(); }},
     {{"observers", "obsr"}, ObserverFields},
     {{"ruok"}, [](ServerInfo&) { return Fields(); }},
     {{"server_stats", "srvr"}, ServerFields},
     {{"set_trace_mask", "stmk"}, TraceMaskFields, true},
     {{"stat_reset", "srst"}, Reset<&ServerInfo::ResetServerStats>},
-    {{"stats", "stat"}, [](ServerInfo& info) { return ConcatFields(ServerFields(info), ConnectionFields(info, false)); }},
+    {{"stats", "stat"},
+     [](ServerInfo& info) { return ConcatFields(ServerFields(info), ConnectionFields(info, false)); }},
     {{"system_properties", "sysp"}, [](ServerInfo& info) { return QuoteValues(info.environment()); }, true},
     {{"voting_view"}, VoterFields},
     {{"watch_summary", "wchs"}, WatchSummaryFields},

@@ -76,10 +76,11 @@ Status AdminHttpPorts::Open() {
        {std::tuple(std::string("admin.serverPort"), settings.admin_server, &RouteCommands),
         std::tuple(std::string("metricsProvider.httpPort"), settings.metrics, &RouteMetrics)}) {
     if (address.endpoint.port == 0) continue;
-    const Status status = endpoints_.emplace_back(std::make_unique<Endpoint>(context_, info_, route))->Listen(address.endpoint);
+    const Status status =
+        endpoints_.emplace_back(std::make_unique<Endpoint>(context_, info_, route))->Listen(address.endpoint);
     if (!status.ok() && address.port_is_explicit) return {status.code(), key + ": " + status.message()};
     status.ok() ? LogInfo(key + " is open on " + address.endpoint.ToString())
-               : LogWarn(key + " stays closed: " + status.message());
+                : LogWarn(key + " stays closed: " + status.message());
   }
   return Status::Ok();
 }

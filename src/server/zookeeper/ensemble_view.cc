@@ -34,7 +34,9 @@ std::optional<ServerId> EnsembleView::Servers::IdOf(ReplicaId member) const {
 }
 
 EnsembleView::EnsembleView(const Port::Context& context)
-    : context_(context), settings_(context.config.zookeeper->ensemble), last_non_leader_ns_(context.clock.MonotonicNs()) {
+    : context_(context),
+      settings_(context.config.zookeeper->ensemble),
+      last_non_leader_ns_(context.clock.MonotonicNs()) {
   timer_ = context_.executor.After(kEnsembleTickNs, [this] { Tick(); });
 }
 
@@ -78,8 +80,8 @@ EnsembleView::PublishedConfig EnsembleView::ReadPublished() const {
   if (!node) return {};
   Properties properties;
   ParseJavaProperties(node->data, "", &properties);
-  PublishedConfig published{std::string(node->data.substr(0, node->data.rfind("version="))), TakeServerLines(properties), 0,
-                      node->mzxid};
+  PublishedConfig published{std::string(node->data.substr(0, node->data.rfind("version="))),
+                            TakeServerLines(properties), 0, node->mzxid};
   const std::string version = properties.Take("version").value_or("");
   std::from_chars(version.data(), version.data() + version.size(), published.version, 16);
   return published;
@@ -114,7 +116,9 @@ void EnsembleView::Tick() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   if (context_.backend.cluster().leader != context_.config.self) last_non_leader_ns_ = now_ns;
   coord::Machine& machine = context_.host.machine();
-  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().caught_up() || machine.feature_level() < coord::kZnodesLevel) return;
+  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().caught_up() ||
+      machine.feature_level() < coord::kZnodesLevel)
+    return;
   if (machine.znodes().tree().importing()) {
     rewrite_after_ns_ = 0;  // the old ensemble's addresses are not to stand for long
     return;
@@ -137,7 +141,8 @@ std::optional<coord::CommandBody> EnsembleView::NextUpdate() {
     FixOwnClientAddress(servers, &desired);
     return coord::SetZnodeConfig{FormatServerLines(desired), published.mzxid};
   }
-  if (std::optional<coord::AddMember> add = is_leader ? FindMissingObserver(servers) : std::nullopt) return *std::move(add);
+  if (std::optional<coord::AddMember> add = is_leader ? FindMissingObserver(servers) : std::nullopt)
+    return *std::move(add);
   if (FormatServerLines(desired) == published.text) rewrite_after_ns_ = now_ns + kReconfigGraceNs;
   if (!FixOwnClientAddress(servers, &published.lines)) return std::nullopt;
   return coord::SetZnodeConfig{FormatServerLines(published.lines), published.mzxid};
@@ -168,7 +173,8 @@ bool EnsembleView::FixOwnClientAddress(const Servers& servers, ServerLines* line
   env::HostPort& published = lines->at(*id).client;
   const std::vector<env::HostPort>& listen = context_.config.zookeeper->listen;
   const auto serves = [&published](const env::HostPort& address) {
-    return address.port == published.port && (address.host == published.host || IsAnyHost(address.host) || IsAnyHost(published.host));
+    return address.port == published.port &&
+           (address.host == published.host || IsAnyHost(address.host) || IsAnyHost(published.host));
   };
   if (published.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
   published = listen.empty() ? env::HostPort() : listen.front();

@@ -57,7 +57,7 @@ class EnsembleView {
   const EnsembleSettings& settings_;
   env::TimerId timer_ = 0;
   std::uint64_t last_non_leader_ns_ = 0;  // when it last did not lead
-  std::uint64_t rewrite_after_ns_ = 0;   // till then a difference may be a reconfig that is under way
+  std::uint64_t rewrite_after_ns_ = 0;    // till then a difference may be a reconfig that is under way
   std::uint64_t next_poll_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

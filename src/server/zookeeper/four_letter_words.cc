@@ -26,9 +26,10 @@ void PrintSession(const ServerInfo::Client& client, std::ostream& out) {
   if (traffic.xid >= 0 || client.last_operation != "NA") {  // the handshake counts as 0
     out << ",lcxid=0x" << ToHex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
   }
-  out << ",lzxid=0x" << ToHex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << WholeMs(traffic.last_response_ns)
-      << ",llat=" << WholeMs(traffic.latency_ns.last) << ",minlat=" << WholeMs(traffic.latency_ns.min)
-      << ",avglat=" << client.average_ms << ",maxlat=" << WholeMs(traffic.latency_ns.max);
+  out << ",lzxid=0x" << ToHex(static_cast<std::uint64_t>(traffic.zxid))
+      << ",lresp=" << WholeMs(traffic.last_response_ns) << ",llat=" << WholeMs(traffic.latency_ns.last)
+      << ",minlat=" << WholeMs(traffic.latency_ns.min) << ",avglat=" << client.average_ms
+      << ",maxlat=" << WholeMs(traffic.latency_ns.max);
 }
 
 void PrintClients(const ServerInfo& info, bool with_sessions, std::ostream& out) {
@@ -171,13 +172,15 @@ std::string ConfigurationText(const ServerInfo& info) {
   out << "initLimit=" << settings.admin.init_limit << "\nsyncLimit=" << settings.admin.sync_limit
       << "\nelectionAlg=3\nelectionPort=" << own.election_port << "\nquorumPort=" << own.quorum.port
       << "\npeerType=" << (own.observer ? 1 : 0) << "\nmembership: \n"
-      << FormatServerLines(info.ensemble().CurrentServers().lines) << "version=" << std::hex << info.ensemble().ReadPublished().version;
+      << FormatServerLines(info.ensemble().CurrentServers().lines) << "version=" << std::hex
+      << info.ensemble().ReadPublished().version;
   return std::move(out).str();
 }
 
 std::optional<std::string> HandleFourLetterWord(ServerInfo& info, std::string_view input) {
   const auto* const word =
-      std::find_if(kFourLetterWords.begin(), kFourLetterWords.end(), [input](const FourLetterWord& candidate) { return input.starts_with(candidate.name); });
+      std::find_if(kFourLetterWords.begin(), kFourLetterWords.end(),
+                   [input](const FourLetterWord& candidate) { return input.starts_with(candidate.name); });
   if (word == kFourLetterWords.end()) return std::nullopt;
   ++info.traffic().received;
   const auto& whitelist = info.settings().admin.whitelist;

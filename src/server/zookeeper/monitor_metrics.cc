@@ -92,7 +92,7 @@ std::vector<Metric> CollectMetrics(const ServerInfo& info) {
 std::vector<LatencySummary> CollectSummaries(const ServerInfo& info) {
   const TimeHistogram times = env::ReadSyncTimes();
   const SampleStats syncs{.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
-                     .sum = static_cast<std::uint64_t>(times.sum_seconds() * 1e9)};
+                          .sum = static_cast<std::uint64_t>(times.sum_seconds() * 1e9)};
   return {{"readlatency", "Of ZooKeeper's reads, in ms.", info.traffic().read_ns},
           {"updatelatency", "Of ZooKeeper's writes, in ms.", info.traffic().write_ns},
           {"fsynctime", "Of the syncs of the log, in ms.", syncs, false}};

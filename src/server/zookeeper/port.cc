@@ -10,12 +10,12 @@
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 #include "node/config/zookeeper/settings.h"
-#include "server/zookeeper/monitor_metrics.h"
 #include "server/zookeeper/admin_http_ports.h"
 #include "server/zookeeper/deferred_binder.h"
+#include "server/zookeeper/four_letter_words.h"
+#include "server/zookeeper/monitor_metrics.h"
 #include "server/zookeeper/reconfig_handler.h"
 #include "server/zookeeper/socket.h"
-#include "server/zookeeper/four_letter_words.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -62,7 +62,9 @@ class PortImpl final : public Port {
 
   frontend::zookeeper::Hooks MakeHooks() {
     frontend::zookeeper::Hooks hooks;
-    hooks.handle_four_letter_word = [this](std::string_view input) { return HandleFourLetterWord(server_info_, input); };
+    hooks.handle_four_letter_word = [this](std::string_view input) {
+      return HandleFourLetterWord(server_info_, input);
+    };
     if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&ReconfigHandler::Run, &reconfig_);
     hooks.begin_sasl = settings_.auth.sasl;
     return hooks;

@@ -40,7 +40,7 @@ class Port {
   // A connection that was accepted elsewhere. `subject`: of the certificate that it has shown there, if any.
   virtual void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) = 0;
   virtual std::size_t connections() const = 0;
-  virtual std::string Metrics() const = 0;                 // in Prometheus's format, under ZooKeeper's names
+  virtual std::string Metrics() const = 0;                        // in Prometheus's format, under ZooKeeper's names
   virtual void RecordJoinRequest(const env::HostPort& peer) = 0;  // somebody there asks to become a member
 };
 

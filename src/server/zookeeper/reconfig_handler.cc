@@ -27,7 +27,8 @@ std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) 
   ServerLines lines = TakeServerLines(properties);
   properties.Take("version");
   const auto is_consumed = [](const auto& entry) { return entry.second.consumed; };
-  if (!properties.status().ok() || !std::all_of(properties.all().begin(), properties.all().end(), is_consumed)) return std::nullopt;
+  if (!properties.status().ok() || !std::all_of(properties.all().begin(), properties.all().end(), is_consumed))
+    return std::nullopt;
   return lines;
 }
 
@@ -76,10 +77,10 @@ void ReconfigHandler::RecordJoinRequest(const env::HostPort& peer) {
 }
 
 void ReconfigHandler::Run(Request request, Done done) {
-  context_.backend.ReadBarrier(
-      {}, [this, request = std::move(request), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
-        if (!alive.expired()) status.ok() ? Begin(request, done) : done(std::nullopt);
-      });
+  context_.backend.ReadBarrier({}, [this, request = std::move(request), done = std::move(done),
+                                    alive = std::weak_ptr(alive_)](const Status& status) {
+    if (!alive.expired()) status.ok() ? Begin(request, done) : done(std::nullopt);
+  });
 }
 
 void ReconfigHandler::Begin(const Request& request, const Done& done) {
@@ -89,21 +90,23 @@ void ReconfigHandler::Begin(const Request& request, const Done& done) {
   PlanSteps();
   const Code conflict_code = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
   ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid},
-                  [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
-                    if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
-                    const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
-                    if (!written) return std::exchange(done_, nullptr)(conflict_code);
-                    deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
-                    RunNextStep();
-                  });
+                    [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
+                      if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
+                      const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
+                      if (!written) return std::exchange(done_, nullptr)(conflict_code);
+                      deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
+                      RunNextStep();
+                    });
 }
 
 // In ZooKeeper's order. Sets from_ and to_.
-ReconfigHandler::Code ReconfigHandler::Validate(const Request& request, const EnsembleView::PublishedConfig& published) {
+ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
+                                                const EnsembleView::PublishedConfig& published) {
   if (ensemble_.IsStandalone()) return Code::kUnimplemented;
   if (done_) return Code::kReconfigInProgress;
   old_servers_ = ensemble_.CurrentServers();
-  if (!published.text.empty() && published.text != FormatServerLines(old_servers_.lines)) return Code::kReconfigInProgress;
+  if (!published.text.empty() && published.text != FormatServerLines(old_servers_.lines))
+    return Code::kReconfigInProgress;
   if (request.from_version != -1 && request.from_version != published.version) return Code::kBadVersion;
   new_servers_ = ApplyRequest(old_servers_.lines, request).value_or(ServerLines());
   if (CountVoters(new_servers_) < (settings_.standalone_enabled ? 2U : 1U)) return Code::kBadArguments;
@@ -162,7 +165,8 @@ void ReconfigHandler::PlanSteps() {
     const ReplicaId member = old_servers_.members.at(id);
     if (!new_servers_.contains(id)) {
       const Phase phase = line.observer || !IsReachable(id, line) ? Phase::kRemoveInactive : Phase::kRemoveVoter;
-      steps_.push_back({member == context_.config.self ? Phase::kRemoveSelf : phase, member, coord::RemoveMember{member}});
+      steps_.push_back(
+          {member == context_.config.self ? Phase::kRemoveSelf : phase, member, coord::RemoveMember{member}});
     } else if (line.observer && !new_servers_.at(id).observer) {
       steps_.push_back({Phase::kPromote, member, coord::PromoteMember{member}});
     }
@@ -170,8 +174,9 @@ void ReconfigHandler::PlanSteps() {
   for (const auto& [id, line] : new_servers_) {
     if (old_servers_.lines.contains(id)) continue;
     const ReplicaId member = NewMemberId(id, line);
-    steps_.push_back({line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,
-                      coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerAddress(line))}, line.observer}});
+    steps_.push_back(
+        {line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,
+         coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerAddress(line))}, line.observer}});
   }
 }
 

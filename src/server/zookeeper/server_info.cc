@@ -109,7 +109,8 @@ std::uint64_t ServerInfo::Directory::Bytes() const {
   return bytes;
 }
 
-ServerInfo::ServerInfo(const Port::Context& context, frontend::zookeeper::Service& service, const EnsembleView& ensemble)
+ServerInfo::ServerInfo(const Port::Context& context, frontend::zookeeper::Service& service,
+                       const EnsembleView& ensemble)
     : context_(context),
       service_(service),
       ensemble_(ensemble),
@@ -178,15 +179,16 @@ std::vector<ServerInfo::Client> ServerInfo::Clients() const {
     if (connection->closed()) continue;
     const frontend::zookeeper::ConnectionStats& stats = connection->traffic();
     const bool readable = connection->session() && connection->wants_input();
-    clients.push_back({.peer = connection->peer(),
-                       .interest_ops = (readable ? 1 : 0) | (connection->output().empty() ? 0 : 4),
-                       .queued = connection->outstanding(),
-                       .session = connection->session().value,
-                       .timeout_ms = connection->timeout_ms(),
-                       .traffic = stats,
-                       .last_operation = NameOfOperation(stats.op),
-                       .established_ms = WholeMs(origin_ns + stats.opened_ns),
-                       .average_ms = WholeMs(stats.latency_ns.sum / std::max<std::uint64_t>(stats.latency_ns.count, 1))});
+    clients.push_back(
+        {.peer = connection->peer(),
+         .interest_ops = (readable ? 1 : 0) | (connection->output().empty() ? 0 : 4),
+         .queued = connection->outstanding(),
+         .session = connection->session().value,
+         .timeout_ms = connection->timeout_ms(),
+         .traffic = stats,
+         .last_operation = NameOfOperation(stats.op),
+         .established_ms = WholeMs(origin_ns + stats.opened_ns),
+         .average_ms = WholeMs(stats.latency_ns.sum / std::max<std::uint64_t>(stats.latency_ns.count, 1))});
   }
   return clients;
 }

@@ -27,7 +27,7 @@ inline std::uint64_t WholeMs(std::uint64_t ns) {
   return ns / 1'000'000;
 }
 std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // as Java prints it: "0.0", "1.25"
-std::string ToHex(std::uint64_t number);                       // without 0x
+std::string ToHex(std::uint64_t number);                            // without 0x
 
 class ServerInfo {
  public:

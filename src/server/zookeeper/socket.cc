@@ -78,7 +78,8 @@ void Socket::OnReadable() {
     connection->Close(stream_->failure());
     return Wake();
   }
-  if (const auto tls = result.bytes > 0 ? std::exchange(optional_tls_, nullptr) : nullptr; tls && buffer[0] == kTlsHandshake) {
+  if (const auto tls = result.bytes > 0 ? std::exchange(optional_tls_, nullptr) : nullptr;
+      tls && buffer[0] == kTlsHandshake) {
     stream_ = std::make_unique<RewoundStream>(std::move(stream_));
     RequireTls(*tls);
     return ReadIfWanted();

@@ -32,8 +32,8 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> stream_;
-  std::shared_ptr<env::TlsContext> optional_tls_;                     // until the first byte has come
-  const net::TlsStream* unidentified_tls_ = nullptr;                      // stream_, until its certificate is taken
+  std::shared_ptr<env::TlsContext> optional_tls_;                // until the first byte has come
+  const net::TlsStream* unidentified_tls_ = nullptr;             // stream_, until its certificate is taken
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
   bool awaits_readable_ = false, awaits_writable_ = false;
   bool input_ended_ = false, output_ended_ = false;

@@ -13,8 +13,8 @@ namespace {
 
 // RFC 2253 has words for these. Others, a mail address too, are written as numbers.
 constexpr std::array kAttributesWithKeywords{NID_commonName,       NID_localityName,           NID_stateOrProvinceName,
-                                          NID_organizationName, NID_organizationalUnitName, NID_countryName,
-                                          NID_streetAddress,    NID_domainComponent,        NID_userId};
+                                             NID_organizationName, NID_organizationalUnitName, NID_countryName,
+                                             NID_streetAddress,    NID_domainComponent,        NID_userId};
 
 std::string TakeFromOpenssl(unsigned char* bytes, int length) {
   std::string copy(bytes, bytes + std::max(length, 0));

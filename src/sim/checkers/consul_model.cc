@@ -19,8 +19,8 @@ std::string ModelQuery::target() const {
 const std::vector<ModelQuery>& ModelQueries() {
   using enum ModelQuery::Kind;
   static const std::vector<ModelQuery> all{{kKey, "lock/0"},       {kKey, "data/0"},   {kKey, "never"},
-                                         {kPrefix, "lock/"},     {kPrefix, "data/"}, {kService, "service0"},
-                                         {kService, "service1"}, {kSessions, ""}};
+                                           {kPrefix, "lock/"},     {kPrefix, "data/"}, {kService, "service0"},
+                                           {kService, "service1"}, {kSessions, ""}};
   return all;
 }
 
@@ -29,9 +29,9 @@ std::string FormatRecord(const std::string& label, Index modify_index) {
 }
 
 std::string FormatRecord(const real::Entry& entry) {
-  return FormatRecord(entry.key + "=" + entry.value + "," + entry.session + "#" + std::to_string(entry.lock_index) + "," +
-                    std::to_string(entry.create_index),
-                entry.modify_index);
+  return FormatRecord(entry.key + "=" + entry.value + "," + entry.session + "#" + std::to_string(entry.lock_index) +
+                          "," + std::to_string(entry.create_index),
+                      entry.modify_index);
 }
 
 std::string Digest(const coord::ConsulChanged& changed) {
@@ -187,7 +187,8 @@ std::string ConsulModel::FormatInstances(const std::string& name) const {
     result += FormatRecord(service.id, service.modify_index);
     for (const std::string& owner : {std::string(), service.id}) {
       for (const auto& [key, check] : state_.checks) {
-        if (check.node == service.node && check.service_id == owner) result += FormatRecord(check.status, check.modify_index);
+        if (check.node == service.node && check.service_id == owner)
+          result += FormatRecord(check.status, check.modify_index);
       }
     }
   }

@@ -14,7 +14,8 @@ using coord::Ticket;
 using coord::TicketState;
 
 Result<TicketState> LockModel::Run(const coord::AcquireLock& acquire) {
-  if (const Ticket* existing = Find({acquire.lock, acquire.session, 0, acquire.call})) return TicketState{{}, {*existing}};
+  if (const Ticket* existing = Find({acquire.lock, acquire.session, 0, acquire.call}))
+    return TicketState{{}, {*existing}};
   const bool own_session = acquire.ttl_ms != 0;
   if (!own_session && !model_.leases_.contains(acquire.session)) return Status::NotFound("");
   if (acquire.call != 0 && !calls_.insert({acquire.session, acquire.call}).second) return Status::NotFound("");

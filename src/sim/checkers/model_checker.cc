@@ -82,7 +82,8 @@ coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& comm
   const auto* settle = std::get_if<coord::ApplyPartActions>(&command.body);
   if (settle == nullptr) return right;
   const auto steps = *cross_space::Decode<std::vector<cross_space::PartAction>>(settle->actions);
-  const auto ends = *cross_space::Decode<std::vector<cross_space::PartActionResult>>(std::get<coord::PartReply>(outcome.body).bytes);
+  const auto ends =
+      *cross_space::Decode<std::vector<cross_space::PartActionResult>>(std::get<coord::PartReply>(outcome.body).bytes);
   for (std::size_t i = 0; i < steps.size(); ++i) {
     const cross_space::Stage stage = ends.at(i).state.stage;
     if (!cross_space::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;

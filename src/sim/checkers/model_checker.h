@@ -49,9 +49,10 @@ class ModelChecker {
                       std::uint64_t stamped_at_ns);
 
   Model model_;
-  std::map<coord::cross_space::AttemptId, std::shared_ptr<const coord::TxnRequest>> parts_;  // prepared and not committed
-  std::vector<std::string> expected_;                                                   // by index - 1
-  std::map<std::string, std::uint64_t> stamped_at_;                                     // by encoded command
+  std::map<coord::cross_space::AttemptId, std::shared_ptr<const coord::TxnRequest>>
+      parts_;                                            // prepared and not committed
+  std::vector<std::string> expected_;                    // by index - 1
+  std::map<std::string, std::uint64_t> stamped_at_;      // by encoded command
   std::map<std::int64_t, std::uint64_t> lease_renewed_;  // when a leader received the grant or the last renewal
 };
 

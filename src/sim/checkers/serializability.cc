@@ -163,7 +163,8 @@ class DependencyGraph {
     std::ostringstream out;
     out << "\n    T" << number << " [" << transaction.called_ns / 1000 << " us, ";
     transaction.outcome == Outcome::kCommitted ? out << transaction.answered_ns / 1000 << " us]" : out << "?]";
-    for (const auto& [verb, lists] : {std::pair(" reads ", &transaction.reads), std::pair(" appends ", &transaction.appends)}) {
+    for (const auto& [verb, lists] :
+         {std::pair(" reads ", &transaction.reads), std::pair(" appends ", &transaction.appends)}) {
       for (const auto& [name, elements] : *lists) {
         out << verb << name << " (";
         for (const std::uint64_t element : elements) out << ' ' << element;

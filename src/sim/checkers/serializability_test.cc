@@ -88,7 +88,8 @@ TEST(Serializability, AgreesWithBruteForceSearch) {
       transaction.called_ns = number + random() % 6;
       transaction.answered_ns = transaction.called_ns + random() % 5;
       for (const char* name : {"x", "y"}) {
-        if (random() % 2 == 0) (transaction.reads[name] = lists[name]).resize(std::min(lists[name].size(), random() % 5));
+        if (random() % 2 == 0)
+          (transaction.reads[name] = lists[name]).resize(std::min(lists[name].size(), random() % 5));
         if (random() % 2 == 0) lists[name].push_back(transaction.appends[name].emplace_back(number));
       }
     }

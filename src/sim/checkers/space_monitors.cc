@@ -12,7 +12,8 @@ namespace quorate::sim {
 void SpaceMonitors::OnTable(const coord::SpaceTable& table) {
   for (const auto& [group, row] : table.all()) {
     if (!spaces_.contains(group)) {
-      auto monitor = std::make_unique<Monitor>(trace_, row.protocol, consensus::Membership{row.initial_voters, {}, {}}, 0);
+      auto monitor =
+          std::make_unique<Monitor>(trace_, row.protocol, consensus::Membership{row.initial_voters, {}, {}}, 0);
       monitor->ReportTo(system_group_, group,
                         row.name + " (" + std::string(consensus::ProtocolName(row.protocol)) + ")");
       spaces_[group] = {row, std::move(monitor), true, row.initial_voters.size()};
@@ -60,7 +61,8 @@ bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
 
 void SpaceMonitors::OnReplicaStarted(GroupId group, ReplicaId replica) {
   if (!spaces_.at(group).dropped.contains(replica)) return;
-  MonitorFor(group).Report("placement", "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
+  MonitorFor(group).Report("placement",
+                           "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
 }
 
 void SpaceMonitors::OnReplicaDropped(GroupId group, ReplicaId replica) {

@@ -38,12 +38,16 @@ class SpaceMonitors {
       on_applied;
 
   const std::map<GroupId, MonitoredSpace>& all() const { return spaces_; }
-  Monitor& MonitorFor(GroupId group) { return group == coord::kSystemGroup ? system_group_ : *spaces_.at(group).monitor; }
+  Monitor& MonitorFor(GroupId group) {
+    return group == coord::kSystemGroup ? system_group_ : *spaces_.at(group).monitor;
+  }
 
   void OnFirstApplied(GroupId group, const coord::Machine& machine);  // an entry, by any member
-  bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);       // false: it is group 1's
+  bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);      // false: it is group 1's
   void OnReplicaStarted(GroupId group, ReplicaId replica);
-  void OnReplicaLoaded(GroupId group, ReplicaId replica) { spaces_.at(group).loaded.insert(replica); }  // it has a state
+  void OnReplicaLoaded(GroupId group, ReplicaId replica) {
+    spaces_.at(group).loaded.insert(replica);
+  }  // it has a state
   void OnReplicaDropped(GroupId group, ReplicaId replica);
 
  private:

@@ -4,9 +4,11 @@
 
 namespace quorate::sim {
 
-void RollbackDetector::OnStart(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position) {
+void RollbackDetector::OnStart(ReplicaId member, const env::IncarnationInfo& info,
+                               std::function<std::uint64_t()> position) {
   MemberState& state = members_[member];
-  state.tracker = env::IncarnationTracker(state.persisted, [&state](const env::KnownPeers& known) { state.persisted = known; });
+  state.tracker =
+      env::IncarnationTracker(state.persisted, [&state](const env::KnownPeers& known) { state.persisted = known; });
   state.info = info;
   state.info.nonce = ++starts_;
   state.position = std::move(position);
@@ -24,7 +26,8 @@ bool RollbackDetector::MayLink(ReplicaId a, ReplicaId b) {
 
 // Both live, so a call from a life before the known one is not late.
 bool RollbackDetector::Accepts(ReplicaId observer, ReplicaId peer) {
-  if (CheckIncarnation(members_[observer].tracker.Get(peer), members_[peer].info) == env::PeerVerdict::kAccepted) return true;
+  if (CheckIncarnation(members_[observer].tracker.Get(peer), members_[peer].info) == env::PeerVerdict::kAccepted)
+    return true;
   MarkRolledBack(observer, peer);
   return false;
 }

@@ -1,5 +1,5 @@
-// Lives: what simulated members remember of each other's lives (env/incarnation_tracker.h), as TcpTransport keeps it for real
-// ones. So a member that was set back is refused.
+// Lives: what simulated members remember of each other's lives (env/incarnation_tracker.h), as TcpTransport keeps it
+// for real ones. So a member that was set back is refused.
 //
 // Owned by Cluster, in runs where members may be set back; told by Network what passes. Thread rule: one thread. What a
 // member has noted outlives its crash, what it was told since does not.

@@ -38,7 +38,8 @@ void Nemesis::EaseFlush() {
   Member* victim = Victim();
   if (victim == nullptr) return;
   std::uint64_t delay_ns = 0;
-  for (std::uint64_t flush_delay_ns = random_.Between(kSecond, 3 * kSecond); flush_delay_ns > kMillisecond; flush_delay_ns /= 3) {
+  for (std::uint64_t flush_delay_ns = random_.Between(kSecond, 3 * kSecond); flush_delay_ns > kMillisecond;
+       flush_delay_ns /= 3) {
     After(delay_ns, [this, victim, flush_delay_ns] {
       if (!stopped_) victim->set_slow_flush(flush_delay_ns);
     });

@@ -115,7 +115,8 @@ Described DescribeFrame(consensus::Protocol protocol, const Bytes& frame) {
   for (const auto& [channel, name] :
        {std::pair(Channel::kHeartbeat, "Heartbeat of a node"), std::pair(Channel::kReplicas, "Consensus of a space"),
         std::pair(Channel::kStatus, "Census"), std::pair(Channel::kForwarding, "Call to a space")}) {
-    if (frame.view().starts_with(spaces::PeerRouter::NewFrame(channel).str())) return {name, "", Text(frame.size(), " bytes")};
+    if (frame.view().starts_with(spaces::PeerRouter::NewFrame(channel).str()))
+      return {name, "", Text(frame.size(), " bytes")};
   }
   constexpr GroupId kGroup{1};  // GroupOptions' default
   const std::optional<replica::PeerMessage> message = replica::DecodePeerMessage(kGroup, frame);

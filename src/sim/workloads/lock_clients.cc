@@ -44,8 +44,8 @@ void LockClients::ScheduleNextStep(Client& client) {
 
 void LockClients::DoRandomAction(Client& client) {
   if (client.lease == 0) return GrantLease(client);
-  const auto open =
-      std::count_if(client.claims.begin(), client.claims.end(), [](const auto& candidate) { return !candidate->ended; });
+  const auto open = std::count_if(client.claims.begin(), client.claims.end(),
+                                  [](const auto& candidate) { return !candidate->ended; });
   if (open == 0 || (open == 1 && random_.Chance(100))) return Acquire(client);
   const std::shared_ptr<Claim> claim = random_.Chance(500) ? client.claims.back() : random_.Pick(client.claims);
   const std::uint64_t draw = random_.Below(100);
@@ -101,9 +101,10 @@ void LockClients::SendAcquire(const std::shared_ptr<Claim>& claim) {
     const auto& state = std::get<coord::TicketState>(outcome.body);
     OnTicketState(*claim, state);
     if (!state.end_status.ok()) return;
-    member.backend().Read(
-        {}, coord::AwaitTicket{state.ticket.lock, state.ticket.id, state.ticket.token == 0},
-        [this, claim](const Result<coord::Answer>& update) { OnTicketState(*claim, std::get<coord::TicketState>(update->body)); });
+    member.backend().Read({}, coord::AwaitTicket{state.ticket.lock, state.ticket.id, state.ticket.token == 0},
+                          [this, claim](const Result<coord::Answer>& update) {
+                            OnTicketState(*claim, std::get<coord::TicketState>(update->body));
+                          });
   });
 }
 
@@ -119,7 +120,7 @@ void LockClients::Renew(const std::shared_ptr<Claim>& claim) {
 
 void LockClients::Release(Claim& claim) {
   coord::TicketRef name{claim.request.lock, claim.request.session, claim.ticket,
-                         claim.ticket == 0 ? claim.request.call : 0};
+                        claim.ticket == 0 ? claim.request.call : 0};
   if (name.ticket != 0 && random_.Chance(50)) {
     ++name.session;  // somebody else tries to
   } else {

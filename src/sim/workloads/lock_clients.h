@@ -33,7 +33,7 @@ class LockClients {
     coord::TicketId ticket = 0;
     Revision token = 0;
     std::uint64_t safe_until_ns = 0;  // by the last renewal that was answered
-    bool ended = false;                // given up, or told to have ended
+    bool ended = false;               // given up, or told to have ended
   };
   struct Client {
     std::int64_t lease = 0;  // 0: has none

@@ -20,8 +20,8 @@ std::string SimAddress(ReplicaId member, std::uint64_t moves) {
   return "http://" + Numbered("host", member.value) + ":" + std::to_string(1 + moves);
 }
 
-AddressBook::AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor,
-                   Network& network)
+AddressBook::AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host,
+                         env::Executor& executor, Network& network)
     : self_(self),
       stored_members_(*stored_members),
       host_(host),

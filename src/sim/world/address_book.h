@@ -21,7 +21,8 @@ std::string SimAddress(ReplicaId member, std::uint64_t moves);
 class AddressBook {
  public:
   // `told`: the members as the data directory has them; kept up to date in place.
-  AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor, Network& network);
+  AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor,
+              Network& network);
 
   void OnApplied() { peers_.OnApplied(); }
   void Tick();  // about every 100 ms

@@ -10,8 +10,8 @@
 #include "replica/snapshot_directory.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"
-#include "sim/world/space_runtime.h"
 #include "sim/world/observed_machine.h"
+#include "sim/world/space_runtime.h"
 #include "wal/log.h"
 
 namespace quorate::sim {
@@ -188,7 +188,8 @@ void Member::DamageKeyspace() {
   CHECK(!running());
   keyspace_.Replace({});
   // Of a space with fewer copies this one may be all that is left: that takes a backup.
-  std::erase_if(spaces_rows_, [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).min_replicas >= 3; });
+  std::erase_if(spaces_rows_,
+                [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).min_replicas >= 3; });
   promised_ = LogIndex();
   damage_.keyspace = true;
 }
@@ -269,7 +270,7 @@ StartOutcome Member::Start() {
   }
   if (options_.lives != nullptr) {
     options_.lives->OnStart(id(), {life_->log->incarnation(), life_->log->found(), 0, life_->starts},
-                          [log = life_->log.get()] { return log->position(); });
+                            [log = life_->log.get()] { return log->position(); });
   }
   // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
   if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
@@ -396,8 +397,8 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   }
   if (!options_.spaces) return StartOutcome::kRunning;
   life_->spaces = std::make_unique<SpaceRuntime>(
-      SpaceRuntime::Context{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
-      options_.storage, Hooks());
+      SpaceRuntime::Context{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors},
+      options, options_.storage, Hooks());
   const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
   return opened.ok() ? StartOutcome::kRunning : Refused(opened);
 }

@@ -23,11 +23,11 @@
 #include "replica/snapshot_sender.h"
 #include "sim/checkers/monitor.h"
 #include "sim/checkers/watch_probe.h"
-#include "sim/core/rollback_detector.h"
 #include "sim/core/random.h"
+#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
-#include "sim/world/network.h"
 #include "sim/world/address_book.h"
+#include "sim/world/network.h"
 #include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {
@@ -59,8 +59,8 @@ struct MemberOptions {
   StorageOptions storage;
   bool by_table = false;  // it follows the member table
   bool spaces = false;
-  std::uint64_t reactors = 0;  // to which they are lent
-  RollbackDetector* lives = nullptr;      // null: nobody remembers
+  std::uint64_t reactors = 0;         // to which they are lent
+  RollbackDetector* lives = nullptr;  // null: nobody remembers
   // What a member's build understands, and what this one's first build does; a later life may have a newer one.
   std::function<std::uint32_t(ReplicaId)> knows_level;
   std::uint32_t first_level = coord::kFeatureLevelMax;
@@ -140,7 +140,7 @@ class Member {
   // REQUIRES running().
   replica::Group& group();
   coord::Machine& machine();
-  SpaceRuntime& spaces();                                           // REQUIRES MemberOptions::spaces
+  SpaceRuntime& spaces();                                        // REQUIRES MemberOptions::spaces
   coord::Backend& backend(GroupId space = GroupId(1));           // what its clients ask
   coord::RequestContext Within(std::uint64_t timeout_ns) const;  // of a request, by its clock
   const env::Clock& clock() const;

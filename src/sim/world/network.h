@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "env/transport.h"
-#include "sim/core/rollback_detector.h"
 #include "sim/core/random.h"
+#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
 #include "sim/core/trace_hash.h"
 

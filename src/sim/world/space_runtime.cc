@@ -10,18 +10,20 @@
 
 namespace quorate::sim {
 
-SpaceRuntime::SpaceRuntime(const Context& context, const host::HostOptions& system_options, const StorageOptions& storage,
-                     store::MemoryEngineHooks hooks)
+SpaceRuntime::SpaceRuntime(const Context& context, const host::HostOptions& system_options,
+                           const StorageOptions& storage, store::MemoryEngineHooks hooks)
     : context_(context),
       store_(context.storages, context.node.executor, std::move(hooks)),
       manager_(MakeOptions(system_options, storage), context.node, store_, context.random, context.system_group) {
   manager_.replicas().AddObserver(this);
   std::vector<env::Executor*> reactors(context.reactors);
-  for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(context.node.executor, context.random.Next());
+  for (env::Executor*& reactor : reactors)
+    reactor = &reactors_.emplace_back(context.node.executor, context.random.Next());
   backends_.SetWorkers(std::move(reactors));
 }
 
-spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& system_options, const StorageOptions& storage) {
+spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& system_options,
+                                                      const StorageOptions& storage) {
   constexpr std::uint64_t kBacklogBatches = 4;
   spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
   options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
@@ -30,7 +32,8 @@ spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& s
   options.backlog_bytes = kBacklogBatches * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_workers = context_.reactors != 0;
-  options.offload = {.node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};  // clients are few here
+  options.offload = {
+      .node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};  // clients are few here
   options.observe = [this](const spaces::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = context_.monitor.spaces().MonitorFor(spec.group);
     const store::MemoryStorage& rows = context_.storages[spec.group];
@@ -56,11 +59,14 @@ void SpaceRuntime::CheckNothingReleasedTooEarly(const spaces::Replica& local_rep
   if (!replica::ListSnapshots(context_.node.disk, group).empty() ||
       !context_.node.disk.List(replica::kSnapshotDirectory).ok())
     return;
-  context_.monitor.spaces().MonitorFor(group).Report("recovery", "a copy has released more of its log than its rows hold");
+  context_.monitor.spaces().MonitorFor(group).Report("recovery",
+                                                     "a copy has released more of its log than its rows hold");
 }
 
 void SpaceRuntime::OnReplicaStarted(spaces::Replica& replica) {
-  context_.monitor.spaces().MonitorFor(replica.spec().group).OnRecovered(replica.spec().self, replica.host().group().core());
+  context_.monitor.spaces()
+      .MonitorFor(replica.spec().group)
+      .OnRecovered(replica.spec().self, replica.host().group().core());
 }
 
 void SpaceRuntime::OnApplied(spaces::Replica& replica) {
@@ -73,7 +79,8 @@ coord::Backend& SpaceRuntime::backend(GroupId space) {
     const spaces::SpaceBackends::Handle access = backends_.OpenHandle(space);
     entry.direct = access.backend;
     if (access.hub != nullptr)
-      entry.via_worker = std::make_unique<worker::WorkerBackend>(*access.hub, access.fast_path, context_.node.executor, nullptr);
+      entry.via_worker =
+          std::make_unique<worker::WorkerBackend>(*access.hub, access.fast_path, context_.node.executor, nullptr);
   }
   return entry.via_worker != nullptr ? *entry.via_worker : *entry.direct;
 }

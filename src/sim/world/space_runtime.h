@@ -9,8 +9,8 @@
 
 #include "sim/world/lagging_reactor.h"
 #include "sim/world/member.h"
-#include "spaces/space_backends.h"
 #include "spaces/manager/space_manager.h"
+#include "spaces/space_backends.h"
 #include "spaces/txn/transaction_manager.h"
 #include "store/engine_memory/memory_store.h"
 
@@ -29,7 +29,7 @@ class SpaceRuntime final : private spaces::ReplicaSetObserver {
   };
   // `like`: what group 1 was started with.
   SpaceRuntime(const Context& context, const host::HostOptions& system_options, const StorageOptions& storage,
-            store::MemoryEngineHooks hooks);
+               store::MemoryEngineHooks hooks);
   ~SpaceRuntime() override { backends_.SetWorkers({}); }
 
   // `whole`: nothing on the member's disks was damaged.

@@ -36,8 +36,8 @@ class FairMux final : private ChannelListener {
   FairMux(PeerRouter& router, Channel channel, env::Executor& executor, Receiver& receiver);
   ~FairMux() override;
 
-  void Send(ReplicaId node, GroupId group, std::string message);  // dropped when there is no link
-  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;     // bytes
+  void Send(ReplicaId node, GroupId group, std::string message);   // dropped when there is no link
+  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;  // bytes
   bool IsCongested(ReplicaId node, GroupId group) const {
     return QueuedBytes(node, group) >= kWindowBytes || !HasCapacity(node, group);
   }
@@ -52,7 +52,7 @@ class FairMux final : private ChannelListener {
   };
   struct Link {
     std::map<GroupId, Queue> queues;  // none is empty
-    GroupId last_served;                   // whose turn it was
+    GroupId last_served;              // whose turn it was
     std::uint64_t unacked_bytes = 0, bytes_to_ack = 0;
     std::map<GroupId, std::string> partial_messages;
   };

@@ -19,8 +19,10 @@ std::uint64_t ForwardedCalls::DefaultDeadline() const {
 std::uint64_t ForwardedCalls::Add(Call call) {
   PendingCall pending{std::move(call)};
   Status refusal;
-  if (!QuotaFor(pending).CanAcquire(pending.cost()) || !route_.HasCapacity()) refusal = coord::errors::TooManyRequests();
-  if (pending.fixed_node && !context_.space_context.IsReachable(pending.fixed_node)) refusal = SnapshotInterruptedError();
+  if (!QuotaFor(pending).CanAcquire(pending.cost()) || !route_.HasCapacity())
+    refusal = coord::errors::TooManyRequests();
+  if (pending.fixed_node && !context_.space_context.IsReachable(pending.fixed_node))
+    refusal = SnapshotInterruptedError();
   if (route_.deleted()) refusal = coord::errors::SpaceDeleted();
   if (!refusal.ok()) {
     channel_.Post([callback = std::move(pending.callback), refusal] {
@@ -63,7 +65,8 @@ void ForwardedCalls::OnMessage(ReplicaId from, MessageType type, std::uint64_t i
   const auto found = pending_.find(id);
   if (found == pending_.end() || found->second.target != from) return;
   PendingCall& call = found->second;
-  if (type == MessageType::kLockWaitAccepted && call.is_lock_wait) call.context.who = coord::ServerIdentity();  // rights are judged once
+  if (type == MessageType::kLockWaitAccepted && call.is_lock_wait)
+    call.context.who = coord::ServerIdentity();  // rights are judged once
   if (type == MessageType::kNotHere) {
     if (!call.fixed_node && !route_.deleted()) return Send(id, call);
     Fail(id, call.fixed_node ? SnapshotInterruptedError() : coord::errors::SpaceDeleted());
@@ -103,7 +106,8 @@ void ForwardedCalls::Tick() {
   const auto expired = [&](PendingCall& call) {
     // Reading takes as long as there is to read.
     const bool is_read = call.type == MessageType::kRead || call.type == MessageType::kSnapshotChunk;
-    if (now_ns >= call.deadline_ns && call.target && is_read && call.context.deadline_ns == 0) call.deadline_ns = DefaultDeadline();
+    if (now_ns >= call.deadline_ns && call.target && is_read && call.context.deadline_ns == 0)
+      call.deadline_ns = DefaultDeadline();
     next_deadline_ns_ = std::min(next_deadline_ns_, call.deadline_ns);
     return now_ns >= call.deadline_ns && (!call.target || now_ns - call.deadline_ns >= kReplyGraceNs);
   };

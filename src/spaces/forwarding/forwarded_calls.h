@@ -23,7 +23,7 @@ class ForwardedCalls {
     coord::RequestContext context;
     std::string body;
     Callback callback;
-    bool is_lock_wait = false;   // for a ticket: however long that takes
+    bool is_lock_wait = false;  // for a ticket: however long that takes
     ReplicaId fixed_node = {};  // whatever the route is
   };
 
@@ -44,7 +44,9 @@ class ForwardedCalls {
   struct PendingCall : Call {
     std::uint64_t deadline_ns = 0;
     ReplicaId target = {};  // 0: it waits for a route
-    bool has_effect() const { return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kSnapshotChunk; }
+    bool has_effect() const {
+      return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kSnapshotChunk;
+    }
     std::uint64_t cost() const { return is_lock_wait ? 1 : kRequestOverheadBytes + body.size(); }
   };
 

@@ -13,7 +13,7 @@ namespace quorate::spaces::forwarding {
 class ForwardedDownload final : public coord::SnapshotDownload {
  public:
   ForwardedDownload(std::shared_ptr<coord::Backend> backend, SpaceRoute& route, ForwardedCalls& calls, std::uint64_t id,
-           coord::SnapshotFormat format)
+                    coord::SnapshotFormat format)
       : backend_(std::move(backend)), route_(route), calls_(calls), id_(id), format_(format) {}
   ~ForwardedDownload() override {
     done_ = nullptr;
@@ -27,7 +27,8 @@ class ForwardedDownload final : public coord::SnapshotDownload {
     auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, WireCodec& in, ReplicaId from) {
       if (!alive.expired()) OnReply(status, in, from);
     };
-    call_ = calls_.Add({MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
+    call_ = calls_.Add(
+        {MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
   }
 
  private:

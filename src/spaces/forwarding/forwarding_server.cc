@@ -24,7 +24,8 @@ Status SnapshotInterruptedError() {
 
 void ForwardingServer::Call::Send(std::string message) const {
   ForwardingServer* const target = *server;
-  if (target != nullptr && target->channel_.LinkOf(node) == link) target->channel_.SendFromServer(node, std::move(message));
+  if (target != nullptr && target->channel_.LinkOf(node) == link)
+    target->channel_.SendFromServer(node, std::move(message));
 }
 
 void ForwardingServer::Call::Reply(const Status& status, const std::string& body) const {
@@ -77,7 +78,8 @@ void ForwardingServer::UpdateWatchProgress() {
 
 void ForwardingServer::DisconnectSubscribers() {
   UpdateWatchProgress();
-  for (const auto& [node, subscriber] : subscribers_) channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
+  for (const auto& [node, subscriber] : subscribers_)
+    channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
   subscribers_.clear();
   for (const Proposal& proposal : std::exchange(queued_proposals_, {})) proposal.call.ReplyNotHere();
 }
@@ -109,7 +111,8 @@ void ForwardingServer::BroadcastView(const coord::ClusterView& current) {
 void ForwardingServer::OnApplied() {
   if (!HasRemoteSubscribers()) return;
   const coord::ClusterView current = view();
-  if (current.auth_enabled != broadcast_view_.auth_enabled || current.leader != broadcast_view_.leader) BroadcastView(current);
+  if (current.auth_enabled != broadcast_view_.auth_enabled || current.leader != broadcast_view_.leader)
+    BroadcastView(current);
 }
 
 void ForwardingServer::Tick() {
@@ -120,7 +123,8 @@ void ForwardingServer::Tick() {
     if (expired) proposal.call.Reply(coord::errors::TooManyRequests());
     return expired;
   });
-  if (waiting_for_quota_ && !channel_.strand().offloaded()) ScheduleQuotaGrant();  // spaces that are lent do not say when they have made room
+  if (waiting_for_quota_ && !channel_.strand().offloaded())
+    ScheduleQuotaGrant();  // spaces that are lent do not say when they have made room
   if (!HasRemoteSubscribers()) return;
   OnDrained();  // a busy lane may have room without ever being empty
   const coord::ClusterView current = view();
@@ -163,7 +167,8 @@ void ForwardingServer::OnCall(const Call& call, MessageType type, WireCodec& in)
       }
       return;
     case MessageType::kProgress:
-      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Reply({}, Encode(subscribers_.at(call.node).Progress(ids)));
+      if (std::vector<std::uint64_t> ids; in.Get(&ids))
+        call.Reply({}, Encode(subscribers_.at(call.node).Progress(ids)));
       return;
     default:
       in.Require(false);
@@ -193,7 +198,8 @@ void ForwardingServer::Read(const Call& call, WireCodec& in) {
   if (!in.ok()) return;
   if (auto* wait = std::get_if<coord::AwaitTicket>(&query)) return AwaitLockTicket(call, std::move(*wait));
   CatchUp(call, barrier, IfServing(call, [this, call, if_small, query = std::move(query)]() mutable {
-            const std::uint64_t bytes = if_small ? worker::ResponseSizeEstimator(query).Estimate(backend(), call.context) : 0;
+            const std::uint64_t bytes =
+                if_small ? worker::ResponseSizeEstimator(query).Estimate(backend(), call.context) : 0;
             if (bytes > worker::kSmallResponseBytes) return call.Reply({}, Encode(bytes));
             if (!std::holds_alternative<coord::LeaseQuery>(query)) return ReadNow(call, std::move(query));
             replica_->WithFreshClock(IfServing(call, [this, call, query] { ReadNow(call, query); }));
@@ -217,7 +223,8 @@ void ForwardingServer::AwaitLockTicket(const Call& call, coord::AwaitTicket quer
   CatchUp(call, false, [this, call, query = std::move(query)](const Status& status) {
     if (*call.server == nullptr || channel_.LinkOf(call.node) != call.link || !subscribers_.contains(call.node)) return;
     if (!status.ok()) return call.ReplyNotHere();
-    subscribers_.at(call.node).AwaitLockTicket(call.id, call.context, query, [call](const auto& result) { call.Reply(result); });
+    subscribers_.at(call.node).AwaitLockTicket(call.id, call.context, query,
+                                               [call](const auto& result) { call.Reply(result); });
   });
 }
 

@@ -21,7 +21,8 @@ namespace quorate::spaces::forwarding {
 
 class ForwardingServer {
  public:
-  explicit ForwardingServer(SpaceChannel& channel) : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
+  explicit ForwardingServer(SpaceChannel& channel)
+      : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
   ~ForwardingServer() { *self_ = nullptr; }
 
   void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in);
@@ -95,7 +96,8 @@ class ForwardingServer {
   bool waiting_for_quota_ = false;
   std::map<ReplicaId, RemoteSubscriber> subscribers_;
   std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;  // they go on when their node has left
-  const std::shared_ptr<ForwardingServer*> self_ = std::make_shared<ForwardingServer*>(this);  // held by what is under way
+  const std::shared_ptr<ForwardingServer*> self_ =
+      std::make_shared<ForwardingServer*>(this);  // held by what is under way
 };
 
 Status MalformedMessageError();

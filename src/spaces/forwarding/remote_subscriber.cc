@@ -7,12 +7,13 @@
 
 namespace quorate::spaces::forwarding {
 
-StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen_revision,
-                      coord::WatchSink* sink) {
+StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request,
+                        Revision seen_revision, coord::WatchSink* sink) {
   StartedWatch started{{}, std::max(seen_revision, replica.host().machine().revision())};
   if (request.start_revision == 0) request.start_revision = started.revision + 1;
-  started.handle = replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
-                                             [&started](const Result<Revision>& result) { started.status = result.status(); });
+  started.handle =
+      replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
+                                     [&started](const Result<Revision>& result) { started.status = result.status(); });
   return started;
 }
 
@@ -42,7 +43,8 @@ void RemoteSubscriber::AddWatch(std::uint64_t id, WireCodec& in) {
   Send(Encode(MessageType::kWatchStarted, id, started.status, started.revision));
 }
 
-void RemoteSubscriber::WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
+void RemoteSubscriber::WatchStream::OnEvents(std::int64_t id, Revision revision,
+                                             std::vector<coord::WatchEvent> events) {
   std::string message = Encode(MessageType::kEvents, static_cast<std::uint64_t>(id), revision, events);
   in_flight_bytes += message.size();
   subscriber.Send(std::move(message));
@@ -85,7 +87,8 @@ void RemoteSubscriber::UpdateWatchProgress() {
   for (const auto& [id, stream] : streams_) {
     if (!machine().watches().Synced(stream.handle)) unsynced.push_back(id);
   }
-  if (unsynced.size() < streams_.size()) Send(Encode(MessageType::kWatchProgress, kNoId, machine().revision(), unsynced));
+  if (unsynced.size() < streams_.size())
+    Send(Encode(MessageType::kWatchProgress, kNoId, machine().revision(), unsynced));
 }
 
 // ---- tickets
@@ -95,7 +98,7 @@ bool RemoteSubscriber::RegisterWait(std::uint64_t id, coord::TicketId ticket) {
 }
 
 void RemoteSubscriber::AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
-                  std::function<void(Result<coord::Answer>)> done) {
+                                       std::function<void(Result<coord::Answer>)> done) {
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
   query.listener = wait->second.listener = ++channel_.context().last_id;

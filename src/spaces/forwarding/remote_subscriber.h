@@ -24,12 +24,13 @@ struct StartedWatch {
   coord::WatchHandle handle = 0;
 };
 // One that names no start begins behind `seen`, also where the copy has not come so far.
-StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen_revision,
-                      coord::WatchSink* sink);
+StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request,
+                        Revision seen_revision, coord::WatchSink* sink);
 
 class RemoteSubscriber {
  public:
-  RemoteSubscriber(SpaceChannel& channel, Replica& replica, ReplicaId node) : channel_(channel), replica_(replica), node_(node) {}
+  RemoteSubscriber(SpaceChannel& channel, Replica& replica, ReplicaId node)
+      : channel_(channel), replica_(replica), node_(node) {}
   ~RemoteSubscriber();
   RemoteSubscriber(const RemoteSubscriber&) = delete;
   RemoteSubscriber& operator=(const RemoteSubscriber&) = delete;
@@ -43,7 +44,7 @@ class RemoteSubscriber {
   // A wait is expected first, so that it can be dropped while the copy catches up. `done` is not called then.
   bool RegisterWait(std::uint64_t id, coord::TicketId ticket);  // false: it is already
   void AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
-             std::function<void(Result<coord::Answer>)> done);
+                       std::function<void(Result<coord::Answer>)> done);
   void Cancel(std::uint64_t id);
   std::size_t held_count() const { return streams_.size() + waits_.size(); }
 

@@ -31,7 +31,8 @@ const char* UnsupportedCommandError(const coord::CommandBody& body) {
 
 std::uint64_t CostOf(const coord::Command& command) {
   const auto* put = std::get_if<coord::PutRequest>(&command.body);
-  return kRequestOverheadBytes + (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
+  return kRequestOverheadBytes +
+         (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
 }
 
 // Answers to proposals and reads begin with the size of one that was too large to be made, or with 0.
@@ -57,7 +58,7 @@ Result<coord::Answer> DecodeAnswerReply(const Status& status, WireCodec& in, std
 }
 
 ForwardedCalls::Call MakeReadCall(const coord::RequestContext& context, const coord::Query& query,
-                      std::function<void(Result<coord::Answer>)> done) {
+                                  std::function<void(Result<coord::Answer>)> done) {
   return {MessageType::kRead, context, Encode(false, false, query),
           [index = query.index(), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
             in.Require(DecodeOversizeBytes(status, in) == 0);
@@ -97,7 +98,8 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
                                   std::function<void(SmallProposeResult)> done) {
   if (Replica* replica = route_.local_replica()) {
     const Result<std::uint64_t> bytes = worker::EstimateResponseBytes(replica->host().backend(), context, command.body);
-    if (bytes.ok() && *bytes <= worker::kSmallResponseBytes) return Propose(context, std::move(command), std::move(done));
+    if (bytes.ok() && *bytes <= worker::kSmallResponseBytes)
+      return Propose(context, std::move(command), std::move(done));
   }
   std::string encoded = Encode(true, command);
   calls_.Add({MessageType::kPropose, std::move(context), std::move(encoded),
@@ -117,7 +119,8 @@ void SpaceBackend::RecordFormerReplicaView() {
 
 coord::Backend* SpaceBackend::UpToDateLocalBackend() const {
   Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? server_.replica() : route_.local_replica();
-  return replica != nullptr && replica->host().machine().applied() >= route_.seen_index() ? &replica->host().backend() : nullptr;
+  return replica != nullptr && replica->host().machine().applied() >= route_.seen_index() ? &replica->host().backend()
+                                                                                          : nullptr;
 }
 
 void SpaceBackend::Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done) {
@@ -127,15 +130,18 @@ void SpaceBackend::Forward(MessageType type, const coord::RequestContext& contex
 
 void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) {
   Replica* replica = route_.local_replica();
-  if (replica == nullptr || !request_quota_.CanAcquire(kRequestOverheadBytes)) return Forward(MessageType::kBarrier, context, {}, std::move(done));
+  if (replica == nullptr || !request_quota_.CanAcquire(kRequestOverheadBytes))
+    return Forward(MessageType::kBarrier, context, {}, std::move(done));
   request_quota_.Acquire(kRequestOverheadBytes);
-  replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status barrier_status) {
-    if (*self == nullptr) return;
-    request_quota_.Release(kRequestOverheadBytes);
-    if (!barrier_status.ok() && !server_.is_serving()) return Forward(MessageType::kBarrier, context, {}, done);
-    RecordFormerReplicaView();
-    done(std::move(barrier_status));
-  });
+  replica->host().backend().ReadBarrier(context,
+                                        [this, self = self_, context, done = std::move(done)](Status barrier_status) {
+                                          if (*self == nullptr) return;
+                                          request_quota_.Release(kRequestOverheadBytes);
+                                          if (!barrier_status.ok() && !server_.is_serving())
+                                            return Forward(MessageType::kBarrier, context, {}, done);
+                                          RecordFormerReplicaView();
+                                          done(std::move(barrier_status));
+                                        });
 }
 
 void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query,
@@ -155,7 +161,7 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
 }
 
 void SpaceBackend::ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
-                            std::function<void(Result<coord::Answer>)>&& done) {
+                               std::function<void(Result<coord::Answer>)>&& done) {
   server_.replica()->CountRead();
   local.Read(context, std::move(query), std::move(done));
 }
@@ -172,12 +178,13 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
                   done(DecodeAnswerReply(status, in, query.index()));
                 }});
   } else if (!serializable) {
-    ReadBarrier(context,
-                [this, context, query = std::move(query), done = std::move(done)](const Status& barrier_status) mutable {
-                  if (!barrier_status.ok()) return done(Result<coord::Answer>(barrier_status));
-                  ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
-                });
-  } else if (const std::uint64_t bytes = worker::ResponseSizeEstimator(query).Estimate(*local, context); bytes > worker::kSmallResponseBytes) {
+    ReadBarrier(context, [this, context, query = std::move(query),
+                          done = std::move(done)](const Status& barrier_status) mutable {
+      if (!barrier_status.ok()) return done(Result<coord::Answer>(barrier_status));
+      ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
+    });
+  } else if (const std::uint64_t bytes = worker::ResponseSizeEstimator(query).Estimate(*local, context);
+             bytes > worker::kSmallResponseBytes) {
     done(worker::TooLarge<coord::Query>{std::move(query), bytes});
   } else {
     ReadLocally(*local, context, std::move(query), std::move(done));
@@ -190,13 +197,14 @@ void SpaceBackend::Admit(const coord::RequestContext& context, coord::Privilege 
 }
 
 void SpaceBackend::AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
-                         std::function<void(Result<coord::Answer>)> done) {
+                                   std::function<void(Result<coord::Answer>)> done) {
   const auto& wait = std::get<coord::AwaitTicket>(query);
   const std::pair key(wait.ticket, wait.listener);
-  ForwardedCalls::Call call = MakeReadCall(context, query, [this, self = self_, key, done = std::move(done)](auto result) {
-    waits_.erase(key);
-    done(std::move(result));
-  });
+  ForwardedCalls::Call call =
+      MakeReadCall(context, query, [this, self = self_, key, done = std::move(done)](auto result) {
+        waits_.erase(key);
+        done(std::move(result));
+      });
   call.is_lock_wait = true;
   waits_[key] = calls_.Add(std::move(call));
 }
@@ -214,7 +222,8 @@ std::vector<coord::MemberInfo> SpaceBackend::Members() const {
   std::vector<coord::MemberInfo> nodes = context_.space_context.system_group.backend().members();
   const coord::Space* row = context_.space_context.table().Find(group_);
   for (coord::MemberInfo& node : nodes) {
-    node.client_urls = row != nullptr && context_.address_resolver ? context_.address_resolver(*row, node) : coord::Names();
+    node.client_urls =
+        row != nullptr && context_.address_resolver ? context_.address_resolver(*row, node) : coord::Names();
     node.learner = false;
   }
   return nodes;
@@ -310,7 +319,8 @@ void SpaceBackend::UpdateWatchProgress() {
 
 bool SpaceBackend::TrySkipTick() {
   const Replica* replica = route_.local_replica();
-  if ((ticks_ + 1) % kQuiescedTickInterval == 0 || replica == nullptr || replica->active() || !calls_.empty() || !server_.idle())
+  if ((ticks_ + 1) % kQuiescedTickInterval == 0 || replica == nullptr || replica->active() || !calls_.empty() ||
+      !server_.idle())
     return false;
   ++ticks_;
   return true;
@@ -320,7 +330,8 @@ bool SpaceBackend::Tick() {
   route_.Tick();
   server_.Tick();
   calls_.Tick();
-  watches_.ResumePaused();  // a sink that was full by what others on its connection hold is not told when they have let go
+  watches_
+      .ResumePaused();  // a sink that was full by what others on its connection hold is not told when they have let go
   if (++ticks_ % kProgressTicks == 0 && server_.replica() != nullptr) {
     const Revision revision = server_.replica()->host().machine().revision();
     if (std::exchange(progress_revision_, revision) != revision) UpdateWatchProgress();

@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "spaces/forwarding/space_watches.h"
-#include "worker/main_thread_hub.h"
 #include "worker/fast_path.h"
+#include "worker/main_thread_hub.h"
 
 namespace quorate::spaces::forwarding {
 
@@ -59,7 +59,7 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   void OnApplied();
   void OnReplicaStopping();
   bool TrySkipTick();  // through this tick: its copy here sleeps, and nothing is under way
-  bool Tick();   // false: nobody has used it for a while
+  bool Tick();         // false: nobody has used it for a while
   ForwardingServer& server() { return server_; }
   SpaceRoute& route() { return route_; }
   ForwardedCalls& calls() { return calls_; }
@@ -67,10 +67,10 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
  private:
   coord::Backend* UpToDateLocalBackend() const;  // the copy here, unless it is behind
   void ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
-                std::function<void(Result<coord::Answer>)>&& done);
+                   std::function<void(Result<coord::Answer>)>&& done);
   void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);
   void AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
-             std::function<void(Result<coord::Answer>)> done);
+                       std::function<void(Result<coord::Answer>)> done);
   void CancelLockWait(const coord::CancelAwaitTicket& stop);
   std::vector<coord::MemberInfo> Members() const;
   void ListMembers(std::function<void(Result<coord::Answer>)> done);

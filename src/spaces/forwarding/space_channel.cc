@@ -34,7 +34,7 @@ void SpaceChannel::Deliver(ReplicaId node, const Bytes& message) {
 void SpaceChannel::Send(ReplicaId node, std::string message) {
   const bool congested = (*in_flight_bytes_ += message.size()) >= FairMux::kWindowBytes;
   strand_->RunOnMain([&context = context_, &strand = *strand_, in_flight_bytes = in_flight_bytes_, group = group_, node,
-                   link = LinkOf(node), congested, message = std::move(message)]() mutable {
+                      link = LinkOf(node), congested, message = std::move(message)]() mutable {
     *in_flight_bytes -= message.size();
     if (context.space_context.router.LinkOf(node) == link) context.mux.Send(node, group, std::move(message));
     if (strand.offloaded() && (congested || context.mux.IsCongested(node, group))) strand.Reclaim();
@@ -42,7 +42,8 @@ void SpaceChannel::Send(ReplicaId node, std::string message) {
 }
 
 bool SpaceChannel::IsCongested(ReplicaId node) const {
-  return *in_flight_bytes_ >= FairMux::kWindowBytes || (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
+  return *in_flight_bytes_ >= FairMux::kWindowBytes ||
+         (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
 }
 
 }  // namespace quorate::spaces::forwarding

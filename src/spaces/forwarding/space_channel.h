@@ -19,7 +19,10 @@ class SpaceChannel {
   using Receiver = std::function<void(ReplicaId node, const Bytes& message)>;
 
   SpaceChannel(ForwardingContext& context, GroupId group, Receiver receiver)
-      : context_(context), group_(group), strand_(context.space_context.StrandOf(group)), receiver_(std::move(receiver)) {}
+      : context_(context),
+        group_(group),
+        strand_(context.space_context.StrandOf(group)),
+        receiver_(std::move(receiver)) {}
 
   ForwardingContext& context() const { return context_; }
   GroupId group() const { return group_; }

@@ -41,7 +41,8 @@ void SpaceRoute::OnView(ReplicaId from, const coord::ClusterView& view) {
 ReplicaId SpaceRoute::ChooseNode(const coord::Space* row) const {
   const SpaceContext& space_context = context_.space_context;
   const auto eligible = [&](ReplicaId node) {
-    return node && !avoided_.contains(node) && (node == space_context.self ? server_.is_serving() : space_context.IsReachable(node));
+    return node && !avoided_.contains(node) &&
+           (node == space_context.self ? server_.is_serving() : space_context.IsReachable(node));
   };
   if (row == nullptr) return eligible(space_context.self) ? space_context.self : ReplicaId();  // the table is behind
   if (row->phase == coord::Space::Phase::kRestoring) return {};
@@ -81,13 +82,14 @@ void SpaceRoute::OnTableChanged() {
 
 void SpaceRoute::CheckWhetherDeleted() {
   if (std::exchange(barrier_in_flight_, true)) return;
-  context_.space_context.system_group.backend().ReadBarrier({}, [this, alive = std::weak_ptr(alive_)](const Status& status) {
-    if (alive.expired()) return;
-    barrier_in_flight_ = false;
-    if (!status.ok()) return;
-    table_is_current_ = true;
-    Refresh();
-  });
+  context_.space_context.system_group.backend().ReadBarrier(
+      {}, [this, alive = std::weak_ptr(alive_)](const Status& status) {
+        if (alive.expired()) return;
+        barrier_in_flight_ = false;
+        if (!status.ok()) return;
+        table_is_current_ = true;
+        Refresh();
+      });
 }
 
 void SpaceRoute::Unsubscribe() {

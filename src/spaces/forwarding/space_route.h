@@ -52,8 +52,8 @@ class SpaceRoute {
   const std::function<void()> on_change_;
   ReplicaId node_, candidate_;
   std::set<ReplicaId> avoided_;
-  ReplicaId retry_next_tick_;       // one of them, until the next tick only
-  coord::ClusterView view_;  // as node_ said last
+  ReplicaId retry_next_tick_;  // one of them, until the next tick only
+  coord::ClusterView view_;    // as node_ said last
   LogIndex seen_index_;
   Revision seen_revision_ = 0;
   std::uint64_t ticks_ = 0, candidate_ticks_ = 0, leaderless_ticks_ = 0;

@@ -29,7 +29,7 @@ SpaceWatches::~SpaceWatches() {
 }
 
 coord::WatchHandle SpaceWatches::Add(const coord::RequestContext& context, coord::WatchRequest request,
-                                coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
+                                     coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
   // In the server's name an edge begins anew what it had.
   const auto* identity = std::get_if<coord::Identity>(&context.who);
   if (!quota_.CanAcquire(1) && (identity == nullptr || *identity != coord::ServerIdentity())) {
@@ -61,7 +61,8 @@ void SpaceWatches::StartUpstream(Watch& watch) {
   watch.upstream_id = ++context_.last_id;
   watch.unacked_bytes = 0;
   remote_watches_[watch.upstream_id] = &watch;
-  route_.Send(route_.node(), Encode(MessageType::kWatch, watch.upstream_id, context, watch.request, route_.seen_revision()));
+  route_.Send(route_.node(),
+              Encode(MessageType::kWatch, watch.upstream_id, context, watch.request, route_.seen_revision()));
 }
 
 void SpaceWatches::OnStarted(Watch& watch, const Status& status, Revision revision) {
@@ -122,10 +123,12 @@ void SpaceWatches::OnMessage(MessageType type, std::uint64_t id, WireCodec& in, 
       if (watch->started && !std::ranges::binary_search(unsynced, upstream_id)) watch->AdvancePast(revision);
     }
   }
-  const auto found = QUORATE_BUG(fleet_events_of_another_space) ? remote_watches_.lower_bound(id) : remote_watches_.find(id);
+  const auto found =
+      QUORATE_BUG(fleet_events_of_another_space) ? remote_watches_.lower_bound(id) : remote_watches_.find(id);
   if (found == remote_watches_.end()) return;
   Watch& watch = *found->second;
-  if (Status status; type == MessageType::kWatchStarted && in.Get(&status, &revision)) return OnStarted(watch, status, revision);
+  if (Status status; type == MessageType::kWatchStarted && in.Get(&status, &revision))
+    return OnStarted(watch, status, revision);
   if (!watch.started) return;
   if (type == MessageType::kEvents) return OnEvents(watch, in, bytes);
   if (type == MessageType::kCompacted && in.Get(&revision)) watch.OnCompacted(watch.request.id, revision);
@@ -143,7 +146,8 @@ void SpaceWatches::OnEvents(Watch& watch, WireCodec& in, std::size_t bytes) {
   }
   watch.unacked_bytes += bytes;
   if (watch.unacked_bytes >= kWatchWindowBytes / 4) {
-    route_.Send(route_.node(), Encode(MessageType::kWatchAck, watch.upstream_id, std::exchange(watch.unacked_bytes, 0)));
+    route_.Send(route_.node(),
+                Encode(MessageType::kWatchAck, watch.upstream_id, std::exchange(watch.unacked_bytes, 0)));
   }
   watch.OnEvents(watch.request.id, revision, std::move(events));
 }
@@ -158,7 +162,7 @@ void SpaceWatches::ResumePaused() {
 }
 
 void SpaceWatches::RequestProgress(const std::vector<coord::WatchHandle>& handles,
-                          std::function<void(std::optional<Revision>)> done) {
+                                   std::function<void(std::optional<Revision>)> done) {
   std::vector<std::uint64_t> upstream_ids;
   for (const coord::WatchHandle handle : handles) {
     const auto found = watches_.find(handle);
@@ -170,11 +174,17 @@ void SpaceWatches::RequestProgress(const std::vector<coord::WatchHandle>& handle
     for (const coord::WatchHandle handle : handles) watches_.at(handle).AdvancePast(*progress);
     done(progress);
   };
-  if (local_replica_ != nullptr) return local_replica_->host().backend().AskProgress(std::move(upstream_ids), std::move(on_progress));
-  calls_.Add({MessageType::kProgress, {}, Encode(upstream_ids), [this, upstream_ids, on_progress](const Status& status, WireCodec& in, ReplicaId) {
+  if (local_replica_ != nullptr)
+    return local_replica_->host().backend().AskProgress(std::move(upstream_ids), std::move(on_progress));
+  calls_.Add({MessageType::kProgress,
+              {},
+              Encode(upstream_ids),
+              [this, upstream_ids, on_progress](const Status& status, WireCodec& in, ReplicaId) {
                 std::optional<Revision> progress;
                 const auto still_active = [this](std::uint64_t id) { return remote_watches_.contains(id); };
-                on_progress(status.ok() && in.Get(&progress) && std::ranges::all_of(upstream_ids, still_active) ? progress : std::nullopt);
+                on_progress(status.ok() && in.Get(&progress) && std::ranges::all_of(upstream_ids, still_active)
+                                ? progress
+                                : std::nullopt);
               }});
 }
 

@@ -28,12 +28,13 @@ class SpaceWatches {
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
-  void RequestProgress(const std::vector<coord::WatchHandle>& handles, std::function<void(std::optional<Revision>)> done);
+  void RequestProgress(const std::vector<coord::WatchHandle>& handles,
+                       std::function<void(std::optional<Revision>)> done);
   void ResumePaused();  // those that rest, if they can take
 
   void OnRouteChanged();
   void OnMessage(MessageType type, std::uint64_t id, WireCodec& in, std::size_t bytes);  // from the route's node
-  void UpdateWatchProgress();                                                             // by the copy here
+  void UpdateWatchProgress();                                                            // by the copy here
   bool empty() const { return watches_.empty(); }
 
  private:
@@ -52,9 +53,9 @@ class SpaceWatches {
     coord::WatchRequest request;
     coord::WatchSink* sink = nullptr;
     std::unique_ptr<Creation> creation;  // until a copy has let it begin
-    std::uint64_t upstream_id = 0;                // its handle at the hub here, or its id at another node; 0: nowhere
-    std::uint64_t unacked_bytes = 0;       // that the other node was not told of
-    bool started = false;                  // there
+    std::uint64_t upstream_id = 0;       // its handle at the hub here, or its id at another node; 0: nowhere
+    std::uint64_t unacked_bytes = 0;     // that the other node was not told of
+    bool started = false;                // there
   };
 
   void StartUpstream(Watch& watch);

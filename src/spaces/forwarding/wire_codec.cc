@@ -250,7 +250,8 @@ static void Serialize(WireCodec& wire, coord::LockInfo& lock) {
   wire(lock.name, lock.newest_token, lock.holder_count, lock.waiter_count, lock.holders, lock.waiters, lock.guards);
 }
 static void Serialize(WireCodec& wire, coord::LockIncident& incident) {
-  wire(incident.kind, incident.lock, incident.description, incident.actor, incident.reason, incident.user, incident.wall_time_ns);
+  wire(incident.kind, incident.lock, incident.description, incident.actor, incident.reason, incident.user,
+       incident.wall_time_ns);
 }
 static void Serialize(WireCodec& wire, coord::LockList& list) {
   wire(list.locks, list.more, list.incidents);

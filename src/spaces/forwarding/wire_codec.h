@@ -23,26 +23,26 @@ enum class MessageType : std::uint8_t {
   // ---- to a desk
   kSubscribe = 1,
   kUnsubscribe = 2,
-  kWatch = 3,  // RequestContext, WatchRequest, the newest revision that the asker has seen
+  kWatch = 3,     // RequestContext, WatchRequest, the newest revision that the asker has seen
   kWatchAck = 4,  // bytes of a watch's events
-  kCancel = 5,   // a watch, a wait for a ticket, or a download
+  kCancel = 5,    // a watch, a wait for a ticket, or a download
   // Calls. Each begins with the index that the copy must have applied, the time that is left, and a RequestContext.
-  kPropose = 16,     // only if its answer is small, Command
-  kRead = 17,        // behind a barrier, only if small, Query
-  kBarrier = 18,     //
-  kAdmit = 19,       // Right
-  kMoveLeader = 20,  // node
-  kProgress = 21,    // watches
-  kSnapshotChunk = 22,       // download, its format if it is to be opened
+  kPropose = 16,        // only if its answer is small, Command
+  kRead = 17,           // behind a barrier, only if small, Query
+  kBarrier = 18,        //
+  kAdmit = 19,          // Right
+  kMoveLeader = 20,     // node
+  kProgress = 21,       // watches
+  kSnapshotChunk = 22,  // download, its format if it is to be opened
   // ---- from a desk
-  kView = 64,       // ClusterView
-  kNotHere = 65,    // the asker is no guest; the call, if one is named, was not begun
-  kReply = 66,     // ClusterView, Status, and if that is ok what was asked for
-  kLockWaitAccepted = 67,      // for its ticket, and may
+  kView = 64,              // ClusterView
+  kNotHere = 65,           // the asker is no guest; the call, if one is named, was not begun
+  kReply = 66,             // ClusterView, Status, and if that is ok what was asked for
+  kLockWaitAccepted = 67,  // for its ticket, and may
   kWatchStarted = 68,      // Status, revision
-  kEvents = 69,     // revision, events
-  kCompacted = 70,  // revision
-  kWatchProgress = 71,    // revision, the watches that have not
+  kEvents = 69,            // revision, events
+  kCompacted = 70,         // revision
+  kWatchProgress = 71,     // revision, the watches that have not
 };
 
 inline constexpr std::uint64_t kNoId = 0;

@@ -7,11 +7,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/space_admin.h"
 #include "spaces/placement/status_collector.h"
-#include "spaces/placement/replica_repairer.h"
-#include "spaces/replicas/resource_budget.h"
 #include "spaces/replicas/replica_set.h"
+#include "spaces/replicas/resource_budget.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::spaces {
@@ -20,14 +20,14 @@ class SpaceManager {
  public:
   // Then copies().Open(), then site().router.Start().
   SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
-        host::GroupHost& system_group)
+               host::GroupHost& system_group)
       : context_{options,
-              options.host.self.id,
-              node,
-              store,
-              random,
-              system_group,
-              PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
+                 options.host.self.id,
+                 node,
+                 store,
+                 random,
+                 system_group,
+                 PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
 
   void OnApplied() { replicas_.SyncWithTable(); }  // of group 1, and when its tables are of the present
   // With group 1's chores.

@@ -90,8 +90,7 @@ void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<vo
 
 Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space requested, bool replace) {
   if (restores_.size() >= kRestoresMax) {
-    return Status::ResourceExhausted("quorate: this node restores " + std::to_string(kRestoresMax) +
-                                     " spaces already");
+    return Status::ResourceExhausted("quorate: this node restores " + std::to_string(kRestoresMax) + " spaces already");
   }
   Result<coord::Space> row = manager_.admin().NewRow(std::move(requested));
   if (!row.ok()) return row;
@@ -145,7 +144,8 @@ Status SpaceRestorer::ParseChunk(Restore& restore, std::string_view bytes) const
   RETURN_IF_ERROR(restore.reader.Add(bytes));
   const std::optional<replica::SnapshotHeader>& header = restore.reader.header();
   if (restore.sink != nullptr || !header) return {};
-  if (!header->meta.last || header->meta.last.value > kIndexAndBallotMax || header->meta.ballot.number > kIndexAndBallotMax) {
+  if (!header->meta.last || header->meta.last.value > kIndexAndBallotMax ||
+      header->meta.ballot.number > kIndexAndBallotMax) {
     return Status::InvalidArgument("quorate: no log can go on from that snapshot");
   }
   restore.sink = restore.machine->BeginInstall(header->meta.last);
@@ -191,7 +191,8 @@ void SpaceRestorer::Tick() {
     if (still_restoring && context_.now_ns() < restore->last_progress_ns + kRestoreTimeoutNs) continue;
     Abort(group, Status::Unavailable(still_restoring ? "the rest of its snapshot does not come" : "it was deleted"));
   }
-  if (pending_operations_ != 0 || !context_.IsTableReplayed() || idle_at_changes_ == context_.table().change_count()) return;
+  if (pending_operations_ != 0 || !context_.IsTableReplayed() || idle_at_changes_ == context_.table().change_count())
+    return;
   idle_at_changes_ = context_.table().change_count();
   for (const auto& [group, row] : context_.table().all()) {
     if (row.phase != coord::Space::Phase::kRestoring) continue;
@@ -202,12 +203,13 @@ void SpaceRestorer::Tick() {
     const coord::Space* existing = context_.table().FindByName(space.name);
     const GroupId name_owner = existing == nullptr ? group : existing->group;
     ++pending_operations_;
-    manager_.status_collector().Collect(name_owner, [this, alive = std::weak_ptr(alive_), space, name_owner](const Reports& reports) {
-      if (alive.expired()) return;
-      --pending_operations_;
-      const ReplicaReport* best_report = MostAuthoritativeReport(reports, name_owner);
-      StartServing(space, best_report != nullptr && best_report->is_leader);
-    });
+    manager_.status_collector().Collect(
+        name_owner, [this, alive = std::weak_ptr(alive_), space, name_owner](const Reports& reports) {
+          if (alive.expired()) return;
+          --pending_operations_;
+          const ReplicaReport* best_report = MostAuthoritativeReport(reports, name_owner);
+          StartServing(space, best_report != nullptr && best_report->is_leader);
+        });
   }
 }
 
@@ -221,13 +223,15 @@ void SpaceRestorer::StartServing(coord::Space space, bool old_has_leader) {
       if (!alive.expired()) --pending_operations_;
     });
   };
-  if (const coord::Space* existing = context_.table().FindByName(space.name); existing != nullptr && existing->group != space.group) {
+  if (const coord::Space* existing = context_.table().FindByName(space.name);
+      existing != nullptr && existing->group != space.group) {
     coord::Space old = *existing;
     old.name = ReplacedName(old.name, old.group);
     space.ports = std::exchange(old.ports, {});
     const bool serving = old.phase == coord::Space::Phase::kServing;
     if (serving) ++old.generation;
-    const bool close_gracefully = serving && old_has_leader && IsMajorityReachable(old.voters, manager_.repairer().nodes());
+    const bool close_gracefully =
+        serving && old_has_leader && IsMajorityReachable(old.voters, manager_.repairer().nodes());
     old.phase = close_gracefully ? coord::Space::Phase::kDeleting : coord::Space::Phase::kForceDeleting;
     put(std::move(old));
   }

@@ -28,7 +28,7 @@ bool ShouldOffload(const SpaceAssignment& assignment, std::uint64_t total, const
 }  // namespace
 
 void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
-           const OffloadOptions& options) {
+                    const OffloadOptions& options) {
   std::uint64_t total = other_load;
   for (const SpaceAssignment* assignment : assignments) total += assignment->load;
   std::vector<SpaceAssignment*> unassigned;
@@ -45,13 +45,15 @@ void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint6
   std::ranges::stable_sort(unassigned, std::greater(), &SpaceAssignment::load);
   for (SpaceAssignment* assignment : unassigned) {
     const std::size_t preferred = assignment->client_reactor;
-    const bool fits = preferred != 0 && preferred <= reactors && loads[preferred] + assignment->load / 2 <= offloaded_load / reactors;
+    const bool fits =
+        preferred != 0 && preferred <= reactors && loads[preferred] + assignment->load / 2 <= offloaded_load / reactors;
     assignment->reactor = fits ? preferred : LeastLoaded(loads);
     loads[assignment->reactor] += assignment->load;
   }
 }
 
-void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options) {
+void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors,
+                       const OffloadOptions& options) {
   if (reactors == 0) return;
   const std::vector<std::uint64_t> loads = LoadPerReactor(assignments, reactors);
   const auto busiest = static_cast<std::size_t>(std::max_element(loads.begin() + 1, loads.end()) - loads.begin());

@@ -14,19 +14,20 @@ namespace quorate::spaces {
 
 struct OffloadCounts {
   std::vector<std::size_t> spaces_per_reactor;  // now
-  std::uint64_t offloads = 0;               // since the start
+  std::uint64_t offloads = 0;                   // since the start
 };
 
 struct SpaceAssignment {
   std::uint64_t load = 0;
-  std::size_t reactor = 0;     // 0: home
+  std::size_t reactor = 0;         // 0: home
   std::size_t client_reactor = 0;  // the reactor of a recent client, who may not be able to follow
 };
 
 // Sets each claim's reactor. `other_load` is home's besides.
 void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
-           const OffloadOptions& options);
+                    const OffloadOptions& options);
 // Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
-void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options);
+void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors,
+                       const OffloadOptions& options);
 
 }  // namespace quorate::spaces

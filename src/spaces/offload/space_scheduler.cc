@@ -48,12 +48,14 @@ void SpaceScheduler::Tick() {
     if (state.space != nullptr) assignments.push_back(&state.assignment);
   }
   const OffloadOptions& options = context_.space_context.options.offload;
-  AssignReactors(assignments, system_group_rate_.Update(RequestCount(context_.space_context.system_group)), reactors_.size(), options);
+  AssignReactors(assignments, system_group_rate_.Update(RequestCount(context_.space_context.system_group)),
+                 reactors_.size(), options);
   if (++ticks_ % kRateTicks == 0) RebalanceReactors(assignments, reactors_.size(), options);
   for (auto it = states_.begin(); it != states_.end();) {
     auto& [group, state] = *it;
     if (state.space != nullptr) ApplyAssignment(group, state);
-    const bool unused = !std::exchange(state.recently_active, false) && state.assignment.load == 0 && state.space == nullptr;
+    const bool unused =
+        !std::exchange(state.recently_active, false) && state.assignment.load == 0 && state.space == nullptr;
     it = unused ? states_.erase(it) : std::next(it);
   }
 }
@@ -132,7 +134,8 @@ bool SpaceScheduler::IsSteady(SpaceBackend& space) const {
 OffloadCounts SpaceScheduler::counts() const {
   OffloadCounts counts{std::vector<std::size_t>(reactors_.size()), offload_count_};
   for (const auto& [group, state] : states_) {
-    if (state.offloaded_to != 0 && state.space->strand().offloaded()) ++counts.spaces_per_reactor[state.offloaded_to - 1];
+    if (state.offloaded_to != 0 && state.space->strand().offloaded())
+      ++counts.spaces_per_reactor[state.offloaded_to - 1];
   }
   return counts;
 }

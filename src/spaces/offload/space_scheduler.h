@@ -1,6 +1,6 @@
-// Lender: lends busy spaces to the node's other reactors, copy and backend together (spaces/offload/offload_policy.h says
-// which). There they propose, replicate, apply, read and feed watches. All else happens at home, and who needs a space
-// for it recalls it. Why so: docs/design/008-spaces.md.
+// Lender: lends busy spaces to the node's other reactors, copy and backend together (spaces/offload/offload_policy.h
+// says which). There they propose, replicate, apply, read and feed watches. All else happens at home, and who needs a
+// space for it recalls it. Why so: docs/design/008-spaces.md.
 //
 // Owned by Backends, which ticks it. Thread rule: the home thread. No reactor runs a task of it once it is gone.
 // Invariant: a space is lent only while it is steady: nothing is to be steered, routed, resolved or waited for.
@@ -19,7 +19,8 @@ namespace quorate::spaces::forwarding {
 
 class SpaceScheduler {
  public:
-  SpaceScheduler(ForwardingContext& context, std::function<SpaceBackend&(GroupId)> open_backend) : context_(context), open_backend_(std::move(open_backend)) {}
+  SpaceScheduler(ForwardingContext& context, std::function<SpaceBackend&(GroupId)> open_backend)
+      : context_(context), open_backend_(std::move(open_backend)) {}
 
   void SetWorkers(std::vector<env::Executor*> reactors);  // in the place of the former ones
   bool has_workers() const { return !reactors_.empty(); }

@@ -35,14 +35,14 @@ std::vector<WeightedSpace> ComputeWeights(const std::map<GroupId, coord::Space>&
     const double leader_weight =
         1 / static_cast<double>(with_leader.size()) + static_cast<double>(report->load) / std::max(load, kLoadMin);
     weighted.push_back({*space, report->replica, leader_weight,
-                   leader_weight + static_cast<double>(report->size_bytes) / std::max(bytes, kBytesMin)});
+                        leader_weight + static_cast<double>(report->size_bytes) / std::max(bytes, kBytesMin)});
   }
   return weighted;
 }
 
 // Takes `weight` from `from` to the lightest node that `may` have it, if that is worth it. Null: it stays.
 const NodeInfo* ShiftWeight(double weight, ReplicaId from, const Nodes& nodes, NodeWeights& node_weights,
-                       const std::function<bool(const NodeInfo&)>& eligible) {
+                            const std::function<bool(const NodeInfo&)>& eligible) {
   const NodeInfo* to = nullptr;
   double threshold = node_weights[coord::NodeTagOf(from)] - kImbalanceFactor * weight;
   for (const NodeInfo& node : nodes) {
@@ -71,17 +71,20 @@ void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, st
   for (WeightedSpace& entry : weighted) {
     if (entry.space.moving()) continue;
     std::vector<ReplicaId> replicas = entry.space.desired;
-    std::ranges::stable_sort(replicas, std::greater(), [&](ReplicaId replica) { return node_weights[coord::NodeTagOf(replica)]; });
+    std::ranges::stable_sort(replicas, std::greater(),
+                             [&](ReplicaId replica) { return node_weights[coord::NodeTagOf(replica)]; });
     for (const ReplicaId replica : replicas) {
       const NodeInfo* from = FindNode(nodes, replica);
       if (from == nullptr) continue;
       const NodeInfo* to = ShiftWeight(entry.replica_weight, replica, nodes, node_weights, [&](const NodeInfo& node) {
-        return CheckEligible(entry.space, node, replica, nodes).ok() && !TargetZoneHasReplica(entry.space, *from, node, nodes);
+        return CheckEligible(entry.space, node, replica, nodes).ok() &&
+               !TargetZoneHasReplica(entry.space, *from, node, nodes);
       });
       if (to == nullptr) continue;
       moves->push_back({entry.space.group, from->id, to->id});
       MoveReplica(entry.space, replica, to->id);
-      if (entry.leader == replica) entry.leader = entry.space.desired.front();  // as members::Reconfiguration tries first
+      if (entry.leader == replica)
+        entry.leader = entry.space.desired.front();  // as members::Reconfiguration tries first
     }
   }
 }
@@ -95,13 +98,15 @@ void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std
     for (WeightedSpace& entry : weighted) {
       const NodeInfo* from = FindNode(nodes, entry.leader);
       if (from == nullptr) continue;
-      const NodeInfo* to = ShiftWeight(entry.leader_weight, entry.leader, nodes, node_weights, [&](const NodeInfo& node) {
-        return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired);
-      });
+      const NodeInfo* to =
+          ShiftWeight(entry.leader_weight, entry.leader, nodes, node_weights, [&](const NodeInfo& node) {
+            return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired);
+          });
       if (to == nullptr) continue;
       moved = true;
       entry.leader = coord::ReplicaOnNode(to->id, entry.space.desired);
-      planned.try_emplace(entry.space.group, PlannedMove{entry.space.group, from->id, {}, true}).first->second.to = to->id;
+      planned.try_emplace(entry.space.group, PlannedMove{entry.space.group, from->id, {}, true}).first->second.to =
+          to->id;
     }
   }
   for (const auto& [group, move] : planned) {

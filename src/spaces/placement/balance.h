@@ -15,7 +15,7 @@ namespace quorate::spaces {
 
 struct PlannedMove {
   GroupId group;
-  ReplicaId from, to;   // nodes
+  ReplicaId from, to;        // nodes
   bool leader_only = false;  // no copy moves
 };
 

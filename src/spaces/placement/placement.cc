@@ -21,7 +21,8 @@ std::size_t ReplicasInZone(const coord::Space& space, const std::string& zone, R
 }
 
 // Empty: nothing speaks against it.
-std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes) {
+std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node, ReplicaId replaced,
+                                 const Nodes& nodes) {
   if (node.name.empty()) return "has never started";
   if (node.draining) return "is being emptied";
   if (!space.nodes.empty() && std::ranges::count(space.nodes, node.name) == 0) return "is not among the space's nodes";
@@ -33,12 +34,13 @@ std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node
 // Zones are kept apart also where the space does not insist.
 const NodeInfo* BestNode(const coord::Space& space, ReplicaId replaced, const Nodes& nodes) {
   const auto rank = [&](const NodeInfo& node) {
-    return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, replaced, nodes), node.replica_count,
-                      TieBreaker(space.group, node.id));
+    return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, replaced, nodes),
+                      node.replica_count, TieBreaker(space.group, node.id));
   };
   const NodeInfo* best = nullptr;
   for (const NodeInfo& node : nodes) {
-    if (coord::ReplicaOnNode(node.id, space.placed()) || !RejectionReason(space, node, replaced, nodes).empty()) continue;
+    if (coord::ReplicaOnNode(node.id, space.placed()) || !RejectionReason(space, node, replaced, nodes).empty())
+      continue;
     if (best == nullptr || rank(node) < rank(*best)) best = &node;
   }
   return best;
@@ -73,7 +75,8 @@ Status PlaceFromScratch(coord::Space& space, const Nodes& nodes) {
   while (space.desired.size() < space.replica_count) {
     const NodeInfo* node = BestNode(space, {}, nodes);
     if (node == nullptr) {
-      return Status::FailedPrecondition("quorate: space " + space.name + " wants " + std::to_string(space.replica_count) +
+      return Status::FailedPrecondition("quorate: space " + space.name + " wants " +
+                                        std::to_string(space.replica_count) +
                                         (space.distinct_zones ? " zones" : " nodes") + " for its copies, and " +
                                         std::to_string(space.desired.size()) + " can take one (quorate space nodes)");
     }

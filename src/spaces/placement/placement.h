@@ -24,7 +24,7 @@ struct NodeInfo {
   bool dead = false;  // not heard for FleetPolicy::replace_after_ms
   bool draining = false;
   std::uint64_t replica_count = 0;  // wanted there
-  bool quarantined = false;  // Its replica of the system group is, so it starts no new replica.
+  bool quarantined = false;         // Its replica of the system group is, so it starts no new replica.
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 using Nodes = std::vector<NodeInfo>;

@@ -124,7 +124,8 @@ TEST(Balance, SeparatesTwoBusySpacesOnOneNode) {
   for (GroupId group(2); group.value < 6; group = group.Next()) {
     const bool busy = group.value < 4;
     spaces[group] = SpaceOnNodes(busy ? "1" : "2", group.value);
-    reports[group] = {{.group = group, .replica = spaces[group].desired[0], .is_leader = true, .load = busy ? 5'000u : 0}};
+    reports[group] = {
+        {.group = group, .replica = spaces[group].desired[0], .is_leader = true, .load = busy ? 5'000u : 0}};
   }
   const std::vector<PlannedMove> moves = PlanBalance(spaces, NodesInZones("aa"), reports);
   ASSERT_EQ(moves.size(), 2u);

@@ -36,7 +36,8 @@ Nodes ReplicaRepairer::Members() const {
     if (zone != policy.zones.end()) node.zone = zone->zone;
     node.draining = std::ranges::count(policy.draining, member.id) != 0;
     node.quarantined = context_.quarantined_nodes.contains(member.id);
-    node.dead = policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
+    node.dead =
+        policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
   }
   return nodes;
 }
@@ -70,8 +71,11 @@ void ReplicaRepairer::Tick() {
     if (node.reachable || !last_contact_ns_.contains(node.id)) last_contact_ns_[node.id] = context_.now_ns();
   }
   host::GroupHost& system_group = context_.system_group;
-  if (pending_proposals_ != 0 || system_group.backend().cluster().leader != context_.self || !system_group.catch_up_state().caught_up()) return;
-  if (members.empty() || (members == last_pass_members_ && context_.table().change_count() == last_pass_changes_)) return;
+  if (pending_proposals_ != 0 || system_group.backend().cluster().leader != context_.self ||
+      !system_group.catch_up_state().caught_up())
+    return;
+  if (members.empty() || (members == last_pass_members_ && context_.table().change_count() == last_pass_changes_))
+    return;
   last_pass_members_ = std::move(members);
   last_pass_changes_ = context_.table().change_count();
   RunRepairPass();
@@ -85,7 +89,8 @@ void ReplicaRepairer::RunRepairPass() {
     if (row.phase == coord::Space::Phase::kRestoring) {
       const auto lost = [&](ReplicaId replica) {
         const NodeInfo* node = FindNode(all_nodes, replica);
-        return node == nullptr || node->dead || SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kRestoreTimeoutMs;
+        return node == nullptr || node->dead ||
+               SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kRestoreTimeoutMs;
       };
       // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
       if (std::ranges::all_of(row.desired, lost)) context_.Erase(row, TrackProposal());

@@ -50,7 +50,7 @@ Status NoReplicaError(const std::string& node, const coord::Space& space) {
 
 Status ValidateLabel(std::string_view kind, std::string_view name) {
   const bool valid = !name.empty() && name.size() <= kLabelMax && name.front() != '-' && name.back() != '-' &&
-                    name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
+                     name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
   if (valid) return Status::Ok();
   return Status::InvalidArgument("quorate: the name of a " + std::string(kind) +
                                  " is 1 to 63 small letters, digits and dashes, with no dash at either end");
@@ -118,7 +118,8 @@ Result<coord::Space> SpaceAdmin::NewRow(coord::Space requested) const {
   if (requested.replica_count == 0) {
     const std::size_t usable =
         std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
-    requested.replica_count = requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : requested.nodes.size();
+    requested.replica_count =
+        requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : requested.nodes.size();
   }
   RETURN_IF_ERROR(ValidateSettings(requested));
   RETURN_IF_ERROR(ValidateNodeNames(requested, nodes));
@@ -138,8 +139,8 @@ void SpaceAdmin::Create(coord::Space requested, std::function<void(Result<GroupI
     *group = space->group;
     context_.Put(*std::move(space), attempt_done);
   };
-  RunWithLatestTable(attempt,
-          [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
+  RunWithLatestTable(
+      attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
 
 void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
@@ -166,7 +167,7 @@ void SpaceAdmin::Delete(const std::string& name, bool force, Done done) {
     const bool serving = space->phase == Phase::kServing;
     if (serving && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
       return attempt_done(Status::FailedPrecondition("quorate: most copies of space " + name +
-                                              " cannot be reached: only --force deletes it now"));
+                                                     " cannot be reached: only --force deletes it now"));
     }
     if (serving) ++space->generation;
     space->phase = force || space->phase == Phase::kForceDeleting ? Phase::kForceDeleting : Phase::kDeleting;
@@ -247,13 +248,15 @@ void SpaceAdmin::Drain(ReplicaId node, bool drain, Done done) {
 }
 
 Status SpaceAdmin::DrainBeforeRemoval(ReplicaId node) {
-  const auto replica_count = std::ranges::count_if(
-      context_.table().all(), [node](const auto& entry) { return bool(coord::ReplicaOnNode(node, entry.second.placed())); });
+  const auto replica_count = std::ranges::count_if(context_.table().all(), [node](const auto& entry) {
+    return bool(coord::ReplicaOnNode(node, entry.second.placed()));
+  });
   if (replica_count == 0 || !context_.IsReachable(node)) return Status::Ok();
   RETURN_IF_ERROR(CheckCapacityWithout(node));
   if (std::ranges::count(context_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
-  return Status::FailedPrecondition("quorate: the member is being emptied first (copies of spaces left: " +
-                                    std::to_string(replica_count) + "): ask again when `quorate space nodes` shows none");
+  return Status::FailedPrecondition(
+      "quorate: the member is being emptied first (copies of spaces left: " + std::to_string(replica_count) +
+      "): ask again when `quorate space nodes` shows none");
 }
 
 }  // namespace quorate::spaces

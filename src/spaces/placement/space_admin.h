@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "spaces/placement/status_collector.h"
 #include "spaces/placement/replica_repairer.h"
+#include "spaces/placement/status_collector.h"
 
 namespace quorate::spaces {
 
@@ -19,7 +19,8 @@ Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name);
 
 class SpaceAdmin {
  public:
-  SpaceAdmin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector) : context_(context), repairer_(repairer), collector_(collector) {}
+  SpaceAdmin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector)
+      : context_(context), repairer_(repairer), collector_(collector) {}
 
   // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
   // all nodes where there are fewer.

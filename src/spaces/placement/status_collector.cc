@@ -7,8 +7,8 @@
 template <>
 inline constexpr auto quorate::coord::kFields<quorate::spaces::ReplicaReport> = [] {
   using R = spaces::ReplicaReport;
-  return std::tuple(&R::group, &R::replica, &R::is_leader, &R::is_serving, &R::quiesced, &R::alarmed, &R::term, &R::applied,
-                    &R::revision, &R::size_bytes, &R::load, &R::problem);
+  return std::tuple(&R::group, &R::replica, &R::is_leader, &R::is_serving, &R::quiesced, &R::alarmed, &R::term,
+                    &R::applied, &R::revision, &R::size_bytes, &R::load, &R::problem);
 }();
 
 namespace quorate::spaces {
@@ -69,7 +69,8 @@ void StatusCollector::Collect(GroupId group_filter, std::function<void(Reports)>
 void StatusCollector::RequestLeadershipTransfer(const coord::Space& space, ReplicaId node) {
   for (const ReplicaId replica : space.placed()) {
     if (!context_.router.IsReachable(replica)) continue;
-    context_.router.Send(context_.NodeOf(replica), StatusFrame(StatusMessage::kTransferLeadership, space.group, node.value));
+    context_.router.Send(context_.NodeOf(replica),
+                         StatusFrame(StatusMessage::kTransferLeadership, space.group, node.value));
   }
   TransferLeadership(space.group, node);
 }

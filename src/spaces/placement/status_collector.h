@@ -9,8 +9,8 @@
 #include <map>
 #include <set>
 
-#include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/replica_report.h"
+#include "spaces/replicas/replica_set.h"
 
 namespace quorate::spaces {
 

@@ -10,7 +10,8 @@ const replica::HashPoint* PointAt(const PeerHashes& peer, LogIndex index) {
   return found == peer.points.end() ? nullptr : &*found;
 }
 
-bool IsOutvotedAt(const replica::HashPoint& local_point, const std::vector<const PeerHashes*>& dissenters, std::size_t voters) {
+bool IsOutvotedAt(const replica::HashPoint& local_point, const std::vector<const PeerHashes*>& dissenters,
+                  std::size_t voters) {
   std::map<std::uint64_t, std::size_t> votes;
   return std::ranges::any_of(dissenters, [&](const PeerHashes* peer) {
     const replica::HashPoint* peer_point = PointAt(*peer, local_point.index);
@@ -38,8 +39,9 @@ HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId,
       break;
     }
   }
-  result.outvoted = std::ranges::any_of(
-      local.points, [&](const replica::HashPoint& local_point) { return IsOutvotedAt(local_point, dissenters, local.voters.size()); });
+  result.outvoted = std::ranges::any_of(local.points, [&](const replica::HashPoint& local_point) {
+    return IsOutvotedAt(local_point, dissenters, local.voters.size());
+  });
   return result;
 }
 

@@ -24,7 +24,7 @@ struct PeerHashes {
 
 struct HashComparison {
   LogIndex agreed_index;                   // The newest index at which a peer has the local hash; 0 if there is none.
-  LogIndex differing_index;                  // The newest index at which a peer has another hash; 0 if there is none.
+  LogIndex differing_index;                // The newest index at which a peer has another hash; 0 if there is none.
   std::vector<ReplicaId> differing_nodes;  // The nodes of the peers that have another hash.
   // A majority of all voters run this build and agree on a hash that the local replica does not have.
   bool outvoted = false;

@@ -53,7 +53,9 @@ TEST(HashComparisonTest, ReplicaOfTheMajorityOnlyReportsTheDifference) {
 
 TEST(HashComparisonTest, NoReplicaIsOutvotedWithoutVoterMajorityOnSameBuild) {
   const std::vector<replica::HashPoint> diverged = PointsOf(900, 100), correct = PointsOf(900);
-  const auto only_reported = [](const HashComparison& result) { return !result.outvoted && !result.differing_nodes.empty(); };
+  const auto only_reported = [](const HashComparison& result) {
+    return !result.outvoted && !result.differing_nodes.empty();
+  };
   EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {correct}))) << "two voters";
   EXPECT_TRUE(only_reported(CompareWith(diverged, 5, {correct, correct}))) << "two of five are silent";
   EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {correct, correct}))) << "a learner does not count";

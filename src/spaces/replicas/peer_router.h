@@ -53,14 +53,15 @@ class PeerRouter final : public env::TransportListener {
     bool silent = false;
     std::uint64_t heartbeats_missed = 0;
     std::uint64_t ticks_since_traffic = 0;
-    bool has_system_traffic = false;                      // in group 1, since the last beat
+    bool has_system_traffic = false;         // in group 1, since the last beat
     mutable std::uint64_t busy_notices = 0;  // on this link; accessed atomically
   };
 
   // A node is silent when this one has beaten `silent_after` times without hearing it.
-  PeerRouter(env::Transport& transport, std::uint64_t silent_after) : transport_(transport), silent_after_(silent_after) {}
+  PeerRouter(env::Transport& transport, std::uint64_t silent_after)
+      : transport_(transport), silent_after_(silent_after) {}
 
-  void Start(env::TransportListener& system_group);          // and the transport
+  void Start(env::TransportListener& system_group);         // and the transport
   void Listen(Channel channel, ChannelListener* listener);  // null: nobody does any more
   void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
@@ -73,7 +74,7 @@ class PeerRouter final : public env::TransportListener {
 
   const Peer* Find(ReplicaId node_or_replica) const;  // null: never met
   LinkId LinkOf(ReplicaId node_or_replica) const;     // 0: none
-  bool IsReachable(ReplicaId node_or_replica) const;        // linked, and not silent
+  bool IsReachable(ReplicaId node_or_replica) const;  // linked, and not silent
   // Counts the notices on the current link. Invariant 2 does not cover this number.
   std::uint64_t BusyNoticesOf(ReplicaId node_or_replica) const;
   const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }

@@ -72,7 +72,8 @@ TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
 // Spaces on other reactors read this without a lock.
 TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
   std::vector<std::pair<LinkId, bool>> observed;
-  router_.SetBeforeChangeHook([&] { observed.emplace_back(router_.LinkOf(kIdlePeer), router_.IsReachable(kIdlePeer)); });
+  router_.SetBeforeChangeHook(
+      [&] { observed.emplace_back(router_.LinkOf(kIdlePeer), router_.IsReachable(kIdlePeer)); });
   for (int tick = 0; tick < 5; ++tick) {
     ReceiveFrame(kActivePeer, coord::kSystemGroup);
     TickHeartbeats();

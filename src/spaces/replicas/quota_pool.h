@@ -23,7 +23,9 @@ class QuotaShare {
   QuotaShare(const QuotaShare&) = delete;
   QuotaShare& operator=(const QuotaShare&) = delete;
 
-  bool CanAcquire(std::uint64_t amount) const { return used_ + amount <= pool_.guaranteed || pool_.used + used_ < pool_.size; }
+  bool CanAcquire(std::uint64_t amount) const {
+    return used_ + amount <= pool_.guaranteed || pool_.used + used_ < pool_.size;
+  }
   void Acquire(std::uint64_t amount) {
     used_ += amount;
     pool_.used += amount;

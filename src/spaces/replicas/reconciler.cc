@@ -18,7 +18,10 @@ constexpr std::uint64_t kFailureBackoffNs = 500'000'000;
 }  // namespace
 
 Reconciler::Reconciler(SpaceContext& context, Replica& replica)
-    : context_(context), replica_(replica), control_(replica.host().group()), reconfiguration_(replica.spec().self, control_, true) {}
+    : context_(context),
+      replica_(replica),
+      control_(replica.host().group()),
+      reconfiguration_(replica.spec().self, control_, true) {}
 
 const coord::DesiredConfig& Reconciler::desired_config() const {
   return replica_.host().machine().spaces().desired_config();
@@ -30,14 +33,16 @@ const coord::Space* Reconciler::space() const {
 
 Reconciler::Step Reconciler::NextStep() const {
   if (!control_.leads()) return Step::kNone;
-  if (replica_.host().machine().feature_level() < context_.system_group.machine().feature_level()) return Step::kRaiseLevel;
+  if (replica_.host().machine().feature_level() < context_.system_group.machine().feature_level())
+    return Step::kRaiseLevel;
   const coord::Space* row = space();
   if (row != nullptr && row->phase == coord::Space::Phase::kForceDeleting) return Step::kNone;
   const std::uint64_t logged_generation = std::max<std::uint64_t>(desired_config().generation, 1);
   if (row != nullptr && row->generation > logged_generation) return Step::kLogDesiredConfig;
   if (row != nullptr && row->generation < logged_generation && QUORATE_BUG(fleet_follows_older_generation))
     return Step::kLogDesiredConfig;
-  if (desired_config().closed) return row != nullptr && row->generation == logged_generation ? Step::kDeleteSpace : Step::kNone;
+  if (desired_config().closed)
+    return row != nullptr && row->generation == logged_generation ? Step::kDeleteSpace : Step::kNone;
   if (desired_config().generation == 0) return Step::kNone;
   const bool needs_report = row != nullptr && row->generation == logged_generation && row->moving();
   if (needs_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReportVoters;
@@ -52,7 +57,8 @@ void Reconciler::OnRowChanged(const coord::Space& row) {
 
 bool Reconciler::IsConverged() const {
   if (step_in_flight_ || !last_row_.stable || replica_.host().machine().feature_level() < last_row_.level) return false;
-  if (desired_config().closed || last_row_.generation != std::max<std::uint64_t>(desired_config().generation, 1)) return false;
+  if (desired_config().closed || last_row_.generation != std::max<std::uint64_t>(desired_config().generation, 1))
+    return false;
   return desired_config().generation == 0 || HasDesiredMembers();
 }
 
@@ -68,9 +74,11 @@ void Reconciler::Tick() {
     case Step::kNone:
       return reconfiguration_.Tick({});
     case Step::kRaiseLevel:
-      return ProposeAsServer(backend, coord::RaiseFeatureLevel{context_.system_group.machine().feature_level(), {}}, TrackStep());
+      return ProposeAsServer(backend, coord::RaiseFeatureLevel{context_.system_group.machine().feature_level(), {}},
+                             TrackStep());
     case Step::kLogDesiredConfig: {
-      const coord::DesiredConfig next{space()->generation, space()->desired, space()->phase == coord::Space::Phase::kDeleting};
+      const coord::DesiredConfig next{space()->generation, space()->desired,
+                                      space()->phase == coord::Space::Phase::kDeleting};
       return ProposeAsServer(backend, coord::SetDesiredConfig{coord::EncodeRow(next)}, TrackStep());
     }
     case Step::kChangeMembers:
@@ -88,10 +96,12 @@ void Reconciler::ChangeMembers() {
   const auto reachable = [this](ReplicaId replica) { return context_.IsReachable(replica); };
   const bool desired_have_quorum =
       std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, reachable) > std::ssize(wanted);
-  if (load_target_.generation != desired_config().generation) load_target_ = {desired_config().generation, replica_.host().machine().applied()};
+  if (load_target_.generation != desired_config().generation)
+    load_target_ = {desired_config().generation, replica_.host().machine().applied()};
   if (desired_have_quorum && voters != wanted && !NewReplicasHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
-  if (!desired_have_quorum && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes)) ids.insert(voters.begin(), voters.end());
+  if (!desired_have_quorum && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes))
+    ids.insert(voters.begin(), voters.end());
   std::vector<coord::MemberInfo> table;
   for (const ReplicaId id : ids) {
     replica_.links().AddPeer(id);
@@ -112,7 +122,7 @@ bool Reconciler::NewReplicasHaveLoaded() {
   }
   const GroupId group = replica_.spec().group;
   context_.collect_status(group, [group, wanted, new_replicas, index = load_target_.index,
-                            done = TrackStep([this] { load_target_.reached = true; })](Reports reports) {
+                                  done = TrackStep([this] { load_target_.reached = true; })](Reports reports) {
     const auto has_loaded = [&](ReplicaId replica) {
       return std::ranges::any_of(reports[group], [&](const ReplicaReport& report) {
         return report.replica == replica && report.applied >= index && report.problem.empty();
@@ -146,7 +156,9 @@ void Reconciler::ReportVoters() {
 }
 
 void Reconciler::DeleteSpace() {
-  if (replica_.host().machine().participant().is_needed_for_recovery() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
+  if (replica_.host().machine().participant().is_needed_for_recovery() &&
+      !QUORATE_BUG(across_deleted_space_leaves_early))
+    return;
   backoff_until_ns_ = context_.now_ns() + kSaveRetryNs;
   replica_.SaveFinalSnapshot(TrackStep([this] {
     backoff_until_ns_ = 0;

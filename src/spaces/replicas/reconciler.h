@@ -25,7 +25,7 @@ class Reconciler {
   bool HasWork() const { return NextStep() != Step::kNone; }
   void Tick();
   void OnRowChanged(const coord::Space& row);  // it has changed, or the fleet's feature level has
-  bool IsConverged() const;                // whoever leads has no step to take, as of then
+  bool IsConverged() const;                    // whoever leads has no step to take, as of then
 
  private:
   enum class Step : std::uint8_t { kNone, kRaiseLevel, kLogDesiredConfig, kChangeMembers, kReportVoters, kDeleteSpace };

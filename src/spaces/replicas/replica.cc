@@ -50,10 +50,13 @@ Status Replica::Start(Hooks hooks) {
     if (!strand_->offloaded()) reconciler_->Tick();
   };
   host_hooks.open_etcd_file = context_.options.open_etcd_file;
-  if (context_.options.observe) host_hooks.wrap_machine = [this](coord::Machine& own_machine) { return context_.options.observe(spec_, own_machine); };
-  Result<std::unique_ptr<host::GroupHost>> host =
-      host::GroupHost::Start(MakeHostOptions(std::move(hooks.on_damage)), {log, links_, node.disk, executor, node.clock},
-                             std::move(host_hooks), *std::move(machine));
+  if (context_.options.observe)
+    host_hooks.wrap_machine = [this](coord::Machine& own_machine) {
+      return context_.options.observe(spec_, own_machine);
+    };
+  Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(MakeHostOptions(std::move(hooks.on_damage)),
+                                                                         {log, links_, node.disk, executor, node.clock},
+                                                                         std::move(host_hooks), *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
   reconciler_.emplace(context_, *this);
@@ -73,10 +76,12 @@ host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = context_.random.Next();
   group.hold = [this] { return proposals_paused_.load(std::memory_order_relaxed); };
-  group.may_sleep = [this] { return !is_leader() || (!strand_->offloaded() && IsMajorityReachable() && !reconciler_->HasWork()); };
+  group.may_sleep = [this] {
+    return !is_leader() || (!strand_->offloaded() && IsMajorityReachable() && !reconciler_->HasWork());
+  };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& reason) {
-    strand_->ReturnToMain(
-        std::bind_front(reason.code() == StatusCode::kDataLoss ? on_damage : context_.options.host.group.on_failure, reason));
+    strand_->ReturnToMain(std::bind_front(
+        reason.code() == StatusCode::kDataLoss ? on_damage : context_.options.host.group.on_failure, reason));
   };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId peer) {
@@ -107,7 +112,8 @@ void Replica::OnRowChanged(const coord::Space& space) {
 
 bool Replica::IsMajorityReachable() const {
   const std::vector<ReplicaId>& voters = host_->group().membership().voters;
-  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return context_.IsReachable(voter); }) > std::ssize(voters);
+  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return context_.IsReachable(voter); }) >
+         std::ssize(voters);
 }
 
 // A leader that still hears a majority has nothing to find out.
@@ -158,7 +164,8 @@ void Replica::WithFreshClock(Done done) {
 }
 
 void Replica::SaveFinalSnapshot(Done done) {
-  if (snapshot_saved_ || saving_snapshot_) return done(snapshot_saved_ ? Status() : Status::Unavailable("it is being saved"));
+  if (snapshot_saved_ || saving_snapshot_)
+    return done(snapshot_saved_ ? Status() : Status::Unavailable("it is being saved"));
   saving_snapshot_ = true;
   context_.options.save_final_snapshot(*this, [this, done = std::move(done)](const Status& status) {
     saving_snapshot_ = false;

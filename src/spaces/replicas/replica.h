@@ -11,13 +11,13 @@
 #include <memory>
 #include <optional>
 
+#include "spaces/replicas/hash_comparison.h"
+#include "spaces/replicas/reconciler.h"
 #include "spaces/replicas/replica_links.h"
 #include "spaces/replicas/replica_log.h"
-#include "spaces/replicas/replica_spec.h"
-#include "spaces/replicas/hash_comparison.h"
 #include "spaces/replicas/replica_report.h"
+#include "spaces/replicas/replica_spec.h"
 #include "spaces/replicas/space_context.h"
-#include "spaces/replicas/reconciler.h"
 
 namespace quorate::spaces {
 
@@ -30,9 +30,9 @@ class Replica {
     kDiverged,  // See replica::Group::Quarantine.
   };
   struct Hooks {
-    std::function<void(Replica&)> on_applied;  // as host::Surroundings'
+    std::function<void(Replica&)> on_applied;   // as host::Surroundings'
     std::function<void(Replica&)> on_activity;  // at home, when stirred() becomes true
-    Done on_damage;                         // of this copy's own state
+    Done on_damage;                             // of this copy's own state
   };
   struct Stats : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
@@ -52,7 +52,7 @@ class Replica {
   ReplicaLinks& links() { return links_; }
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
-  bool is_voter() const;   // as far as it knows: it is no newcomer that is still being taught
+  bool is_voter() const;    // as far as it knows: it is no newcomer that is still being taught
   bool is_serving() const;  // and it is neither loading a snapshot nor withdrawn
   bool is_leader() const;
   // For clients: the cluster is the group, and members are named by their nodes.
@@ -65,8 +65,8 @@ class Replica {
   bool saving_snapshot() const { return saving_snapshot_; }
   bool active() const { return active_; }  // it was awake since the last Measure
   void CountRead() { ++reads_; }
-  Stats CollectStats() const;   // without its load
-  bool IsSteady() const;  // it needs nothing of home but log and links
+  Stats CollectStats() const;  // without its load
+  bool IsSteady() const;       // it needs nothing of home but log and links
 
   // ---- at home, with the copy there
   void OnPeerSilent(ReplicaId node);
@@ -76,17 +76,21 @@ class Replica {
   // ---- at home. Of one that is lent, the figures are those of its last report
   const ReplicaSpec& spec() const { return spec_; }
   worker::Strand& strand() const { return *strand_; }
-  void OnRowChanged(const coord::Space& space);                                 // recalls it
-  void RunOnHost(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
-  void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }  // its proposals wait
+  void OnRowChanged(const coord::Space& space);                // recalls it
+  void RunOnHost(std::function<void(host::GroupHost&)> task);  // on its strand, unless it is gone by then
+  void PauseProposals(bool paused) {
+    proposals_paused_.store(paused, std::memory_order_relaxed);
+  }  // its proposals wait
   void OnReport(const Stats& stats) { reported_stats_ = stats; }
   Stats stats() const;
   LocalHashes hashes() const;
   Withdrawal withdrawal() const { return withdrawal_; }
-  std::uint64_t size_bytes() const { return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes(); }
+  std::uint64_t size_bytes() const {
+    return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes();
+  }
   std::uint64_t backlog_bytes() const;
   std::uint64_t requests() const;  // as RequestsOf, and all reads
-  bool MeasureLoad();                  // once a second; false: there is no need before it stirs
+  bool MeasureLoad();              // once a second; false: there is no need before it stirs
   std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:

@@ -122,7 +122,7 @@ void ReplicaAuditor::SendRequest(ReplicaId node) {
     (context_.table().Find(group) != nullptr ? request.listed : request.unlisted).push_back(group);
   }
   context_.router.Send(node,
-                    EncodeAuditFrame(AuditFrame::kRequest, request.table_index, request.listed, request.unlisted));
+                       EncodeAuditFrame(AuditFrame::kRequest, request.table_index, request.listed, request.unlisted));
 }
 
 void ReplicaAuditor::MarkAllUnverified() {
@@ -164,9 +164,11 @@ void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
     if (!DecodeAuditFields(&in, &request.table_index, &request.listed, &request.unlisted)) return;
     if (request.listed.size() + request.unlisted.size() > 2 * coord::kSpacesMax) return;
     const AuditResponse response = BuildResponse(request);
-    context_.router.Send(node, EncodeAuditFrame(AuditFrame::kResponse, response.build, response.replicas, response.deleted));
+    context_.router.Send(node,
+                         EncodeAuditFrame(AuditFrame::kResponse, response.build, response.replicas, response.deleted));
   } else if (AuditResponse response; kind == AuditFrame::kResponse) {
-    if (DecodeAuditFields(&in, &response.build, &response.replicas, &response.deleted)) OnResponse(node, std::move(response));
+    if (DecodeAuditFields(&in, &response.build, &response.replicas, &response.deleted))
+      OnResponse(node, std::move(response));
   }
 }
 
@@ -180,7 +182,8 @@ ReplicaAuditor::AuditResponse ReplicaAuditor::BuildResponse(const AuditRequest& 
       if (group == coord::kSystemGroup) {
         response.replicas.push_back(audited(group, context_.self, context_.system_group.group().quarantined()));
       } else if (const Replica* local = replicas_.Find(group)) {
-        response.replicas.push_back(audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
+        response.replicas.push_back(
+            audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
       }
     }
   }

@@ -20,8 +20,8 @@
 #include <string>
 #include <vector>
 
-#include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/hash_comparison.h"
+#include "spaces/replicas/replica_set.h"
 
 namespace quorate::spaces {
 
@@ -69,7 +69,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   ReplicaSet& replicas_;
   const std::string build_;
   const OnOutvoted on_outvoted_;
-  std::set<ReplicaId> peers_;                                     // The linked nodes that run an auditor.
+  std::set<ReplicaId> peers_;                                      // The linked nodes that run an auditor.
   std::map<GroupId, std::map<ReplicaId, PeerHashes>> unverified_;  // The latest answer of each node.
   std::map<GroupId, HashComparison> differing_;
   LogIndex system_group_agreed_;

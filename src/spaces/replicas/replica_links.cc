@@ -11,8 +11,8 @@ std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to
   const std::uint64_t from = in.GetVarint();
   const std::uint64_t to = in.GetVarint();
   if (!in.ok() || from > coord::kGenerationMax || to > coord::kGenerationMax) return std::nullopt;
-  return ReplicaFrame{replica::GroupOfPeerMessage(in.rest()), coord::MakeReplicaId(from_node, from), coord::MakeReplicaId(to_node, to),
-                   body.SliceOf(in.rest())};
+  return ReplicaFrame{replica::GroupOfPeerMessage(in.rest()), coord::MakeReplicaId(from_node, from),
+                      coord::MakeReplicaId(to_node, to), body.SliceOf(in.rest())};
 }
 
 ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(ReplicaId node_or_replica) {

@@ -29,15 +29,16 @@ std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to
 
 class ReplicaLinks final : public env::Transport {
  public:
-  ReplicaLinks(PeerRouter& router, worker::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
+  ReplicaLinks(PeerRouter& router, worker::Strand& strand, ReplicaId self)
+      : router_(router), strand_(strand), self_(self) {}
 
   void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
 
-  void AddPeer(ReplicaId replica);      // the group is told of the link to it, from now on
-  void RefreshLink(ReplicaId node);    // its link has changed
+  void AddPeer(ReplicaId replica);   // the group is told of the link to it, from now on
+  void RefreshLink(ReplicaId node);  // its link has changed
   void Deliver(ReplicaFrame frame);  // at home
-  void DisconnectAll();                     // all, for good
+  void DisconnectAll();              // all, for good
   std::set<ReplicaId> LinkedReplicas() const;
 
  private:

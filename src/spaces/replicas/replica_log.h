@@ -36,7 +36,8 @@ class ReplicaLog final : public wal::Journal {
       if (const auto strand = weak.lock())
         strand->RunOnStrand([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });
     };
-    strand_.RunOnMain([&log = log_, group, request, on_loaded = std::move(on_loaded)] { log.Load(group, request, on_loaded); });
+    strand_.RunOnMain(
+        [&log = log_, group, request, on_loaded = std::move(on_loaded)] { log.Load(group, request, on_loaded); });
   }
 
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override {

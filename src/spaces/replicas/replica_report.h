@@ -31,7 +31,9 @@ using Reports = std::map<GroupId, std::vector<ReplicaReport>>;
 inline const ReplicaReport* MostAuthoritativeReport(const Reports& reports, GroupId group) {
   const auto found = reports.find(group);
   if (found == reports.end()) return nullptr;
-  const auto rank = [](const ReplicaReport& report) { return std::tuple(report.is_leader, report.term, report.applied); };
+  const auto rank = [](const ReplicaReport& report) {
+    return std::tuple(report.is_leader, report.term, report.applied);
+  };
   const ReplicaReport* best = nullptr;
   for (const ReplicaReport& report : found->second) {
     if (best == nullptr || rank(report) > rank(*best)) best = &report;

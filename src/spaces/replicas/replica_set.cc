@@ -59,7 +59,8 @@ void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal reason) {
 // ---- following the table
 
 void ReplicaSet::SyncWithTable() {
-  const TableState current{context_.table().change_count(), context_.system_group.machine().feature_level(), context_.IsTableReplayed()};
+  const TableState current{context_.table().change_count(), context_.system_group.machine().feature_level(),
+                           context_.IsTableReplayed()};
   if ((current == last_table_state_ && !needs_sync_) || alive_ == nullptr) return;
   const TableState previous = std::exchange(last_table_state_, current);
   needs_sync_ = false;
@@ -79,7 +80,8 @@ bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
   const coord::Space* space = context_.table().Find(spec.group);
   if (space == nullptr || space->phase == coord::Space::Phase::kForceDeleting) return false;
   return coord::ReplicaOnNode(context_.self, space->desired) == spec.self ||
-         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self &&
+          !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
 }
 
 void ReplicaSet::ReconcileReplicas() {
@@ -118,9 +120,9 @@ void ReplicaSet::ClearBusy(GroupId group) {
 void ReplicaSet::CreateReplica(const ReplicaSpec& spec) {
   busy_.insert(spec.group);
   context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
-                         ClearBusy(spec.group);
-                         StartReplica(spec);
-                       }));
+                            ClearBusy(spec.group);
+                            StartReplica(spec);
+                          }));
 }
 
 void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot) {
@@ -193,18 +195,19 @@ void ReplicaSet::StopReplica(GroupId group) {
   replica.host().group().Abandon();
   const coord::Space* space = context_.table().Find(group);
   const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForceDeleting;
-  if (forced || replica.host().machine().spaces().desired_config().closed) replica.SaveFinalSnapshot([](const Status&) {});
+  if (forced || replica.host().machine().spaces().desired_config().closed)
+    replica.SaveFinalSnapshot([](const Status&) {});
   DestroyAfterLinger(group);
 }
 
 void ReplicaSet::DestroyAfterLinger(GroupId group) {
   context_.node.executor.After(context_.options.linger_ns, WhileRunning([this, group] {
-                              Replica& replica = *stopping_.at(group);
-                              if (replica.saving_snapshot()) return DestroyAfterLinger(group);
-                              replica.host().group().Abandon();
-                              stopping_.erase(group);
-                              broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
-                            }));
+                                 Replica& replica = *stopping_.at(group);
+                                 if (replica.saving_snapshot()) return DestroyAfterLinger(group);
+                                 replica.host().group().Abandon();
+                                 stopping_.erase(group);
+                                 broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
+                               }));
 }
 
 void ReplicaSet::RemoveFromLog(GroupId group) {
@@ -217,9 +220,9 @@ void ReplicaSet::DropRows(GroupId group) {
   busy_.insert(group);
   replica::RemoveSnapshots(context_.node.disk, group);
   context_.store.Drop(group, WhileRunning([this, group](const Status& status) {
-                     if (status.ok()) return ClearBusy(group);
-                     context_.node.executor.After(kDropRetryNs, WhileRunning([this, group] { DropRows(group); }));
-                   }));
+                        if (status.ok()) return ClearBusy(group);
+                        context_.node.executor.After(kDropRetryNs, WhileRunning([this, group] { DropRows(group); }));
+                      }));
 }
 
 // This node has nothing of it, and never will.

@@ -40,8 +40,8 @@ class ReplicaSet final : private ChannelListener {
   ReplicaSet(const ReplicaSet&) = delete;
   ReplicaSet& operator=(const ReplicaSet&) = delete;
 
-  Status Open();  // blocks
-  void SyncWithTable();    // at the table; cheap while that is as before
+  Status Open();         // blocks
+  void SyncWithTable();  // at the table; cheap while that is as before
   // As host::GroupHost's, for all.
   void Stop(std::uint64_t timeout_ns, std::function<void()> done);
 
@@ -51,7 +51,8 @@ class ReplicaSet final : private ChannelListener {
   // ---- for Nursery. Between Reserve and one of the others, the group's rows are the caller's
   void Reserve(GroupId group) { busy_.insert(group); }
   void Unreserve(GroupId group) { DropRows(group); }
-  void CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot);  // it begins with what the store has
+  void CreateFromSnapshot(const ReplicaSpec& spec,
+                          consensus::SnapshotMeta snapshot);  // it begins with what the store has
 
   // ---- for Lender
   void NotifyApplied(Replica& replica);

@@ -7,8 +7,8 @@
 
 template <>
 inline constexpr auto quorate::coord::kFields<quorate::spaces::ReplicaSpec> =
-    std::tuple(&spaces::ReplicaSpec::group, &spaces::ReplicaSpec::name, &spaces::ReplicaSpec::protocol, &spaces::ReplicaSpec::self,
-               &spaces::ReplicaSpec::voters);
+    std::tuple(&spaces::ReplicaSpec::group, &spaces::ReplicaSpec::name, &spaces::ReplicaSpec::protocol,
+               &spaces::ReplicaSpec::self, &spaces::ReplicaSpec::voters);
 
 namespace quorate::spaces {
 

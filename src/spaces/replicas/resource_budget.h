@@ -41,9 +41,9 @@ class ResourceBudget final : private ReplicaSetObserver {
   SpaceContext& context_;
   ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
-  bool backlog_dirty_ = false;      // since the backlog was last found within its bound
-  bool cache_divided_ = false;      // the cache, and all have slept since
-  std::set<GroupId> active_;  // those that sleep are not looked at
+  bool backlog_dirty_ = false;  // since the backlog was last found within its bound
+  bool cache_divided_ = false;  // the cache, and all have slept since
+  std::set<GroupId> active_;    // those that sleep are not looked at
   std::set<GroupId> flushing_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

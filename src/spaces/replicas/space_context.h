@@ -15,8 +15,8 @@
 #include "env/random.h"
 #include "host/group_host.h"
 #include "spaces/replicas/offload_options.h"
-#include "spaces/replicas/replica_report.h"
 #include "spaces/replicas/peer_router.h"
+#include "spaces/replicas/replica_report.h"
 #include "store/engine.h"
 #include "worker/strand.h"
 
@@ -33,7 +33,7 @@ struct SpaceManagerOptions {
   std::uint64_t cache_bytes = 128 << 20;    // of all copies together
   std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
   std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
-  bool has_workers = false;                // to which spaces may be lent, from Backends::LendTo on
+  bool has_workers = false;                 // to which spaces may be lent, from Backends::LendTo on
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
@@ -55,7 +55,7 @@ struct SpaceContext {
   PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // Census::Take
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
-  std::size_t strands_after_sweep = 0;               // how many were left then
+  std::size_t strands_after_sweep = 0;         // how many were left then
   std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
   std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // the one of its copy and its backend

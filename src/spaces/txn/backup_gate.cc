@@ -20,15 +20,17 @@ constexpr std::uint64_t kDrainBackoffNs = 1'000 * kMs;
 using LockVisitor = std::function<Status(GroupId, const std::vector<PreparedPartInfo>&)>;
 
 // Calls `done` with the first error of a read or of `visit`. A deleted space holds nothing.
-void VisitIntentLocks(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, LockVisitor visit, Done done) {
-  const auto read = [&context, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns, visit = std::move(visit)](
-                        std::size_t i, const Done& next) {
-    context.ReadLatest(groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(PartReadRequest())},
-                    [&context, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
-                      Result<std::vector<PreparedPartInfo>> locked = DecodeReply<std::vector<PreparedPartInfo>>(ReplyBytes(answer));
-                      if (IsDeleted(locked.status())) locked = std::vector<PreparedPartInfo>();
-                      next(WithSpaceName(locked.ok() ? visit(group, *locked) : locked.status(), context.SpaceName(group)));
-                    });
+void VisitIntentLocks(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns,
+                      LockVisitor visit, Done done) {
+  const auto read = [&context, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns,
+                     visit = std::move(visit)](std::size_t i, const Done& next) {
+    context.ReadLatest(
+        groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(PartReadRequest())},
+        [&context, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
+          Result<std::vector<PreparedPartInfo>> locked = DecodeReply<std::vector<PreparedPartInfo>>(ReplyBytes(answer));
+          if (IsDeleted(locked.status())) locked = std::vector<PreparedPartInfo>();
+          next(WithSpaceName(locked.ok() ? visit(group, *locked) : locked.status(), context.SpaceName(group)));
+        });
   };
   context.ForEach(spaces.size(), read, std::move(done));
 }
@@ -42,16 +44,21 @@ Status BackupBlockedBy(const PreparedPartInfo& part) {
 // Waits for the parts that hold keys when it first reads a space. It ignores later parts, so it ends under any load.
 class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLocksWaiter> {
  public:
-  ExistingLocksWaiter(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t deadline_ns, Done done)
-      : context_(context), deadline_ns_(deadline_ns), done_(std::move(done)), pending_spaces_(groups.begin(), groups.end()) {}
+  ExistingLocksWaiter(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t deadline_ns,
+                      Done done)
+      : context_(context),
+        deadline_ns_(deadline_ns),
+        done_(std::move(done)),
+        pending_spaces_(groups.begin(), groups.end()) {}
 
   void Poll() {
-    VisitIntentLocks(context_, pending_spaces_, /*deadline_ns=*/0, std::bind_front(&ExistingLocksWaiter::OnIntentLocks, this),
-              [this, self = shared_from_this()](const Status& status) {
-                if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= deadline_ns_)
-                  return done_(status);
-                context_.After(kDrainPollNs, [self] { self->Poll(); });
-              });
+    VisitIntentLocks(context_, pending_spaces_, /*deadline_ns=*/0,
+                     std::bind_front(&ExistingLocksWaiter::OnIntentLocks, this),
+                     [this, self = shared_from_this()](const Status& status) {
+                       if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= deadline_ns_)
+                         return done_(status);
+                       context_.After(kDrainPollNs, [self] { self->Poll(); });
+                     });
   }
 
  private:
@@ -60,7 +67,8 @@ class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLo
     if (first_read) {
       for (const PreparedPartInfo& part : locked) existing->second.insert(part.spec.attempt);
     }
-    if (!locked.empty() && existing->second.contains(locked.front().spec.attempt)) return BackupBlockedBy(locked.front());
+    if (!locked.empty() && existing->second.contains(locked.front().spec.attempt))
+      return BackupBlockedBy(locked.front());
     pending_spaces_.erase(group);
     return {};
   }
@@ -78,11 +86,11 @@ void SetGates(TransactionContext& context, const BackupGate& gate, std::uint64_t
     if (*failed && closed_ms != 0) return next({});
     const GroupId group = gate.groups[i];
     context.Propose(group, {0, coord::ServerIdentity()}, {{}, coord::SetPrepareGate{gate.id, closed_ms}},
-                 [&context, group, failed, next](const Result<std::string>& reply) {
-                   if (reply.ok() || IsDeleted(reply.status())) return next({});
-                   *failed = true;
-                   next(WithSpaceName(reply.status(), context.SpaceName(group)));
-                 });
+                    [&context, group, failed, next](const Result<std::string>& reply) {
+                      if (reply.ok() || IsDeleted(reply.status())) return next({});
+                      *failed = true;
+                      next(WithSpaceName(reply.status(), context.SpaceName(group)));
+                    });
   };
   context.ForEach(gate.groups.size(), set, std::move(done));
 }
@@ -116,11 +124,13 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
 
  private:
   void PollLocks() {
-    VisitIntentLocks(context_, undrained_, context_.now_ns() + kRequestTimeoutNs, std::bind_front(&GateCloser::OnIntentLocks, this),
-              [this, self = shared_from_this()](const Status& status) {
-                if (undrained_.empty() || (!status.ok() && context_.now_ns() >= deadline_ns_)) return done_(status);
-                context_.After(kDrainPollNs, [self] { self->RunRound(); });
-              });
+    VisitIntentLocks(context_, undrained_, context_.now_ns() + kRequestTimeoutNs,
+                     std::bind_front(&GateCloser::OnIntentLocks, this),
+                     [this, self = shared_from_this()](const Status& status) {
+                       if (undrained_.empty() || (!status.ok() && context_.now_ns() >= deadline_ns_))
+                         return done_(status);
+                       context_.After(kDrainPollNs, [self] { self->RunRound(); });
+                     });
   }
 
   // Ok: it holds nothing.
@@ -131,7 +141,8 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
     }
     for (const PreparedPartInfo& part : locked) {
       for (const GroupId other : part.spec.groups) {
-        if (part.spec.mode == CommitMode::kByLedger && other > group && all_spaces_.contains(other)) keep_open_.insert(other);
+        if (part.spec.mode == CommitMode::kByLedger && other > group && all_spaces_.contains(other))
+          keep_open_.insert(other);
       }
     }
     return BackupBlockedBy(locked.front());
@@ -143,7 +154,7 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
   const std::set<GroupId> all_spaces_;
   std::set<GroupId> open_spaces_;
   std::set<GroupId> undrained_;  // not yet found empty behind a closed gate
-  std::set<GroupId> keep_open_;     // open, by what this round has found
+  std::set<GroupId> keep_open_;  // open, by what this round has found
 };
 
 struct GateRequest {
@@ -177,13 +188,15 @@ void WaitThenClose(TransactionContext& context, const std::shared_ptr<const Gate
 
 }  // namespace
 
-void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done) {
+void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits,
+               std::function<void(Result<BackupGate>)> done) {
   const auto request =
       std::make_shared<const GateRequest>(GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
                                                       context.now_ns() + limits.wait_ms * kMs, std::move(done)});
   context.ReadBarrier(coord::kSystemGroup, 0, [&context, request](const Status& status) {
     if (!status.ok()) return request->done(status);
-    if (context.space_context.system_group.machine().feature_level() < coord::kTransactionsLevel) return request->done(BackupGate());
+    if (context.space_context.system_group.machine().feature_level() < coord::kTransactionsLevel)
+      return request->done(BackupGate());
     WaitThenClose(context, request);
   });
 }

@@ -13,7 +13,8 @@
 
 namespace quorate::spaces::cross_space {
 
-void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done);
+void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits,
+               std::function<void(Result<BackupGate>)> done);
 void OpenGate(TransactionContext& context, const BackupGate& gate, Done done);
 
 }  // namespace quorate::spaces::cross_space

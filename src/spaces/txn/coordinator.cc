@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "spaces/txn/pending_transaction.h"
 #include "spaces/txn/attempt_driver.h"
+#include "spaces/txn/pending_transaction.h"
 #include "txn/sql/names.h"
 
 namespace quorate::spaces::cross_space {
@@ -18,8 +18,8 @@ class CoordinatorDriver final : public AttemptDriver {
  public:
   explicit CoordinatorDriver(const PendingTransactionPtr& pending)
       : AttemptDriver(pending->outbox, pending->terms,
-                   txn::Attempt::ForCoordinator(pending->parts.size(), pending->terms.mode == CommitMode::kClassic, pending->terms.may_wait,
-                                          pending->first_part_index)),
+                      txn::Attempt::ForCoordinator(pending->parts.size(), pending->terms.mode == CommitMode::kClassic,
+                                                   pending->terms.may_wait, pending->first_part_index)),
         pending_(pending),
         votes_(pending->parts.size()) {
     terms_.attempt = pending->context.NewAttempt();
@@ -44,13 +44,16 @@ class CoordinatorDriver final : public AttemptDriver {
   }
 
   void OnFailure(const txn::Attempt::Request& request, const Status& reason) {
-    if (error_.ok() || reason.code() != StatusCode::kUnavailable) error_ = reason;  // what lasts says more than what passes
+    if (error_.ok() || reason.code() != StatusCode::kUnavailable)
+      error_ = reason;  // what lasts says more than what passes
     const bool may_have_applied = coord::MayHaveHappened(reason) || IsDeleted(reason);
     vote_lost_ = vote_lost_ || coord::MayHaveHappened(reason);
     attempt_.OnReply(request, may_have_applied ? Problem::kNoReply : Problem::kRefused);
   }
 
-  bool IsUrgent() const override { return pending_->wants_revisions || terms_.may_wait || attempt_.outcome() != Stage::kCommittedSuccess; }
+  bool IsUrgent() const override {
+    return pending_->wants_revisions || terms_.may_wait || attempt_.outcome() != Stage::kCommittedSuccess;
+  }
 
   void OnCommitted(std::size_t part_index, Revision revision) override {
     if (awaits_revisions_) votes_[part_index].revision = revision;
@@ -75,7 +78,8 @@ class CoordinatorDriver final : public AttemptDriver {
                                      " has run before, but one of its spaces was restored or made anew since"));
     }
     pending.terms.may_wait = repeated_votes_ == 0 && coord::ReasonOf(error_) == coord::Reason::kHeld;
-    pending.Retry(error_.ok() ? coord::errors::AttemptTimedOut() : error_, [retried = pending_] { StartAttempt(retried); });
+    pending.Retry(error_.ok() ? coord::errors::AttemptTimedOut() : error_,
+                  [retried = pending_] { StartAttempt(retried); });
   }
 
   void OnFinished() override {
@@ -100,7 +104,9 @@ void StartAttempt(const PendingTransactionPtr& pending) {
   for (const GroupId group : pending->terms.groups) {
     if (!context.unreachable_spaces.contains(group)) continue;
     return context.ReadBarrier(group, pending->deadline_ns, [pending, group](const Status& status) {
-      if (!status.ok()) return pending->Retry(WithSpaceName(status, pending->context.SpaceName(group)), [pending] { StartAttempt(pending); });
+      if (!status.ok())
+        return pending->Retry(WithSpaceName(status, pending->context.SpaceName(group)),
+                              [pending] { StartAttempt(pending); });
       pending->context.unreachable_spaces.erase(group);
       StartAttempt(pending);
     });
@@ -147,18 +153,19 @@ void ReadRound(const std::shared_ptr<ReadState>& state) {
   state->pending_reads = pending.parts.size();
   state->changed = false;
   for (std::size_t part_index = 0; part_index < pending.parts.size(); ++part_index) {
-    coord::PartQuery query{Encode(PartReadRequest{pending.parts[part_index].encoded, state->votes[part_index].revision})};
+    coord::PartQuery query{
+        Encode(PartReadRequest{pending.parts[part_index].encoded, state->votes[part_index].revision})};
     pending.context.ReadLatest(pending.terms.groups[part_index], pending.ContextFor(part_index), std::move(query),
-                          [state, part_index](const Result<coord::Answer>& answer) {
-                            Result<Vote> vote = DecodeReply<Vote>(ReplyBytes(answer));
-                            if (!vote.ok()) {
-                              state->error = WithSpaceName(vote.status(), state->pending->parts[part_index].space);
-                            } else if (!vote->unchanged) {
-                              state->changed = true;
-                              state->votes[part_index] = *std::move(vote);
-                            }
-                            if (--state->pending_reads == 0) AfterRound(state);
-                          });
+                               [state, part_index](const Result<coord::Answer>& answer) {
+                                 Result<Vote> vote = DecodeReply<Vote>(ReplyBytes(answer));
+                                 if (!vote.ok()) {
+                                   state->error = WithSpaceName(vote.status(), state->pending->parts[part_index].space);
+                                 } else if (!vote->unchanged) {
+                                   state->changed = true;
+                                   state->votes[part_index] = *std::move(vote);
+                                 }
+                                 if (--state->pending_reads == 0) AfterRound(state);
+                               });
   }
 }
 
@@ -180,7 +187,8 @@ void RunTransaction(const PendingTransactionPtr& pending) {
   AttemptSpec& terms = pending->terms;
   const bool has_client_id = !pending->id.empty();
   if (!has_client_id) pending->id = txn::MakeTransactionId(context.wall_ms(), context.space_context.random.Next());
-  if (const Status validation = ValidateIdAge(pending->id, context.wall_ms()); !validation.ok()) return pending->Fail(validation);
+  if (const Status validation = ValidateIdAge(pending->id, context.wall_ms()); !validation.ok())
+    return pending->Fail(validation);
   terms.id = pending->id;
   pending->outbox.Flush();
   if (!pending->has_writes)

@@ -19,7 +19,8 @@ constexpr std::uint64_t kForgetEveryMs = 60'000;
 class ResolverDriver final : public AttemptDriver {
  public:
   ResolverDriver(Outbox& outbox, const AttemptSpec& terms, std::function<void(bool)> on_finished)
-      : AttemptDriver(outbox, terms, txn::Attempt::ForResolver(terms.groups.size(), terms.mode == CommitMode::kClassic)),
+      : AttemptDriver(outbox, terms,
+                      txn::Attempt::ForResolver(terms.groups.size(), terms.mode == CommitMode::kClassic)),
         on_finished_(std::move(on_finished)) {}
 
  private:
@@ -38,11 +39,12 @@ bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
   const Participant& participant = host.machine().participant();
   const std::uint64_t oldest_ms = participant.outcomes().oldest_ms();
   const std::uint64_t now_ms = static_cast<std::uint64_t>(clock.WallNs()) / kMs;
-  return !participant.intents().all().empty() ||
-         (oldest_ms != 0 && host.backend().IsLeader() && oldest_ms + txn::kOutcomeRetentionMs + kForgetEveryMs < now_ms);
+  return !participant.intents().all().empty() || (oldest_ms != 0 && host.backend().IsLeader() &&
+                                                  oldest_ms + txn::kOutcomeRetentionMs + kForgetEveryMs < now_ms);
 }
 
-IntentResolver::IntentResolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas) : context_(context), outbox_(outbox), replicas_(replicas) {
+IntentResolver::IntentResolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas)
+    : context_(context), outbox_(outbox), replicas_(replicas) {
   replicas_.AddObserver(this);
   for (const auto& [group, replica] : replicas_.all()) Track(group, replica->host());
 }
@@ -70,7 +72,8 @@ void IntentResolver::Tick() {
     history.resize(kLeftoverTicks + 1);
     // Memory keeps a few outcomes of a space that works, but there may be thousands of spaces.
     if (history.front() == history.back()) host.machine().participant().outcomes().EvictFlushed();
-    if (!host.backend().IsLeader() || (QUORATE_BUG(across_sleeper_resolves_nothing) && host.backend().asleep())) continue;
+    if (!host.backend().IsLeader() || (QUORATE_BUG(across_sleeper_resolves_nothing) && host.backend().asleep()))
+      continue;
     Sweep(group, host.machine().participant(), history);
     ForgetOutcomes(group, kForgetEveryMs);
   }
@@ -109,14 +112,17 @@ void IntentResolver::Resolve(GroupId group, const Intent& intent) {
   const AttemptSpec& terms = intent.spec;
   if (intent.state.stage == Stage::kAborted) return outbox_.Forget(group, terms.attempt);
   if (resolving_.size() >= kResolvingMax || !resolving_.insert(terms.attempt).second) return;
-  const auto on_finished = [this, attempt = terms.attempt, locked = intent.state.stage == Stage::kPrepared](bool resolved) {
+  const auto on_finished = [this, attempt = terms.attempt,
+                            locked = intent.state.stage == Stage::kPrepared](bool resolved) {
     resolving_.erase(attempt);
     if (resolved && locked) ++context_.counts.resolved;
   };
-  if (terms.mode != CommitMode::kByLedger) return std::make_shared<ResolverDriver>(outbox_, terms, on_finished)->Advance();
-  FinishWithRecord(context_, outbox_, RecordNameOf(terms), terms.groups, [on_finished](const Result<txn::Outcome>& outcome) {
-    on_finished(outcome.ok() && (*outcome == txn::Outcome::kCommit || *outcome == txn::Outcome::kAbort));
-  });
+  if (terms.mode != CommitMode::kByLedger)
+    return std::make_shared<ResolverDriver>(outbox_, terms, on_finished)->Advance();
+  FinishWithRecord(
+      context_, outbox_, RecordNameOf(terms), terms.groups, [on_finished](const Result<txn::Outcome>& outcome) {
+        on_finished(outcome.ok() && (*outcome == txn::Outcome::kCommit || *outcome == txn::Outcome::kAbort));
+      });
 }
 
 void IntentResolver::ForgetOutcomes(GroupId group, std::uint64_t grace_ms) {
@@ -125,11 +131,12 @@ void IntentResolver::ForgetOutcomes(GroupId group, std::uint64_t grace_ms) {
   const std::uint64_t now_ms = context_.wall_ms();
   if (oldest_ms == 0 || oldest_ms + txn::kOutcomeRetentionMs + grace_ms >= now_ms || !forgetting_.insert(group).second)
     return;
-  context_.Propose(group, context_.ServerRequestContext(), {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeRetentionMs}},
-                [this, group](const Result<std::string>& reply) {
-                  forgetting_.erase(group);
-                  if (reply.ok()) ForgetOutcomes(group, kForgetEveryMs / 10);
-                });
+  context_.Propose(group, context_.ServerRequestContext(),
+                   {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeRetentionMs}},
+                   [this, group](const Result<std::string>& reply) {
+                     forgetting_.erase(group);
+                     if (reply.ok()) ForgetOutcomes(group, kForgetEveryMs / 10);
+                   });
 }
 
 }  // namespace quorate::spaces::cross_space

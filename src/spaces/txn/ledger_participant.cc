@@ -23,22 +23,23 @@ void ReadRecord(TransactionContext& context, const txn::LedgerEntryId& record, R
   for (const txn::KeyRange& range : {txn::IdentifyCall(0).next_request().reads.front(), txn::EntryRangeOf(record.id)}) {
     query.txn.success.emplace_back(coord::RangeRequest{range.first, range.end});
   }
-  context.ReadLatest(coord::kSystemGroup, context.ServerRequestContext(), std::move(query),
-                  [record, callback = std::move(callback)](const Result<coord::Answer>& answer) {
-                    if (!answer.ok()) return callback(answer.status());
-                    std::vector<txn::StoredValue> found;
-                    for (const coord::ResponseOp& range : std::get<coord::TxnResponse>(answer->body).responses) {
-                      for (const store::KeyValue& kv : std::get<coord::RangeResponse>(range).kvs) {
-                        found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
-                      }
-                    }
-                    LedgerRecord ledger_record{txn::ParseIdentity(found).value_or(txn::LedgerIdentity()), {}};
-                    ledger_record.entry.outcome = txn::Outcome::kExpired;
-                    for (const txn::Entry& entry : txn::ParseEntries(found)) {
-                      if (entry.attempt == record.attempt) ledger_record.entry = entry;
-                    }
-                    callback(ledger_record);
-                  });
+  context.ReadLatest(
+      coord::kSystemGroup, context.ServerRequestContext(), std::move(query),
+      [record, callback = std::move(callback)](const Result<coord::Answer>& answer) {
+        if (!answer.ok()) return callback(answer.status());
+        std::vector<txn::StoredValue> found;
+        for (const coord::ResponseOp& range : std::get<coord::TxnResponse>(answer->body).responses) {
+          for (const store::KeyValue& kv : std::get<coord::RangeResponse>(range).kvs) {
+            found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
+          }
+        }
+        LedgerRecord ledger_record{txn::ParseIdentity(found).value_or(txn::LedgerIdentity()), {}};
+        ledger_record.entry.outcome = txn::Outcome::kExpired;
+        for (const txn::Entry& entry : txn::ParseEntries(found)) {
+          if (entry.attempt == record.attempt) ledger_record.entry = entry;
+        }
+        callback(ledger_record);
+      });
 }
 
 void ReadOrAbortRecord(TransactionContext& context, const txn::LedgerEntryId& record, const RecordCallback& callback) {
@@ -47,12 +48,13 @@ void ReadOrAbortRecord(TransactionContext& context, const txn::LedgerEntryId& re
         context.limit_timers.RemainingMs(current->entry, context.now_ns() / kMs) > 0)
       return callback(current);
     const txn::DecideCall abort(current->identity, {.id = record.id,
-                                            .attempt = record.attempt,
-                                            .requested = txn::Outcome::kAbort,
-                                            .reason = "its limit has passed",
-                                            .now_ms = context.wall_ms()});
-    context.Propose(coord::kSystemGroup, context.ServerRequestContext(), {{}, ToTxnRequest(abort.next_request())},
-                 [&context, record, callback](const Result<std::string>&) { ReadRecord(context, record, callback); });
+                                                    .attempt = record.attempt,
+                                                    .requested = txn::Outcome::kAbort,
+                                                    .reason = "its limit has passed",
+                                                    .now_ms = context.wall_ms()});
+    context.Propose(
+        coord::kSystemGroup, context.ServerRequestContext(), {{}, ToTxnRequest(abort.next_request())},
+        [&context, record, callback](const Result<std::string>&) { ReadRecord(context, record, callback); });
   });
 }
 
@@ -112,10 +114,11 @@ txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms) {
 void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactionPtr& pending) {
   if (const Status validation = ValidateForRecord(*pending); !validation.ok()) return pending->Fail(validation);
   ReadRecord(pending->context, record, [record, pending](const Result<LedgerRecord>& current) {
-    if (!current.ok()) return pending->Retry(current.status(), [record, pending] { PrepareWithRecord(record, pending); });
+    if (!current.ok())
+      return pending->Retry(current.status(), [record, pending] { PrepareWithRecord(record, pending); });
     if (current->entry.outcome != txn::Outcome::kOpen) {
-      return pending->Fail(Status::FailedPrecondition(
-          "quorate: transaction " + record.id + " is not open: " + std::string(txn::OutcomeName(current->entry.outcome))));
+      return pending->Fail(Status::FailedPrecondition("quorate: transaction " + record.id + " is not open: " +
+                                                      std::string(txn::OutcomeName(current->entry.outcome))));
     }
     pending->context.limit_timers.RemainingMs(current->entry, pending->context.now_ns() / kMs);  // starts the timer
     AttemptSpec& terms = pending->terms;
@@ -128,25 +131,27 @@ void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactio
   });
 }
 
-void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record, std::vector<GroupId> groups,
-                 std::function<void(Result<txn::Outcome>)> done) {
+void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record,
+                      std::vector<GroupId> groups, std::function<void(Result<txn::Outcome>)> done) {
   ReadOrAbortRecord(
       context, record,
-      [&context, &outbox, record, groups = std::move(groups), done = std::move(done)](const Result<LedgerRecord>& current) {
+      [&context, &outbox, record, groups = std::move(groups),
+       done = std::move(done)](const Result<LedgerRecord>& current) {
         if (!current.ok()) return done(current.status());
         const txn::Outcome outcome = current->entry.outcome;
         const bool decided = outcome == txn::Outcome::kCommit || outcome == txn::Outcome::kAbort;
         if (!decided && !QUORATE_BUG(across_open_record_taken_for_aborted)) return done(outcome);
-        const PartAction step{{},
-                        {Action::Type::kFinish, outcome == txn::Outcome::kCommit ? Stage::kCommittedSuccess : Stage::kAborted},
-                        TermsIdOf(record)};
+        const PartAction step{
+            {},
+            {Action::Type::kFinish, outcome == txn::Outcome::kCommit ? Stage::kCommittedSuccess : Stage::kAborted},
+            TermsIdOf(record)};
         const auto finish = [&outbox, groups, step](std::size_t i, const Done& finished) {
           outbox.Send(groups[i], step, true, [finished](const Result<PartActionResult>& result) {
             finished(IsDeleted(result.status()) ? Status() : result.status());
           });
         };
         context.ForEach(groups.size(), finish,
-                     [done, outcome](const Status& status) { status.ok() ? done(outcome) : done(status); });
+                        [done, outcome](const Status& status) { status.ok() ? done(outcome) : done(status); });
       });
 }
 

@@ -17,7 +17,7 @@ coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction);  // it
 txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms);
 void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactionPtr& pending);
 // One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
-void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record, std::vector<GroupId> groups,
-                 std::function<void(Result<txn::Outcome>)> done);
+void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record,
+                      std::vector<GroupId> groups, std::function<void(Result<txn::Outcome>)> done);
 
 }  // namespace quorate::spaces::cross_space

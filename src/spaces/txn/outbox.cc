@@ -51,7 +51,8 @@ void Outbox::AddForgetSteps(GroupId group, Batch* batch) {
   std::vector<AttemptId>& attempts = found->second;
   auto end = attempts.begin();
   const auto can_forget = [this](const AttemptId& attempt) {
-    return attempt.node != context_.space_context.self || context_.undecided_attempts.empty() || attempt < *context_.undecided_attempts.begin();
+    return attempt.node != context_.space_context.self || context_.undecided_attempts.empty() ||
+           attempt < *context_.undecided_attempts.begin();
   };
   for (std::size_t count = 0; end != attempts.end() && count < kForgetStepsMax && can_forget(*end); ++count) ++end;
   for (auto it = end; it != attempts.begin();) batch->steps.push_back({*--it, {Action::Type::kForget}});
@@ -68,7 +69,8 @@ void Outbox::Propose(GroupId group, const std::shared_ptr<const Batch>& batch, s
     for (std::size_t i = 0; i < batch->callbacks.size(); ++i)
       results.ok() ? batch->callbacks[i]((*results)[i]) : batch->callbacks[i](results.status());
   };
-  context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::ApplyPartActions{Encode(batch->steps)}}, on_reply);
+  context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::ApplyPartActions{Encode(batch->steps)}},
+                   on_reply);
 }
 
 }  // namespace quorate::spaces::cross_space

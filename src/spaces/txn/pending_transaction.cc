@@ -41,21 +41,23 @@ Status ValidateParts(const std::vector<txn::Part>& parts) {
 
 std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64_t now_ns) {
   const std::uint64_t remaining_ns = transaction.deadline_ns == 0
-                                 ? kDefaultTimeoutNs
-                                 : std::clamp(transaction.deadline_ns, now_ns, now_ns + kTimeoutMaxNs) - now_ns;
+                                         ? kDefaultTimeoutNs
+                                         : std::clamp(transaction.deadline_ns, now_ns, now_ns + kTimeoutMaxNs) - now_ns;
   return now_ns + remaining_ns - std::min(kMarginNs, remaining_ns / 10);
 }
 
 // An earlier request with the same id may have committed.
 Status SpaceUnreachableError(const Status& cause) {
-  return coord::errors::Make(
-      coord::Reason::kNoLeader, StatusCode::kUnavailable,
-      "quorate: a space does not answer, and this try has changed nothing: " + cause.message());
+  return coord::errors::Make(coord::Reason::kNoLeader, StatusCode::kUnavailable,
+                             "quorate: a space does not answer, and this try has changed nothing: " + cause.message());
 }
 
-PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, TransactionManager::AnswerCallback done) {
-  auto pending = std::make_shared<PendingTransaction>(PendingTransaction{context, outbox, std::move(done), ComputeDeadlineNs(transaction, context.now_ns()),
-                                             transaction.wait_for_revisions, std::move(transaction.id)});
+PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Outbox& outbox,
+                                                 txn::Transaction transaction,
+                                                 TransactionManager::AnswerCallback done) {
+  auto pending = std::make_shared<PendingTransaction>(
+      PendingTransaction{context, outbox, std::move(done), ComputeDeadlineNs(transaction, context.now_ns()),
+                         transaction.wait_for_revisions, std::move(transaction.id)});
   std::vector<txn::Part>& request_parts = transaction.parts;
   if (const Status validation = ValidateParts(request_parts); !validation.ok()) {
     pending->Fail(validation);
@@ -63,7 +65,8 @@ PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Ou
   }
   std::vector<std::size_t> request_indexes(request_parts.size());
   std::iota(request_indexes.begin(), request_indexes.end(), 0);
-  std::ranges::sort(request_indexes, {}, [&request_parts](std::size_t request_index) { return request_parts[request_index].group; });
+  std::ranges::sort(request_indexes, {},
+                    [&request_parts](std::size_t request_index) { return request_parts[request_index].group; });
   pending->parts.reserve(request_parts.size());
   for (const std::size_t request_index : request_indexes) {
     txn::Part& part = request_parts[request_index];
@@ -71,42 +74,45 @@ PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Ou
     pending->terms.groups.push_back(part.group);
     Part& entry = pending->parts.emplace_back(
         Part{request_index,
-              std::move(part.space),
-              std::move(part.credential),
-              std::move(part.fences),
-              {{}, std::make_shared<const coord::TxnRequest>(std::move(part.request)), std::move(part.unchanged)}});
+             std::move(part.space),
+             std::move(part.credential),
+             std::move(part.fences),
+             {{}, std::make_shared<const coord::TxnRequest>(std::move(part.request)), std::move(part.unchanged)}});
     Writer encoded;
     EncodeBody(entry.command, &encoded);
     entry.encoded = std::move(encoded).Take();
     pending->terms.digest += DigestOfPart(entry);
   }
-  pending->terms.mode = request_parts.size() == 1                      ? CommitMode::kSingleSpace
-                     : transaction.classic && pending->has_writes ? CommitMode::kClassic
-                                                            : CommitMode::kByVotes;
-  pending->first_part_index = FirstParticipantIndex(pending->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
+  pending->terms.mode = request_parts.size() == 1                    ? CommitMode::kSingleSpace
+                        : transaction.classic && pending->has_writes ? CommitMode::kClassic
+                                                                     : CommitMode::kByVotes;
+  pending->first_part_index =
+      FirstParticipantIndex(pending->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
   return pending;
 }
 
 coord::RequestContext PendingTransaction::ContextFor(std::size_t part_index) const {
-  return {terms.mode == CommitMode::kSingleSpace ? deadline_ns : std::min(deadline_ns, context.now_ns() + kRequestTimeoutNs),
+  return {terms.mode == CommitMode::kSingleSpace ? deadline_ns
+                                                 : std::min(deadline_ns, context.now_ns() + kRequestTimeoutNs),
           parts[part_index].credential};
 }
 
-void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& attempt_terms, std::function<void(Result<Vote>)> callback) {
+void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& attempt_terms,
+                                 std::function<void(Result<Vote>)> callback) {
   const Part& entry = parts[part_index];
   coord::Command command{{}, coord::PreparePart{Encode(attempt_terms), entry.command.request, entry.command.unchanged}};
   command.envelope.fences = entry.fences;
   // `told` keeps this order.
   context.Propose(terms.groups[part_index], ContextFor(part_index), std::move(command),
-               [this, part_index, callback = std::move(callback)](const Result<std::string>& reply) {
-                 Result<Vote> vote = DecodeReply<Vote>(reply);
-                 if (!vote.ok()) {
-                   if (IsUnreachable(vote.status())) context.unreachable_spaces.insert(terms.groups[part_index]);
-                   return callback(WithSpaceName(vote.status(), parts[part_index].space));
-                 }
-                 if (has_writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
-                 callback(std::move(vote));
-               });
+                  [this, part_index, callback = std::move(callback)](const Result<std::string>& reply) {
+                    Result<Vote> vote = DecodeReply<Vote>(reply);
+                    if (!vote.ok()) {
+                      if (IsUnreachable(vote.status())) context.unreachable_spaces.insert(terms.groups[part_index]);
+                      return callback(WithSpaceName(vote.status(), parts[part_index].space));
+                    }
+                    if (has_writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
+                    callback(std::move(vote));
+                  });
 }
 
 void PendingTransaction::Retry(const Status& reason, std::function<void()> retry) {
@@ -139,7 +145,7 @@ void PendingTransaction::Fail(const Status& reason) {
   Status error = reason;
   if (in_doubt) {
     error = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
-                               "quorate: what became of transaction " + id + " is not known yet: " + reason.message());
+                                "quorate: what became of transaction " + id + " is not known yet: " + reason.message());
   } else if (IsUnreachable(reason)) {
     error = SpaceUnreachableError(reason);
   }

@@ -24,8 +24,9 @@ struct PendingTransaction {
   };
 
   // Null: it is refused.
-  static std::shared_ptr<PendingTransaction> Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
-                                     TransactionManager::AnswerCallback done);
+  static std::shared_ptr<PendingTransaction> Create(TransactionContext& context, Outbox& outbox,
+                                                    txn::Transaction transaction,
+                                                    TransactionManager::AnswerCallback done);
 
   coord::RequestContext ContextFor(std::size_t part_index) const;
   void Prepare(std::size_t part_index, const AttemptSpec& attempt_terms, std::function<void(Result<Vote>)> callback);
@@ -42,8 +43,8 @@ struct PendingTransaction {
   bool wants_revisions = false;
   std::string id = {};
   AttemptSpec terms = {};
-  std::vector<Part> parts = {};  // as terms.groups
-  std::size_t first_part_index = 0;     // where a patient attempt starts
+  std::vector<Part> parts = {};      // as terms.groups
+  std::size_t first_part_index = 0;  // where a patient attempt starts
   bool has_writes = false;
   bool in_doubt = false;  // it may have happened
   int retries = 0;

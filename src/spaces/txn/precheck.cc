@@ -24,13 +24,15 @@ using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
 void SendPrecheck(TransactionContext& context, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
   const auto on_answer = [&context, part, after_barrier, done](const Result<coord::Answer>& answer) {
     const Status status = answer.status();
-    if (status.ok() || status == coord::errors::MalformedPartMessage()) return done({});  // An older build leaves it to apply.
+    if (status.ok() || status == coord::errors::MalformedPartMessage())
+      return done({});  // An older build leaves it to apply.
     if (!IsUnreachable(status))
       return after_barrier ? done(WithSpaceName(status, part->space)) : SendPrecheck(context, part, true, done);
     if (context.now_ns() + kPrecheckRetryNs >= part->request_context.deadline_ns) {
       return done(SpaceUnreachableError(WithSpaceName(status, part->space)));
     }
-    context.After(kPrecheckRetryNs, [&context, part, after_barrier, done] { SendPrecheck(context, part, after_barrier, done); });
+    context.After(kPrecheckRetryNs,
+                  [&context, part, after_barrier, done] { SendPrecheck(context, part, after_barrier, done); });
   };
   after_barrier ? context.ReadLatest(part->group, part->request_context, part->query, on_answer)
                 : context.ReadLocally(part->group, part->request_context, part->query, on_answer);
@@ -48,13 +50,13 @@ void PrecheckParts(TransactionContext& context, const txn::Transaction& transact
   std::vector<PartPrecheckPtr> checks;
   for (const txn::Part& part : transaction.parts) {
     if (!context.MayRequireAuth(part.group)) continue;
-    checks.push_back(std::make_shared<const PartPrecheck>(
-        PartPrecheck{part.group, part.space, {deadline_ns, part.credential}, MakePrecheckQuery(part.request, part.unchanged)}));
+    checks.push_back(std::make_shared<const PartPrecheck>(PartPrecheck{
+        part.group, part.space, {deadline_ns, part.credential}, MakePrecheckQuery(part.request, part.unchanged)}));
   }
   if (checks.empty()) return finish({});
   context.ForEach(
-      checks.size(), [&context, checks](std::size_t i, const Done& next) { SendPrecheck(context, checks[i], false, next); },
-      finish);
+      checks.size(),
+      [&context, checks](std::size_t i, const Done& next) { SendPrecheck(context, checks[i], false, next); }, finish);
 }
 
 }  // namespace quorate::spaces::cross_space

@@ -51,7 +51,8 @@ void TransactionContext::ReleaseUnusedBackends() {
   for (auto& [group, cached] : backends_) cached.recently_used = false;
 }
 
-void TransactionContext::Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command, ReplyCallback done) {
+void TransactionContext::Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command,
+                                 ReplyCallback done) {
   auto on_outcome = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
     if (!outcome.ok()) return done(outcome.status());
     if (!outcome->status.ok()) return done(outcome->status);
@@ -65,16 +66,19 @@ void TransactionContext::ReadBarrier(GroupId group, std::uint64_t deadline_ns, D
   BackendOf(group).ReadBarrier({deadline_ns, {}}, WhileAlive(std::move(done)));
 }
 
-void TransactionContext::ReadLocally(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done) {
+void TransactionContext::ReadLocally(GroupId group, const coord::RequestContext& request_context, coord::Query query,
+                                     ReadCallback done) {
   BackendOf(group).Read(request_context, std::move(query), WhileAlive(std::move(done)));
 }
 
-void TransactionContext::ReadLatest(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done) {
-  ReadBarrier(group, request_context.deadline_ns,
-          [this, group, request_context, query = std::move(query), done = std::move(done)](const Status& status) mutable {
-            if (!status.ok()) return done(status);
-            ReadLocally(group, request_context, std::move(query), std::move(done));
-          });
+void TransactionContext::ReadLatest(GroupId group, const coord::RequestContext& request_context, coord::Query query,
+                                    ReadCallback done) {
+  ReadBarrier(
+      group, request_context.deadline_ns,
+      [this, group, request_context, query = std::move(query), done = std::move(done)](const Status& status) mutable {
+        if (!status.ok()) return done(status);
+        ReadLocally(group, request_context, std::move(query), std::move(done));
+      });
 }
 
 void TransactionContext::After(std::uint64_t delay_ns, std::function<void()> task) {

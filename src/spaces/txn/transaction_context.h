@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
-#include "coord/txn/messages.h"
 #include "coord/txn/errors.h"
+#include "coord/txn/messages.h"
 #include "spaces/replicas/space_context.h"
 #include "spaces/txn/transaction_manager.h"
 #include "txn/sql/limit_timers.h"
@@ -28,7 +28,8 @@ using ReplyCallback = std::function<void(const Result<std::string>&)>;
 
 class TransactionContext {
  public:
-  TransactionContext(SpaceContext& node_context, coord::SpaceProvider& spaces) : space_context(node_context), spaces_(spaces) {}
+  TransactionContext(SpaceContext& node_context, coord::SpaceProvider& spaces)
+      : space_context(node_context), spaces_(spaces) {}
 
   void Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command, ReplyCallback done);
   void ReadBarrier(GroupId group, std::uint64_t deadline_ns, Done done);
@@ -49,9 +50,10 @@ class TransactionContext {
 
   SpaceContext& space_context;
   TransactionCounts counts;
-  txn::LimitTimers limit_timers;        // of transactions with databases
+  txn::LimitTimers limit_timers;           // of transactions with databases
   std::set<AttemptId> undecided_attempts;  // this node's own
-  std::set<GroupId> unreachable_spaces;       // at the last request: no keys are held for them until they have answered again
+  std::set<GroupId>
+      unreachable_spaces;  // at the last request: no keys are held for them until they have answered again
 
  private:
   struct CachedBackend {

@@ -7,15 +7,16 @@
 #include "spaces/manager/space_manager.h"
 #include "spaces/replicas/quota_pool.h"
 #include "spaces/txn/backup_gate.h"
-#include "spaces/txn/precheck.h"
-#include "spaces/txn/ledger_participant.h"
 #include "spaces/txn/intent_resolver.h"
+#include "spaces/txn/ledger_participant.h"
+#include "spaces/txn/precheck.h"
 
 namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kPendingBytesMax = 1 << 30;
-constexpr std::uint64_t kTransactionOverheadBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+constexpr std::uint64_t kTransactionOverheadBytes =
+    64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
 
 // No single one shuts all others out.
 std::uint64_t CostOfTransaction(const cross_space::PendingTransaction& pending, std::uint64_t reads_bytes) {
@@ -24,11 +25,13 @@ std::uint64_t CostOfTransaction(const cross_space::PendingTransaction& pending, 
   return std::min(bytes, kPendingBytesMax / 4);
 }
 
-txn::PreparedPart DescribeLockedPart(const cross_space::TransactionContext& context, GroupId group, const cross_space::PreparedPartInfo& locked) {
+txn::PreparedPart DescribeLockedPart(const cross_space::TransactionContext& context, GroupId group,
+                                     const cross_space::PreparedPartInfo& locked) {
   const cross_space::AttemptSpec& terms = locked.spec;
   const txn::LedgerEntryId name = cross_space::RecordNameOf(terms);
-  txn::PreparedPart part{context.SpaceName(group), name.id,       name.attempt, terms.mode == cross_space::CommitMode::kClassic,
-                     terms.attempt.node, locked.since_ms, {},           {}};
+  txn::PreparedPart part{
+      context.SpaceName(group), name.id,         name.attempt, terms.mode == cross_space::CommitMode::kClassic,
+      terms.attempt.node,       locked.since_ms, {},           {}};
   for (const GroupId other : terms.groups) part.spaces.push_back(context.SpaceName(other));
   for (const cross_space::IntentLock& lock : locked.keys) part.keys.push_back({lock.key, lock.end, lock.exclusive});
   return part;
@@ -39,7 +42,8 @@ txn::PreparedPart DescribeLockedPart(const cross_space::TransactionContext& cont
 struct TransactionManager::Impl {
   using Shares = std::map<std::vector<GroupId>, forwarding::QuotaShare>;
 
-  Impl(SpaceManager& manager, coord::SpaceProvider& spaces) : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
+  Impl(SpaceManager& manager, coord::SpaceProvider& spaces)
+      : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
 
   void ScheduleTick() {
     context.After(cross_space::IntentResolver::kTickNs, [this] {
@@ -53,7 +57,8 @@ struct TransactionManager::Impl {
   // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
   cross_space::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
     const std::uint64_t reads_bytes = transaction.read_bytes;
-    cross_space::PendingTransactionPtr pending = cross_space::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
+    cross_space::PendingTransactionPtr pending =
+        cross_space::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
     if (pending == nullptr) return nullptr;
     const std::uint64_t bytes = CostOfTransaction(*pending, reads_bytes);
     const auto share = shares.try_emplace(pending->terms.groups, quota_pool).first;
@@ -82,7 +87,8 @@ struct TransactionManager::Impl {
   Shares shares;
 };
 
-TransactionManager::TransactionManager(SpaceManager& manager, coord::SpaceProvider& spaces) : impl_(std::make_unique<Impl>(manager, spaces)) {
+TransactionManager::TransactionManager(SpaceManager& manager, coord::SpaceProvider& spaces)
+    : impl_(std::make_unique<Impl>(manager, spaces)) {
   impl_->ScheduleTick();
 }
 
@@ -98,11 +104,12 @@ void TransactionManager::Run(txn::Transaction transaction, AnswerCallback done) 
 
 void TransactionManager::Prepare(const txn::LedgerEntryId& record, txn::Transaction transaction, AnswerCallback done) {
   transaction.id = record.id;
-  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done))) cross_space::PrepareWithRecord(record, pending);
+  if (const auto pending = impl_->Admit(std::move(transaction), std::move(done)))
+    cross_space::PrepareWithRecord(record, pending);
 }
 
 void TransactionManager::Finish(const txn::LedgerEntryId& record, std::vector<GroupId> groups,
-                          std::function<void(Result<txn::Outcome>)> done) {
+                                std::function<void(Result<txn::Outcome>)> done) {
   cross_space::FinishWithRecord(impl_->context, impl_->outbox, record, std::move(groups), std::move(done));
 }
 
@@ -110,21 +117,25 @@ void TransactionManager::List(std::optional<GroupId> group_filter, std::function
   cross_space::TransactionContext& context = impl_->context;
   std::vector<GroupId> groups{group_filter.value_or(coord::kSystemGroup)};
   for (const auto& [group, space] : context.space_context.table().all()) {
-    if (!group_filter && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kDeleting))
+    if (!group_filter &&
+        (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kDeleting))
       groups.push_back(group);
   }
   const auto result = std::make_shared<txn::PreparedParts>();
   const auto query_space = [&context, groups, result](std::size_t i, const Done& next) {
-    context.ReadLocally(groups[i], context.ServerRequestContext(), coord::PartQuery{cross_space::Encode(cross_space::PartReadRequest())},
-                     [&context, group = groups[i], result, next](const Result<coord::Answer>& answer) {
-                       const auto locked = cross_space::DecodeReply<std::vector<cross_space::PreparedPartInfo>>(cross_space::ReplyBytes(answer));
-                       if (locked.ok()) {
-                         for (const cross_space::PreparedPartInfo& entry : *locked) result->parts.push_back(DescribeLockedPart(context, group, entry));
-                       } else if (!cross_space::IsDeleted(locked.status())) {
-                         result->unreachable_spaces.push_back(context.SpaceName(group));
-                       }
-                       next({});
-                     });
+    context.ReadLocally(groups[i], context.ServerRequestContext(),
+                        coord::PartQuery{cross_space::Encode(cross_space::PartReadRequest())},
+                        [&context, group = groups[i], result, next](const Result<coord::Answer>& answer) {
+                          const auto locked = cross_space::DecodeReply<std::vector<cross_space::PreparedPartInfo>>(
+                              cross_space::ReplyBytes(answer));
+                          if (locked.ok()) {
+                            for (const cross_space::PreparedPartInfo& entry : *locked)
+                              result->parts.push_back(DescribeLockedPart(context, group, entry));
+                          } else if (!cross_space::IsDeleted(locked.status())) {
+                            result->unreachable_spaces.push_back(context.SpaceName(group));
+                          }
+                          next({});
+                        });
   };
   context.ForEach(groups.size(), query_space, [result, done = std::move(done)](const Status&) {
     std::ranges::stable_sort(result->parts, {}, &txn::PreparedPart::since_ms);
@@ -136,7 +147,8 @@ const TransactionCounts& TransactionManager::counts() const {
   return impl_->context.counts;
 }
 
-void TransactionManager::CloseGate(std::vector<GroupId> groups, BackupGateLimits limits, std::function<void(Result<BackupGate>)> done) {
+void TransactionManager::CloseGate(std::vector<GroupId> groups, BackupGateLimits limits,
+                                   std::function<void(Result<BackupGate>)> done) {
   cross_space::CloseGate(impl_->context, std::move(groups), limits, std::move(done));
 }
 

@@ -10,7 +10,7 @@
 namespace quorate::drivers {
 namespace {
 
-constexpr unsigned kUnknownXid = 1397;        // XAER_NOTA
+constexpr unsigned kUnknownXid = 1397;            // XAER_NOTA
 constexpr unsigned kBranchRolledBack = 1402;      // XA_RBROLLBACK: the server has dropped such a branch
 constexpr unsigned kFirstClientErrorCode = 2000;  // and above: of the client library
 
@@ -134,7 +134,8 @@ class MariaDbSession final : public Session {
     const bool partial_rollback = rolled_back_partly_ || (rolled_back && !answer.why.empty());
     if (rolled_back && !partial_rollback) return {};
     const std::string& tables = non_transactional_tables_;
-    if (partial_rollback) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
+    if (partial_rollback)
+      return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
     if (tables.empty()) return {};
     return "any changes to non-transactional tables (the connection was lost); the database has " + tables;
   }
@@ -229,13 +230,14 @@ class MariaDb final : public Database {
     Result<Connection> connection = FindPrimary(config_, &primary_, timeout_seconds);
     if (!connection.ok()) return connection.status();
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
-    RETURN_IF_ERROR(RunQuery(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
+    RETURN_IF_ERROR(
+        RunQuery(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
     // The warning about a partial rollback names no table, and by then the server may be unreachable.
     Result<std::string> tables =
         QueryValue(connection->get(),
-                 "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
-                 "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
-                 "WHERE table_schema = DATABASE() AND transactions = 'NO'");
+                   "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
+                   "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
+                   "WHERE table_schema = DATABASE() AND transactions = 'NO'");
     if (!tables.ok()) return tables.status();
     return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection), *std::move(tables)));
   }

@@ -132,12 +132,15 @@ std::string QuoteIdentifier(PGconn* connection, const std::string& name) {
 //
 // After an error the caller must close the connection. The pooler then closes its busy server connection, too.
 Status RunAsRole(PGconn* connection, const std::string& role, const std::string& statement) {
-  const auto connection_error = [connection] { return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection))); };
+  const auto connection_error = [connection] {
+    return Status::Unavailable(TrimTrailingSpace(PQerrorMessage(connection)));
+  };
   const std::string grant_hint = ": say there GRANT " + role + " TO " + QuoteIdentifier(connection, PQuser(connection));
   const std::string set_role = "SET ROLE " + role;
   if (PQenterPipelineMode(connection) != 1) return connection_error();
   for (const std::string& text : std::vector<std::string>{"BEGIN", set_role, "COMMIT", statement, "RESET ROLE"}) {
-    if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0) return connection_error();
+    if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0)
+      return connection_error();
     const Status status = ReceiveRows(connection, kTimeoutSeconds).status();
     if (text == set_role && status.code() == StatusCode::kFailedPrecondition)
       return Status::FailedPrecondition(status.message() + grant_hint);
@@ -167,8 +170,10 @@ class PostgresSession final : public Session {
     DatabaseAnswer start_result = Session::Start(name);
     if (start_result.word != DatabaseAnswer::Word::kYes) return start_result;
     original_application_name_ = ApplicationName();
-    const Result<Rows> marker_result = RunQuery(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
-    return marker_result.ok() ? start_result : DatabaseAnswer{DatabaseAnswer::Word::kNo, marker_result.status().message()};
+    const Result<Rows> marker_result =
+        RunQuery(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
+    return marker_result.ok() ? start_result
+                              : DatabaseAnswer{DatabaseAnswer::Word::kNo, marker_result.status().message()};
   }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {

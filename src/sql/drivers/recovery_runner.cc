@@ -24,9 +24,9 @@ namespace {
 using std::chrono::milliseconds;
 constexpr std::int64_t kLockTtlSeconds = 15;
 constexpr std::uint64_t kLockRenewIntervalMs = 4'000;
-constexpr std::uint64_t kCheckIntervalMs = 60'000;      // between looks at what keeps a database from taking part
-constexpr std::uint64_t kReportIntervalMs = 1'000;        // between looks at what is to be told
-constexpr std::size_t kForgetBatchSize = 32;  // four keys each; etcd takes 128 operations in a transaction
+constexpr std::uint64_t kCheckIntervalMs = 60'000;  // between looks at what keeps a database from taking part
+constexpr std::uint64_t kReportIntervalMs = 1'000;  // between looks at what is to be told
+constexpr std::size_t kForgetBatchSize = 32;        // four keys each; etcd takes 128 operations in a transaction
 
 struct Completion {
   std::uint64_t ticket = 0;
@@ -59,7 +59,10 @@ class CompletionQueue {
 class DatabaseWorker {
  public:
   DatabaseWorker(const DatabaseConfig& config, CompletionQueue* completions)
-      : name_(config.name), database_(MakeDatabase(config)), completions_(*completions), thread_([this] { RunLoop(); }) {}
+      : name_(config.name),
+        database_(MakeDatabase(config)),
+        completions_(*completions),
+        thread_([this] { RunLoop(); }) {}
   ~DatabaseWorker() {
     {
       const std::lock_guard lock(mutex_);
@@ -131,7 +134,8 @@ class DatabaseWorker {
 // The place in the store that one recoverer has at a time, and in which its report stands.
 class RecoveryLock {
  public:
-  RecoveryLock(client::EtcdClient& store, const std::string& name) : store_(store), report_(txn::EncodeReport({name, {}})) {}
+  RecoveryLock(client::EtcdClient& store, const std::string& name)
+      : store_(store), report_(txn::EncodeReport({name, {}})) {}
   ~RecoveryLock() {
     if (lease_ == 0) return;
     etcdserverpb::LeaseRevokeRequest request;
@@ -217,14 +221,17 @@ class RecoveryLock {
   std::string last_message_;
 };
 
-txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::RecoveryRequestBody& operation, std::size_t page_size) {
+txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::RecoveryRequestBody& operation,
+                                      std::size_t page_size) {
   const auto to_answer = [](Result<std::vector<txn::Entry>> entries) {
     return entries.ok() ? txn::RecoveryResponse(*std::move(entries)) : txn::RecoveryResponse(entries.status());
   };
-  if (std::holds_alternative<txn::ListOpenRequest>(operation)) return to_answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page_size)));
+  if (std::holds_alternative<txn::ListOpenRequest>(operation))
+    return to_answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page_size)));
   if (const auto* oldest = std::get_if<txn::ListOldestRequest>(&operation))
     return to_answer(ledger.Read(txn::AllEntriesRange(oldest->after), static_cast<std::int64_t>(page_size)));
-  if (const auto* by_id = std::get_if<txn::ReadEntriesRequest>(&operation)) return to_answer(ledger.ReadAttempts(by_id->ids));
+  if (const auto* by_id = std::get_if<txn::ReadEntriesRequest>(&operation))
+    return to_answer(ledger.ReadAttempts(by_id->ids));
   if (const auto* expire = std::get_if<txn::ExpireEntryRequest>(&operation)) {
     const auto decided = ledger.Decide({.id = expire->id,
                                         .attempt = expire->attempt,
@@ -238,7 +245,8 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
   std::vector<txn::StoreTransaction> writes;
   if (const auto* note = std::get_if<txn::RecordEndedRequest>(&operation))
     writes.push_back(txn::RecordEnded(note->entry, dtx::WallMs()));
-  if (const auto* close = std::get_if<txn::CloseEntryRequest>(&operation)) writes.push_back(txn::CloseEntry(close->entry));
+  if (const auto* close = std::get_if<txn::CloseEntryRequest>(&operation))
+    writes.push_back(txn::CloseEntry(close->entry));
   if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&operation)) {
     // Where one of them has changed, the others are read again later.
     for (std::size_t i = 0; i < forget->entries.size(); ++i) {
@@ -270,8 +278,8 @@ class ProblemLogger {
     for (const auto& [name, report] : reports) {
       for (const txn::PreparedBranch& stray : report.unknown_branches) {
         problems.insert(name + " holds " + stray.raw_name + " of a transaction that the store does not know (" +
-                   stray.name->transaction +
-                   "): was one of the two restored? End it there, or with `quorate dtx resolve`");
+                        stray.name->transaction +
+                        "): was one of the two restored? End it there, or with `quorate dtx resolve`");
       }
       for (const std::string& id : report.missing) {
         std::string message = name;
@@ -281,7 +289,7 @@ class ProblemLogger {
       }
       if (!report.awaiting_operator.empty()) {
         problems.insert(name + ": " + std::to_string(report.awaiting_operator.size()) +
-                   " branches wait since the store was restored: look, then `quorate dtx resolve --restored`");
+                        " branches wait since the store was restored: look, then `quorate dtx resolve --restored`");
       }
     }
     for (const std::string& line : problems) {
@@ -302,7 +310,7 @@ std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config) {
 }
 
 void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
-             const std::atomic<bool>& stop) {
+                 const std::atomic<bool>& stop) {
   const txn::RecoveryOptions options;
   CompletionQueue completions;
   std::map<std::string, std::unique_ptr<DatabaseWorker>> workers;

@@ -21,6 +21,6 @@ std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config);
 // Until `stop`.
 // `name`: who does it, for the others to see (txn/sql/report.h).
 void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
-             const std::atomic<bool>& stop);
+                 const std::atomic<bool>& stop);
 
 }  // namespace quorate::drivers

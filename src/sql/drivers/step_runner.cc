@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "client/ledger/ledger_client.h"
-#include "dtx/system_util.h"
 #include "dtx/ledger_proto.h"
+#include "dtx/system_util.h"
 #include "sql/drivers/recovery_runner.h"
 #include "txn/sql/retention.h"
 #include "txn/sql/two_phase_commit.h"
@@ -27,7 +27,7 @@ struct Participant {
   std::unique_ptr<Database> database;
   std::unique_ptr<Session> session;
   txn::BranchName name;
-  std::string error;        // the first that went wrong
+  std::string error;              // the first that went wrong
   std::string remaining_changes;  // describes the changes that a rollback did not undo
 
   void RollBack() {
@@ -37,7 +37,8 @@ struct Participant {
 
   txn::StepResult RecordAnswer(const DatabaseAnswer& answer) {
     if (error.empty()) error = answer.why;
-    constexpr txn::StepResult kResultByCode[] = {txn::StepResult::kOk, txn::StepResult::kRefused, txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
+    constexpr txn::StepResult kResultByCode[] = {txn::StepResult::kOk, txn::StepResult::kRefused,
+                                                 txn::StepResult::kReadOnly, txn::StepResult::kUnknown};
     return kResultByCode[static_cast<std::size_t>(answer.word)];
   }
 };
@@ -73,7 +74,7 @@ Status ExecuteAndCountRows(Session& session, const Statement& statement) {
 class StepRunner {
  public:
   StepRunner(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
-         const RunOptions& options)
+             const RunOptions& options)
       : store_(store.endpoints, store.options),
         spaces_(store, steps.spaces, options.limit_ms),
         steps_(steps),
@@ -97,11 +98,13 @@ class StepRunner {
     std::vector<std::string> participant_names = database_names_;
     if (!steps_.spaces.empty()) participant_names.emplace_back(kSpacesParticipant);
     txn::TwoPhaseCommit protocol(participant_names);
-    for (std::vector<txn::StepRequest> orders = protocol.TakeRequests(); !orders.empty(); orders = protocol.TakeRequests()) {
+    for (std::vector<txn::StepRequest> orders = protocol.TakeRequests(); !orders.empty();
+         orders = protocol.TakeRequests()) {
       std::vector<std::future<txn::StepResult>> database_results;
       for (const txn::StepRequest& order : orders) {
         if (!order.database.empty())
-          database_results.push_back(std::async(std::launch::async, [this, order] { return ExecuteOnParticipant(order); }));
+          database_results.push_back(
+              std::async(std::launch::async, [this, order] { return ExecuteOnParticipant(order); }));
       }
       std::size_t next = 0;
       for (const txn::StepRequest& order : orders) {
@@ -147,18 +150,21 @@ class StepRunner {
   }
 
   DatabaseAnswer RunStatements(Participant* participant) {
-    const auto reject = [](const Status& status) { return DatabaseAnswer{DatabaseAnswer::Word::kNo, status.message()}; };
+    const auto reject = [](const Status& status) {
+      return DatabaseAnswer{DatabaseAnswer::Word::kNo, status.message()};
+    };
     const Result<std::vector<std::string>> problems = participant->database->FindConfigProblems();
     if (!problems.ok()) return reject(problems.status());
     if (!problems->empty()) return reject(Status::FailedPrecondition(problems->front()));
     // Longer than the limit, at which the database gives up in its own words.
-    Result<std::unique_ptr<Session>> session = participant->database->OpenSession(static_cast<int>(options_.limit_ms / 1'000) + 2);
+    Result<std::unique_ptr<Session>> session =
+        participant->database->OpenSession(static_cast<int>(options_.limit_ms / 1'000) + 2);
     if (!session.ok()) return reject(session.status());
     participant->session = *std::move(session);
     const txn::BranchName& name = participant->name;
     DatabaseAnswer started =
         participant->session->Start({txn::kXaFormat, txn::XaGlobalId(name), name.database, txn::PostgresName(name),
-                              std::chrono::milliseconds(options_.limit_ms)});
+                                     std::chrono::milliseconds(options_.limit_ms)});
     if (started.word != DatabaseAnswer::Word::kYes) {
       participant->session.reset();
       return started;
@@ -175,7 +181,8 @@ class StepRunner {
   Result<txn::Entry> Begin() {
     const std::uint64_t now_ms = dtx::WallMs();
     RETURN_IF_ERROR(txn::CheckIdAge(id_, now_ms));
-    Result<txn::Entry> entry = ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
+    Result<txn::Entry> entry =
+        ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
     if (!entry.ok() || entry->outcome != txn::Outcome::kCommit) return entry;
     // A person's outcome has no digest; that of a program, or of an older build, is of the keys alone.
     const std::string& digest = entry->digest;
@@ -204,9 +211,9 @@ class StepRunner {
                                    .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
                                    .with_client_txn = commit,
                                    .digest = commit ? ComputeStepsDigest(steps_) : "",
-                                   .reason = commit                ? ""
-                                          : spaces_error_.empty() ? "a database said no"
-                                                                : "a space said no",
+                                   .reason = commit                  ? ""
+                                             : spaces_error_.empty() ? "a database said no"
+                                                                     : "a space said no",
                                    .now_ms = dtx::WallMs()};
     const auto decided = ledger_.Decide(arguments, commit ? &steps_.keys : nullptr);
     if (decided.ok()) {

@@ -32,13 +32,14 @@ constexpr std::size_t kLogPrefixBytes = 26;  // "2026-12-21T17:25:11.000Z W", an
 // As base/log.h writes them; anything else is an error in words.
 void LogChildLine(std::string_view line) {
   if (line.empty()) return;
-  const bool has_prefix = line.size() > kLogPrefixBytes && line[kLogPrefixBytes] == ' ' && line[kLogPrefixBytes - 2] == ' ';
+  const bool has_prefix =
+      line.size() > kLogPrefixBytes && line[kLogPrefixBytes] == ' ' && line[kLogPrefixBytes - 2] == ' ';
   const char level = has_prefix ? line[kLogPrefixBytes - 1] : 'W';
   if (has_prefix) line.remove_prefix(kLogPrefixBytes + 1);
   const LogLevel log_level = level == 'D'   ? LogLevel::kDebug
-                      : level == 'I' ? LogLevel::kInfo
-                      : level == 'E' ? LogLevel::kError
-                                     : LogLevel::kWarn;
+                             : level == 'I' ? LogLevel::kInfo
+                             : level == 'E' ? LogLevel::kError
+                                            : LogLevel::kWarn;
   LogLine(log_level, std::string("databases: ").append(line));
 }
 
@@ -54,7 +55,8 @@ std::string DriversExecutablePath() {
 // What it writes, line by line.
 class DriversProcess::OutputReader {
  public:
-  OutputReader(DriversProcess& process, int descriptor) : process_(process), pipe_(process.executor_.context(), descriptor) {
+  OutputReader(DriversProcess& process, int descriptor)
+      : process_(process), pipe_(process.executor_.context(), descriptor) {
     Read();
   }
 
@@ -164,7 +166,8 @@ void DriversProcess::OnOutputClosed() {
     return;
   }
   pid_ = 0;
-  if (dtx::MonotonicMs() >= started_ms_ + kMaxBackoffNs / 1'000'000) backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
+  if (dtx::MonotonicMs() >= started_ms_ + kMaxBackoffNs / 1'000'000)
+    backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
   problem_ = "quorate-drivers has exited";
   ScheduleRestart();
 }

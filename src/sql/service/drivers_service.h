@@ -22,7 +22,8 @@ namespace quorate::server {
 
 class DriversService final : public net::GrpcService {
  public:
-  DriversService(frontend::etcd::EtcdFrontend& frontend, net::Reactor& reactor) : frontend_(frontend), reactor_(reactor) {}
+  DriversService(frontend::etcd::EtcdFrontend& frontend, net::Reactor& reactor)
+      : frontend_(frontend), reactor_(reactor) {}
 
   Status Start(const ServeConfig& config, env::AsioExecutor& executor);
   void Stop();  // the process; the port stays open for its last words

@@ -6,9 +6,9 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kTimeoutNs = 7'000'000'000;  // etcd answers within that, or not at all
-constexpr std::uint64_t kReconnectDelayNs = 100'000'000;      // between two connections that failed
-constexpr std::size_t kConnectRoundsMax = 3;                   // through all members, before a request is given up
+constexpr std::uint64_t kTimeoutNs = 7'000'000'000;       // etcd answers within that, or not at all
+constexpr std::uint64_t kReconnectDelayNs = 100'000'000;  // between two connections that failed
+constexpr std::size_t kConnectRoundsMax = 3;              // through all members, before a request is given up
 
 }  // namespace
 
@@ -90,7 +90,8 @@ class RemoteStore::Call final : public net::CallHandler {
 RemoteStore::RemoteStore(net::Reactor& reactor, env::Executor& executor, std::vector<StoreAddress> addresses)
     : executor_(executor), addresses_(std::move(addresses)) {
   channel_ = std::make_unique<net::GrpcChannel>(
-      reactor, net::ChannelOptions(), [this](net::ChannelState state, const Status& reason) { OnState(state, reason); });
+      reactor, net::ChannelOptions(),
+      [this](net::ChannelState state, const Status& reason) { OnState(state, reason); });
 }
 
 RemoteStore::~RemoteStore() = default;

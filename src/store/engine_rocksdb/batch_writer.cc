@@ -156,7 +156,8 @@ void BatchWriter::Ingest(std::vector<ActiveJob> jobs, bool narrow) {
   for (ActiveJob& active : jobs) {
     if (status.ok()) UpdateGroupState(active);
     // Or the room would come back only with some later compaction.
-    const bool reclaims_space = status.ok() && active.job.kind == JobKind::kDrop && active.state.bytes >= kDedicatedFilesMinBytes;
+    const bool reclaims_space =
+        status.ok() && active.job.kind == JobKind::kDrop && active.state.bytes >= kDedicatedFilesMinBytes;
     const Status result = reclaims_space ? Clean(active) : status;
     Finish(std::move(active), result);
   }

@@ -27,12 +27,12 @@ class BatchWriter {
  public:
   struct Job {
     enum class Kind : std::uint8_t {
-      kBatch,    // into the incarnation in use
-      kInstallRows,     // into the next one
-      kFinishInstall,     // the last rows of the next one, which is in use from then on
-      kAbortInstall,  // the next one goes
-      kSweep,    // the former ones go
-      kDrop,     // all go
+      kBatch,          // into the incarnation in use
+      kInstallRows,    // into the next one
+      kFinishInstall,  // the last rows of the next one, which is in use from then on
+      kAbortInstall,   // the next one goes
+      kSweep,          // the former ones go
+      kDrop,           // all go
     };
     Kind kind = Kind::kBatch;
     GroupId group;

@@ -49,8 +49,8 @@ Status DiskFailureTracker::OnRead(const Status& status, std::uint64_t now_ns) {
   }
   read->second.last_ns = now_ns;
   if (!TimedOut(read->second)) return {};
-  return Status::Unavailable("the keyspace could not be read for " + FormatSeconds(timeout_ns_) + ": " + status.message() +
-                             kRecoveryAdvice +
+  return Status::Unavailable("the keyspace could not be read for " + FormatSeconds(timeout_ns_) + ": " +
+                             status.message() + kRecoveryAdvice +
                              ". If the disk has lost the file for good, move the directory keyspace away before: a new "
                              "one is built from the log or from the leader's state");
 }

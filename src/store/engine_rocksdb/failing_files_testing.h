@@ -23,7 +23,8 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
   using Debug = rocksdb::IODebugContext;
   using Call = env::DiskCall;
 
-  explicit FailingFileSystem(env::DiskFaults& faults) : FileSystemWrapper(rocksdb::FileSystem::Default()), faults_(faults) {}
+  explicit FailingFileSystem(env::DiskFaults& faults)
+      : FileSystemWrapper(rocksdb::FileSystem::Default()), faults_(faults) {}
   const char* Name() const override { return "FailingFiles"; }
 
   IOStatus NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
@@ -119,7 +120,8 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
     IOStatus Read(std::uint64_t offset, std::size_t n, const Options& options, rocksdb::Slice* result, char* scratch,
                   Debug* debug) const override {
       IOStatus injected = files_.MaybeFail(Call::kRead, path_);
-      return injected.ok() ? FSRandomAccessFileOwnerWrapper::Read(offset, n, options, result, scratch, debug) : injected;
+      return injected.ok() ? FSRandomAccessFileOwnerWrapper::Read(offset, n, options, result, scratch, debug)
+                           : injected;
     }
     IOStatus MultiRead(rocksdb::FSReadRequest* requests, std::size_t count, const Options& options,
                        Debug* debug) override {

@@ -28,7 +28,7 @@ Status FromRocksStatus(const rocksdb::Status& status);
 std::string RowPrefix(GroupId group, std::uint64_t incarnation);
 std::string RowKey(std::string_view prefix, Table table, std::string_view key);
 std::string IncarnationKey(GroupId group);  // of group 0: names the incarnation in use
-std::string Encode64(std::uint64_t v);  // a number as it stands in such a row
+std::string Encode64(std::uint64_t v);      // a number as it stands in such a row
 
 struct GroupState {
   std::uint64_t incarnation = 1;

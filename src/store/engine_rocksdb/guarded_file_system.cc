@@ -95,7 +95,8 @@ class GuardedSequential final : public rocksdb::FSSequentialFileOwnerWrapper {
 
   IOStatus Read(std::size_t n, const rocksdb::IOOptions& options, rocksdb::Slice* result, char* scratch,
                 rocksdb::IODebugContext* debug) override {
-    return files_.RunWithRetry(path_, [&] { return FSSequentialFileOwnerWrapper::Read(n, options, result, scratch, debug); });
+    return files_.RunWithRetry(path_,
+                               [&] { return FSSequentialFileOwnerWrapper::Read(n, options, result, scratch, debug); });
   }
 
  private:
@@ -115,9 +116,10 @@ class GuardedReader final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
   IOStatus MultiRead(rocksdb::FSReadRequest* requests, std::size_t count, const rocksdb::IOOptions& options,
                      rocksdb::IODebugContext* debug) override {
-    IOStatus status = RecordReadFailure(
-        files_.RunWithRetry(path_, [&] { return FSRandomAccessFileOwnerWrapper::MultiRead(requests, count, options, debug); }));
-    for (std::size_t i = 0; i < count; ++i) requests[i].status = RecordReadFailure(files_.TranslateError(path_, requests[i].status));
+    IOStatus status = RecordReadFailure(files_.RunWithRetry(
+        path_, [&] { return FSRandomAccessFileOwnerWrapper::MultiRead(requests, count, options, debug); }));
+    for (std::size_t i = 0; i < count; ++i)
+      requests[i].status = RecordReadFailure(files_.TranslateError(path_, requests[i].status));
     return status;
   }
 
@@ -198,24 +200,25 @@ class GuardedDirectory final : public rocksdb::FSDirectoryWrapper {
 };
 
 IOStatus GuardedFileSystem::NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
-                                         std::unique_ptr<rocksdb::FSSequentialFile>* out, Debug* debug) {
+                                              std::unique_ptr<rocksdb::FSSequentialFile>* out, Debug* debug) {
   std::unique_ptr<rocksdb::FSSequentialFile> file;
-  IOStatus status = RunWithRetry(path, [&] { return FileSystemWrapper::NewSequentialFile(path, options, &file, debug); });
+  IOStatus status =
+      RunWithRetry(path, [&] { return FileSystemWrapper::NewSequentialFile(path, options, &file, debug); });
   if (status.ok()) *out = std::make_unique<GuardedSequential>(std::move(file), path, *this);
   return status;
 }
 
 IOStatus GuardedFileSystem::NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
-                                           std::unique_ptr<rocksdb::FSRandomAccessFile>* out, Debug* debug) {
+                                                std::unique_ptr<rocksdb::FSRandomAccessFile>* out, Debug* debug) {
   std::unique_ptr<rocksdb::FSRandomAccessFile> file;
-  IOStatus status =
-      RecordReadFailure(RunWithRetry(path, [&] { return FileSystemWrapper::NewRandomAccessFile(path, options, &file, debug); }));
+  IOStatus status = RecordReadFailure(
+      RunWithRetry(path, [&] { return FileSystemWrapper::NewRandomAccessFile(path, options, &file, debug); }));
   if (status.ok()) *out = std::make_unique<GuardedReader>(std::move(file), path, *this);
   return status;
 }
 
 IOStatus GuardedFileSystem::NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
-                                       std::unique_ptr<rocksdb::FSWritableFile>* out, Debug* debug) {
+                                            std::unique_ptr<rocksdb::FSWritableFile>* out, Debug* debug) {
   std::unique_ptr<rocksdb::FSWritableFile> file;
   IOStatus status = RunWithRetry(path, [&] { return FileSystemWrapper::NewWritableFile(path, options, &file, debug); });
   if (!status.ok()) return status;
@@ -257,23 +260,25 @@ bool GuardedFileSystem::WaitToRetry(const IOStatus& failure) {
 }
 
 // The base class's writes through NewWritableFile; RocksDB's own file system would go past this one.
-IOStatus GuardedFileSystem::NewLogger(const std::string& path, const Options& options, std::shared_ptr<rocksdb::Logger>* out,
-                                 Debug* debug) {
+IOStatus GuardedFileSystem::NewLogger(const std::string& path, const Options& options,
+                                      std::shared_ptr<rocksdb::Logger>* out, Debug* debug) {
   return rocksdb::FileSystem::NewLogger(path, options, out, debug);  // NOLINT(bugprone-parent-virtual-call)
 }
 
 IOStatus GuardedFileSystem::ReopenWritableFile(const std::string& path, const rocksdb::FileOptions& options,
-                                          std::unique_ptr<rocksdb::FSWritableFile>* out, Debug* debug) {
+                                               std::unique_ptr<rocksdb::FSWritableFile>* out, Debug* debug) {
   std::unique_ptr<rocksdb::FSWritableFile> file;
-  IOStatus status = RunWithRetry(path, [&] { return FileSystemWrapper::ReopenWritableFile(path, options, &file, debug); });
+  IOStatus status =
+      RunWithRetry(path, [&] { return FileSystemWrapper::ReopenWritableFile(path, options, &file, debug); });
   if (status.ok()) *out = std::make_unique<GuardedWritable>(std::move(file), path, *this);
   return status;
 }
 
 IOStatus GuardedFileSystem::NewDirectory(const std::string& path, const Options& options,
-                                    std::unique_ptr<rocksdb::FSDirectory>* out, Debug* debug) {
+                                         std::unique_ptr<rocksdb::FSDirectory>* out, Debug* debug) {
   std::unique_ptr<rocksdb::FSDirectory> directory;
-  IOStatus status = RunWithRetry(path, [&] { return FileSystemWrapper::NewDirectory(path, options, &directory, debug); });
+  IOStatus status =
+      RunWithRetry(path, [&] { return FileSystemWrapper::NewDirectory(path, options, &directory, debug); });
   if (status.ok()) *out = std::make_unique<GuardedDirectory>(std::move(directory), path, *this);
   return status;
 }
@@ -284,11 +289,12 @@ IOStatus GuardedFileSystem::FileExists(const std::string& path, const Options& o
 }
 
 IOStatus GuardedFileSystem::GetChildren(const std::string& path, const Options& options, std::vector<std::string>* out,
-                                   Debug* debug) {
+                                        Debug* debug) {
   return RunOnce(path, [&] { return FileSystemWrapper::GetChildren(path, options, out, debug); });
 }
 
-IOStatus GuardedFileSystem::GetFileSize(const std::string& path, const Options& options, std::uint64_t* out, Debug* debug) {
+IOStatus GuardedFileSystem::GetFileSize(const std::string& path, const Options& options, std::uint64_t* out,
+                                        Debug* debug) {
   return RunOnce(path, [&] { return FileSystemWrapper::GetFileSize(path, options, out, debug); });
 }
 
@@ -319,19 +325,20 @@ IOStatus GuardedFileSystem::DeleteFile(const std::string& path, const Options& o
 }
 
 IOStatus GuardedFileSystem::RenameFile(const std::string& from, const std::string& to, const Options& options,
-                                  Debug* debug) {
+                                       Debug* debug) {
   if (IsCurrent(to)) manifest_state_ = ManifestState::kUncertain;
   IOStatus status = RunWithRetry(to, [&] { return FileSystemWrapper::RenameFile(from, to, options, debug); });
   if (IsCurrent(to) && status.ok()) manifest_state_ = ManifestState::kReplaced;
   return status;
 }
 
-IOStatus GuardedFileSystem::LinkFile(const std::string& from, const std::string& to, const Options& options, Debug* debug) {
+IOStatus GuardedFileSystem::LinkFile(const std::string& from, const std::string& to, const Options& options,
+                                     Debug* debug) {
   return RunWithRetry(to, [&] { return FileSystemWrapper::LinkFile(from, to, options, debug); });
 }
 
 IOStatus GuardedFileSystem::LockFile(const std::string& path, const Options& options, rocksdb::FileLock** out,
-                                Debug* debug) {
+                                     Debug* debug) {
   bool held_elsewhere = false;
   IOStatus status = RunOnce(path, [&] {
     IOStatus locked = FileSystemWrapper::LockFile(path, options, out, debug);

@@ -81,7 +81,7 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   enum class ManifestState : unsigned char {
     kKnown,
     kUncertain,  // a write failed, or CURRENT is being replaced
-    kReplaced,  // CURRENT has its new content, but not durably
+    kReplaced,   // CURRENT has its new content, but not durably
   };
 
   // Makes a call of `path` and returns what RocksDB is to hear of its end.
@@ -97,7 +97,7 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   std::atomic<ManifestState> manifest_state_{ManifestState::kKnown};
   std::mutex mutex_;
   std::condition_variable retries_disabled_;
-  rocksdb::IOStatus failure_;                           // guarded by mutex_
+  rocksdb::IOStatus failure_;                                 // guarded by mutex_
   std::function<void(const rocksdb::IOStatus&)> on_attempt_;  // guarded by mutex_; empty: nothing is waited for
 };
 

@@ -54,9 +54,9 @@ TEST_F(GuardedFileSystemTest, RetriedWriteAndSyncReportSuccess) {
   ASSERT_TRUE(disk_->NewWritableFile(path, {}, &file, nullptr).ok());
   int failures = 0, successes = 0;
   RetryingFile retrying(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* reopened) {
-                                          return disk_->ReopenWritableFile(path, {}, reopened, nullptr);
-                                        },
-                                        [&](const IOStatus&) { return ++failures > 0; }, [&] { ++successes; }});
+                                            return disk_->ReopenWritableFile(path, {}, reopened, nullptr);
+                                          },
+                                          [&](const IOStatus&) { return ++failures > 0; }, [&] { ++successes; }});
   const auto append = [&](const char* text) { return retrying.Append(rocksdb::Slice(text), {}, nullptr).ok(); };
   EXPECT_TRUE(append("one "));
   EXPECT_EQ(successes, 0) << "nothing had failed";

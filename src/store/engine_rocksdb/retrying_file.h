@@ -25,7 +25,7 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   struct Hooks {
     std::function<IOStatus(std::unique_ptr<rocksdb::FSWritableFile>*)> reopen;
     std::function<bool(const IOStatus&)> wait_to_retry;  // after a failure: whether to try again
-    std::function<void()> on_recovered;            // after such waiting
+    std::function<void()> on_recovered;                  // after such waiting
   };
 
   // `file` is new and empty.

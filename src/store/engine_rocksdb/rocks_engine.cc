@@ -308,7 +308,8 @@ class RocksEngineImpl::Install final : public EngineInstall {
   ~Install() override {
     if (engine_alive_.expired()) return;
     --engine_.installs_;
-    if (engine_.incarnation_ == replaces_) engine_.store_.writer().Add({WriterJob::Kind::kAbortInstall, engine_.group_});
+    if (engine_.incarnation_ == replaces_)
+      engine_.store_.writer().Add({WriterJob::Kind::kAbortInstall, engine_.group_});
   }
 
   void Add(std::vector<TableWrite> rows, Done done) override {
@@ -326,7 +327,7 @@ class RocksEngineImpl::Install final : public EngineInstall {
       done(status);
     };
     WriteRows(WriterJob::Kind::kInstallRows, [this, alive = std::weak_ptr(alive_), rows = std::move(rows),
-                                       done = std::move(done), flipped](const Status& status) mutable {
+                                              done = std::move(done), flipped](const Status& status) mutable {
       if (alive.expired()) return;
       if (!status.ok()) return done(status);
       rows_ = std::move(rows);

@@ -97,7 +97,7 @@ rocksdb::Status RocksFiles::Try(const rocksdb::Options& options) {
 
 Status RocksFiles::OpenDb(const RocksOptions& options) {
   disk_ = std::make_shared<GuardedFileSystem>(options.env != nullptr ? options.env->GetFileSystem()
-                                                                : rocksdb::FileSystem::Default());
+                                                                     : rocksdb::FileSystem::Default());
   env_ = rocksdb::NewCompositeEnv(disk_);
   cache_ = rocksdb::NewLRUCache(options.cache_bytes, 2, false, 0.5);
   options_ = MakeOptions(options, *env_, cache_);
@@ -188,7 +188,8 @@ Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
 
 Status RocksFiles::Clean(const std::string& begin, const std::string& end) {
   const rocksdb::Slice from(begin), to(end);
-  RETURN_IF_ERROR(FromRocksStatus(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &from, &to, false)));
+  RETURN_IF_ERROR(
+      FromRocksStatus(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &from, &to, false)));
   rocksdb::ReadOptions read;
   read.iterate_upper_bound = &to;
   read.fill_cache = false;

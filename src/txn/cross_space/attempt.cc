@@ -10,7 +10,8 @@ Attempt::Attempt(std::size_t participant_count, bool classic)
 Attempt Attempt::ForCoordinator(std::size_t participant_count, bool classic, bool in_order, std::size_t first) {
   Attempt attempt(participant_count, classic);
   attempt.first_participant_ = static_cast<std::uint8_t>(first);
-  attempt.StartRound(Phase::kPreparing, Action::Type::kPrepare, in_order ? ParticipantMask{1} << first : attempt.participants_);
+  attempt.StartRound(Phase::kPreparing, Action::Type::kPrepare,
+                     in_order ? ParticipantMask{1} << first : attempt.participants_);
   return attempt;
 }
 
@@ -32,7 +33,8 @@ void Attempt::StartRound(Phase phase, Action::Type type, ParticipantMask targets
 
 void Attempt::Send(Action action, ParticipantMask targets) {
   if (!done()) tally_.awaited |= targets;
-  for (; targets != 0; targets &= targets - 1) requests_.push_back({round_, static_cast<std::uint8_t>(std::countr_zero(targets)), action});
+  for (; targets != 0; targets &= targets - 1)
+    requests_.push_back({round_, static_cast<std::uint8_t>(std::countr_zero(targets)), action});
 }
 
 bool Attempt::MarkReplied(const Request& request) {
@@ -45,7 +47,8 @@ bool Attempt::MarkReplied(const Request& request) {
 void Attempt::OnReply(const Request& request, const ParticipantState& state) {
   if (!MarkReplied(request)) return;
   if (IsInquiring() && state.stage != Stage::kPrepared) return Finish(state.stage, participants_);
-  if (IsInquiring() && (state.deleted_spaces & ~deleted_spaces_) != 0) return ExcludeDeletedSpaces(state.deleted_spaces);
+  if (IsInquiring() && (state.deleted_spaces & ~deleted_spaces_) != 0)
+    return ExcludeDeletedSpaces(state.deleted_spaces);
   const ParticipantMask bit = ParticipantMask{1} << request.participant;
   if (state.stage == Stage::kPrepared) {
     tally_.prepared |= bit;
@@ -87,8 +90,10 @@ void Attempt::OnPrepareRoundDone() {
   const ParticipantMask maybe_prepared = tally_.prepared | tally_.no_reply;
   if (tally_.refused != 0) return Finish(Stage::kAborted, maybe_prepared);
   if (tally_.no_reply != 0) {
-    const bool safe_to_abort = classic_ || maybe_prepared != participants_ || QUORATE_BUG(across_asker_aborts_by_itself);
-    return safe_to_abort ? Finish(Stage::kAborted, maybe_prepared) : StartRound(Phase::kInquiring, Action::Type::kWithdraw, participants_);
+    const bool safe_to_abort =
+        classic_ || maybe_prepared != participants_ || QUORATE_BUG(across_asker_aborts_by_itself);
+    return safe_to_abort ? Finish(Stage::kAborted, maybe_prepared)
+                         : StartRound(Phase::kInquiring, Action::Type::kWithdraw, participants_);
   }
   if (maybe_prepared != participants_) {
     const int next = (first_participant_ + std::popcount(maybe_prepared)) % std::popcount(participants_);
@@ -101,7 +106,8 @@ void Attempt::OnPrepareRoundDone() {
 // All that have answered are prepared. A vote is sealed only when all are there: until then the asker can still free
 // the keys of the others while one space has no quorum.
 void Attempt::OnInquiryRoundDone() {
-  if (tally_.no_reply != 0 && QUORATE_BUG(across_resolver_presumes_abort)) return Finish(Stage::kAborted, participants_);
+  if (tally_.no_reply != 0 && QUORATE_BUG(across_resolver_presumes_abort))
+    return Finish(Stage::kAborted, participants_);
   if (tally_.no_reply != 0) return StartRound(Phase::kDone, Action::Type::kForget, 0);
   if (!tally_.sealed) return StartRound(Phase::kInquiring, Action::Type::kSeal, participants_);
   Finish(deleted_spaces_ != 0 ? Stage::kAborted : OutcomeFromVotes(), participants_);
@@ -120,7 +126,8 @@ void Attempt::Finish(Stage outcome, ParticipantMask targets) {
 }
 
 void Attempt::OnFinishRoundDone() {
-  const bool finished_everywhere = (tally_.no_reply | tally_.prepared) == 0 || QUORATE_BUG(across_outcome_forgotten_early);
+  const bool finished_everywhere =
+      (tally_.no_reply | tally_.prepared) == 0 || QUORATE_BUG(across_outcome_forgotten_early);
   StartRound(Phase::kDone, Action::Type::kForget, tally_.aborted | (finished_everywhere ? tally_.committed : 0));
 }
 

@@ -35,9 +35,9 @@ class Attempt {
     auto operator<=>(const Request&) const = default;
   };
   enum class RequestError : std::uint8_t {
-    kRefused,  // it was not executed, and never will be
-    kNoReply,   // it may be, at any time
-    kSpaceDeleted,     // the space was deleted
+    kRefused,       // it was not executed, and never will be
+    kNoReply,       // it may be, at any time
+    kSpaceDeleted,  // the space was deleted
   };
 
   // `in_order`: one space after the other, so that each Prepare may wait for its keys. It then starts at the place
@@ -59,7 +59,8 @@ class Attempt {
   enum class Phase : std::uint8_t { kPreparing, kInquiring, kDeciding, kFinishing, kDone };
   struct Tally {
     ParticipantMask awaited = 0, prepared = 0, committed = 0, aborted = 0, refused = 0, no_reply = 0;
-    bool compares_hold = true, can_run_success = true, can_run_failure = true, sealed = true;  // in all that are prepared
+    bool compares_hold = true, can_run_success = true, can_run_failure = true,
+         sealed = true;  // in all that are prepared
     auto operator<=>(const Tally&) const = default;
   };
 

@@ -20,7 +20,7 @@ struct ModelBounds {
   std::size_t participants = 2, resolvers = 1;  // the latter at a time
   int lost_replies = 1;
   bool classic = false, in_order = false;
-  std::size_t first = 0;        // the place that is prepared first
+  std::size_t first = 0;                 // the place that is prepared first
   Attempt::ParticipantMask deleted = 0;  // may be
 };
 
@@ -32,7 +32,8 @@ class AttemptExplorer {
   std::string Explore() {
     InternActor({});
     World first;
-    StoreActor(&first, 0, {Attempt::ForCoordinator(bounds_.participants, bounds_.classic, bounds_.in_order, bounds_.first), {}});
+    StoreActor(&first, 0,
+               {Attempt::ForCoordinator(bounds_.participants, bounds_.classic, bounds_.in_order, bounds_.first), {}});
     for (Visit(first); !frontier_.empty() && violation_.empty(); frontier_.pop_front()) Expand(*frontier_.front());
     return violation_.empty() && reported_outcomes_.size() < 3 ? "not every outcome was reached" : violation_;
   }
@@ -81,7 +82,8 @@ class AttemptExplorer {
     for (const Request& request : actor.attempt->TakeRequests()) actor.in_flight.push_back(request);
     const std::optional<Stage> outcome = actor.attempt->outcome();
     if (slot == 0 && outcome && outcome != Stage::kForgotten) world->cluster.reported = *outcome;
-    while (!actor.in_flight.empty() && (actor.attempt->done() || actor.in_flight.front().round != actor.in_flight.back().round)) {
+    while (!actor.in_flight.empty() &&
+           (actor.attempt->done() || actor.in_flight.front().round != actor.in_flight.back().round)) {
       world->orphaned_requests.push_back({0, actor.in_flight.front().participant, actor.in_flight.front().action});
       actor.in_flight.erase(actor.in_flight.begin());
     }
@@ -117,7 +119,8 @@ class AttemptExplorer {
       StoreActor(&next, slot, std::move(actor));
       Visit(std::move(next));
     };
-    for (const World& next : WorldsAfter(world, request)) reply(next, next.cluster.participants.at(request.participant).state);
+    for (const World& next : WorldsAfter(world, request))
+      reply(next, next.cluster.participants.at(request.participant).state);
     if (request.action.type == ActionType::kPrepare) reply(world, RequestError::kRefused);
     if (const Attempt::ParticipantMask participant = 1U << request.participant; (bounds_.deleted & participant) != 0) {
       World next = world;
@@ -137,7 +140,8 @@ class AttemptExplorer {
     };
     for (std::size_t slot = 0; slot <= bounds_.resolvers; ++slot) {
       for (const Request& request : actors_[world.actors.at(slot)]->in_flight) ExploreReplies(world, slot, request);
-      if (slot == 0 || world.actors.at(slot) != 0 || std::ranges::none_of(world.cluster.participants, has_row)) continue;
+      if (slot == 0 || world.actors.at(slot) != 0 || std::ranges::none_of(world.cluster.participants, has_row))
+        continue;
       World next = world;
       StoreActor(&next, slot, {Attempt::ForResolver(bounds_.participants, bounds_.classic), {}});
       Visit(std::move(next));
@@ -145,7 +149,8 @@ class AttemptExplorer {
     for (const Request& orphan : world.orphaned_requests) {
       for (World& next : WorldsAfter(world, orphan)) Visit(std::move(next));
     }
-    for (std::size_t participant = 0; participant < bounds_.participants; ++participant) {  // an abort is swept away, or the node's mark rises
+    for (std::size_t participant = 0; participant < bounds_.participants;
+         ++participant) {  // an abort is swept away, or the node's mark rises
       if (has_row(world.cluster.participants.at(participant))) continue;
       World next = world;
       ApplyAction(&next.cluster.participants.at(participant), {ActionType::kForget});
@@ -162,7 +167,8 @@ class AttemptExplorer {
       return stage == Stage::kAborted || NextState(participant.state, orphan.action) == participant.state;
     });
     std::ranges::sort(world.orphaned_requests);
-    world.orphaned_requests.erase(std::unique(world.orphaned_requests.begin(), world.orphaned_requests.end()), world.orphaned_requests.end());
+    world.orphaned_requests.erase(std::unique(world.orphaned_requests.begin(), world.orphaned_requests.end()),
+                                  world.orphaned_requests.end());
     if (world.actors[1] < world.actors[2]) std::swap(world.actors[1], world.actors[2]);
     const auto [known, inserted] = visited_.insert(std::move(world));
     if (!inserted) return;
@@ -177,7 +183,7 @@ class AttemptExplorer {
         ModelParticipant& participant = cluster.participants.at(request.participant);
         ApplyAction(&participant, request.action);
         (cluster.deleted >> request.participant & 1) != 0 ? resolver.OnReply(request, RequestError::kSpaceDeleted)
-                                                  : resolver.OnReply(request, participant.state);
+                                                          : resolver.OnReply(request, participant.state);
       }
     }
     return cluster;
@@ -199,7 +205,8 @@ class AttemptExplorer {
     if (end != Stage::kAborted && end != allowed) violation_ = "it commits against the votes";
     if (cluster.reported == Stage::kUnknown) return;
     reported_outcomes_.insert(cluster.reported);
-    if (cluster.reported != end && (cluster.deleted == 0 || end != Stage::kAborted)) violation_ = "the client was told otherwise";
+    if (cluster.reported != end && (cluster.deleted == 0 || end != Stage::kAborted))
+      violation_ = "the client was told otherwise";
   }
 
   const ModelBounds bounds_;
@@ -215,8 +222,8 @@ class AttemptExplorer {
 void ExpectNoViolation(const ModelBounds& bounds) {
   AttemptExplorer explorer(bounds);
   EXPECT_EQ(explorer.Explore(), "");
-  std::printf("%zu spaces, %zu resolvers at a time, %d answers lost: %zu states\n", bounds.participants, bounds.resolvers,
-              bounds.lost_replies, explorer.states());
+  std::printf("%zu spaces, %zu resolvers at a time, %d answers lost: %zu states\n", bounds.participants,
+              bounds.resolvers, bounds.lost_replies, explorer.states());
 }
 
 TEST(AttemptStates, TwoSpacesAlwaysAgree) {
@@ -253,7 +260,8 @@ TEST(Attempt, ClassicDecisionGoesToParticipantZeroEvenIfPreparedLast) {
 }
 
 TEST(AttemptStates, RemainingSpacesAgreeIfOneIsForceDeleted) {
-  for (const bool classic : {false, true}) ExpectNoViolation({.participants = 3, .lost_replies = 0, .classic = classic, .deleted = 1});
+  for (const bool classic : {false, true})
+    ExpectNoViolation({.participants = 3, .lost_replies = 0, .classic = classic, .deleted = 1});
 }
 
 TEST(Attempt, VotesCommitInOneRoundAndClassicCommitNeedsTwo) {
@@ -261,7 +269,8 @@ TEST(Attempt, VotesCommitInOneRoundAndClassicCommitNeedsTwo) {
     Attempt attempt = Attempt::ForCoordinator(32, classic, false);
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
     EXPECT_EQ(prepares.size(), 32U);
-    for (const Attempt::Request& request : prepares) attempt.OnReply(request, {Attempt::Stage::kPrepared, true, true, true});
+    for (const Attempt::Request& request : prepares)
+      attempt.OnReply(request, {Attempt::Stage::kPrepared, true, true, true});
     EXPECT_EQ(attempt.outcome() == Attempt::Stage::kCommittedSuccess, !classic);
     EXPECT_EQ(attempt.TakeRequests().size(), classic ? 1U : 32U);
   }

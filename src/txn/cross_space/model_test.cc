@@ -105,7 +105,8 @@ class Model {
       unordered.insert("l" + std::to_string(static_cast<int>(late.step_request.step)) + late.step_request.database);
     for (const std::string& item : unordered) text += item;
     text += world.recovery.Describe();
-    for (const InFlightRequest& arrived : world.in_flight) text += arrived.response ? "A" + DescribeResponse(*arrived.response) : "q";
+    for (const InFlightRequest& arrived : world.in_flight)
+      text += arrived.response ? "A" + DescribeResponse(*arrived.response) : "q";
     return text;
   }
   static std::string DescribeResponse(const RecoveryResponse& response) {
@@ -236,7 +237,8 @@ class Model {
   // is what can come too late.
   void CollectRecoveryRequests(World* world) {
     for (RecoveryRequest& request : world->recovery.TakeRequests(world->now_ms)) {
-      const bool waits = std::holds_alternative<ListPreparedRequest>(request.body) || std::holds_alternative<EndBranchRequest>(request.body) ||
+      const bool waits = std::holds_alternative<ListPreparedRequest>(request.body) ||
+                         std::holds_alternative<EndBranchRequest>(request.body) ||
                          std::holds_alternative<ExpireEntryRequest>(request.body);
       if (waits) {
         world->in_flight.push_back({std::move(request), std::nullopt});
@@ -335,7 +337,8 @@ class Model {
       return read(AllEntriesRange(""));
     if (const auto* expire = std::get_if<ExpireEntryRequest>(&body)) {
       const DecideCall decided =
-          Run(&store, DecideCall(identity_, {expire->id, expire->attempt, Outcome::kAbort, false, "", "its limit was over"}));
+          Run(&store,
+              DecideCall(identity_, {expire->id, expire->attempt, Outcome::kAbort, false, "", "its limit was over"}));
       return decided.result().ok() ? RecoveryResponse(*decided.result()) : RecoveryResponse(decided.result().status());
     }
     if (const auto* end = std::get_if<EndBranchRequest>(&body)) {
@@ -385,7 +388,8 @@ class Model {
       world.now_ms += kLimitMs + 1;
       CollectRecoveryRequests(&world);
       while (!world.in_flight.empty()) {
-        if (!world.in_flight.front().response) world.in_flight.front().response = Serve(&world, world.in_flight.front().request.body);
+        if (!world.in_flight.front().response)
+          world.in_flight.front().response = Serve(&world, world.in_flight.front().request.body);
         DeliverResponse(&world, 0);
       }
     }

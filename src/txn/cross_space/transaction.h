@@ -29,13 +29,13 @@ struct Part {
 
 // If the compares of all parts hold, each runs its `success`, else each its `failure`.
 struct Transaction {
-  std::string id;                 // txn/sql/names.h; empty: its caller will not repeat it
-  std::vector<Part> parts;        // one for a space, in any order
-  bool wait_for_revisions = false;         // the answer waits until all spaces have written
-  bool classic = false;           // two rounds, and it blocks while the node that was asked is away
-  std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = in 7 s
-  std::uint64_t read_bytes = 0;  // about what its parts will answer
-  bool default_last = false;      // set from coord::cross_space::kDefaultLastLevel on
+  std::string id;                   // txn/sql/names.h; empty: its caller will not repeat it
+  std::vector<Part> parts;          // one for a space, in any order
+  bool wait_for_revisions = false;  // the answer waits until all spaces have written
+  bool classic = false;             // two rounds, and it blocks while the node that was asked is away
+  std::uint64_t deadline_ns = 0;    // of the monotonic clock; 0 = in 7 s
+  std::uint64_t read_bytes = 0;     // about what its parts will answer
+  bool default_last = false;        // set from coord::cross_space::kDefaultLastLevel on
 };
 
 struct PartResult {
@@ -68,13 +68,13 @@ struct PreparedPart {
   std::string space, id;
   std::uint32_t ledger_attempt = 0;  // not 0: the ledger decides it
   bool classic = false;
-  ReplicaId coordinator;                  // the node
+  ReplicaId coordinator;            // the node
   std::int64_t since_ms = 0;        // since 1970, by the clock of the space's leader
   std::vector<std::string> spaces;  // all that take part
   std::vector<Keys> keys;           // the first 16
 };
 struct PreparedParts {
-  std::vector<PreparedPart> parts;       // the oldest first; of one space at most 256
+  std::vector<PreparedPart> parts;              // the oldest first; of one space at most 256
   std::vector<std::string> unreachable_spaces;  // spaces
 };
 

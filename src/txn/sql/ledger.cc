@@ -77,8 +77,9 @@ Condition IdentityUnchanged(const LedgerIdentity& identity) {
 void AddBeginWrites(const BeginArguments& arguments, std::uint32_t attempt, StoreTransaction* transaction) {
   const std::string key = EntryKey(arguments.id, attempt);
   transaction->conditions.push_back({Condition::Type::kAbsent, key});
-  transaction->writes.push_back({key, "begun=" + std::to_string(arguments.now_ms) + " limit=" + std::to_string(arguments.deadline_ms) +
-                                 " databases=" + Join(arguments.databases)});
+  transaction->writes.push_back({key, "begun=" + std::to_string(arguments.now_ms) +
+                                          " limit=" + std::to_string(arguments.deadline_ms) +
+                                          " databases=" + Join(arguments.databases)});
   transaction->writes.push_back({OpenKey(arguments.id, attempt), ""});
 }
 
@@ -148,8 +149,9 @@ std::vector<Entry> ParseEntries(const std::vector<StoredValue>& values) {
 std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& values) {
   for (const StoredValue& stored : values) {
     if (stored.key != ServiceKey()) continue;
-    LedgerIdentity identity{std::string(ParseField(stored.value, "id")), ParseNumber(ParseField(stored.value, "cluster"), 16),
-                            static_cast<Revision>(ParseNumber(ParseField(stored.value, "restored"))), stored.mod_revision};
+    LedgerIdentity identity{
+        std::string(ParseField(stored.value, "id")), ParseNumber(ParseField(stored.value, "cluster"), 16),
+        static_cast<Revision>(ParseNumber(ParseField(stored.value, "restored"))), stored.mod_revision};
     if (identity.service.size() == 16) return identity;
   }
   return std::nullopt;
@@ -162,7 +164,8 @@ KeyRange AllEntriesRange(const std::string& after) {
   return {after.empty() ? LedgerKey("t/") : PrefixEnd(LedgerKey("t/") + after + "/"), PrefixEnd(LedgerKey("t/"))};
 }
 KeyRange OpenEntriesRange(const std::string& after) {
-  return {after.empty() ? LedgerKey("open/") : PrefixEnd(LedgerKey("open/") + after + "/"), PrefixEnd(LedgerKey("open/"))};
+  return {after.empty() ? LedgerKey("open/") : PrefixEnd(LedgerKey("open/") + after + "/"),
+          PrefixEnd(LedgerKey("open/"))};
 }
 
 std::vector<std::pair<std::string, std::uint32_t>> ParseOpenKeys(const std::vector<StoredValue>& values) {
@@ -185,7 +188,8 @@ void IdentifyCall::BuildWrite(const LedgerIdentity& identity) {
   identity_ = identity;
   writing_ = true;
   next_request_ = {};
-  next_request_.conditions = {identity.mod_revision == 0 ? Condition{Condition::Type::kAbsent, ServiceKey()} : IdentityUnchanged(identity)};
+  next_request_.conditions = {identity.mod_revision == 0 ? Condition{Condition::Type::kAbsent, ServiceKey()}
+                                                         : IdentityUnchanged(identity)};
   next_request_.writes = {{ServiceKey(), EncodeIdentity(identity)}};
   next_request_.reads = {{ServiceKey(), ""}};
 }
@@ -269,7 +273,8 @@ bool BeginCall::OnResponse(const StoreResponse& response) {
   }
   if (!arguments_.retry || last.outcome == Outcome::kCommit) {
     result_ = std::move(last);
-  } else if (last.outcome == Outcome::kOpen && identity_.restore_revision != 0 && last.create_revision <= identity_.restore_revision) {
+  } else if (last.outcome == Outcome::kOpen && identity_.restore_revision != 0 &&
+             last.create_revision <= identity_.restore_revision) {
     result_ = PredatesRestoreError(last.id);
   } else if (last.attempt == kAttemptsMax) {
     result_ = Status::FailedPrecondition("transaction " + last.id + " was begun too often: use another id");
@@ -297,14 +302,16 @@ void DecideCall::BuildRequest() {
            (arguments_.digest.empty() ? "" : " digest=" + arguments_.digest) + (reason.empty() ? "" : " why=" + reason);
   };
   const Write delete_open_key{OpenKey(arguments_.id, arguments_.attempt), std::nullopt};
-  next_request_.conditions = {IdentityUnchanged(identity_), {Condition::Type::kExists, key}, {Condition::Type::kAbsent, outcome}};
+  next_request_.conditions = {
+      IdentityUnchanged(identity_), {Condition::Type::kExists, key}, {Condition::Type::kAbsent, outcome}};
   if (QUORATE_BUG(txn_repeated_decision_turns_outcome)) next_request_.conditions.pop_back();
   if (!arguments_.by_operator && identity_.restore_revision != 0) {
     next_request_.conditions.push_back({Condition::Type::kCreatedAfter, key, identity_.restore_revision});
   }
   next_request_.with_client_txn = arguments_.with_client_txn;
   next_request_.writes = {{outcome, text(arguments_.requested, arguments_.reason)}};
-  if (!arguments_.by_operator) next_request_.writes.push_back(delete_open_key);  // recovery does it, when it has seen the branches
+  if (!arguments_.by_operator)
+    next_request_.writes.push_back(delete_open_key);  // recovery does it, when it has seen the branches
   if (arguments_.with_client_txn)
     next_request_.abort_writes = {{outcome, text(Outcome::kAbort, "its compares did not hold")}, delete_open_key};
   if (arguments_.begin_next) AddBeginWrites(*arguments_.begin_next, 1, &next_request_);
@@ -315,7 +322,8 @@ void DecideCall::BuildRequest() {
 void DecideCall::BuildAdoptRequest() {
   adopted_ = true;
   const std::string now = std::to_string(arguments_.now_ms);
-  next_request_.conditions = {IdentityUnchanged(identity_), {Condition::Type::kAbsent, EntryKey(arguments_.id, arguments_.attempt)}};
+  next_request_.conditions = {IdentityUnchanged(identity_),
+                              {Condition::Type::kAbsent, EntryKey(arguments_.id, arguments_.attempt)}};
   next_request_.writes.resize(1);  // the outcome
   next_request_.writes.push_back(
       {EntryKey(arguments_.id, arguments_.attempt), "begun=" + now + " limit=" + now + " databases="});
@@ -365,7 +373,8 @@ bool DecideCall::OnResponse(const StoreResponse& response) {
 StoreTransaction DeleteUnusedEntry(const std::string& id) {
   const std::string key = EntryKey(id, 1);
   StoreTransaction deletion;
-  deletion.conditions = {{Condition::Type::kExists, key}, {Condition::Type::kAbsent, key + std::string(kOutcomeSuffix)}};
+  deletion.conditions = {{Condition::Type::kExists, key},
+                         {Condition::Type::kAbsent, key + std::string(kOutcomeSuffix)}};
   deletion.writes = {{key, std::nullopt}, {OpenKey(id, 1), std::nullopt}};
   return deletion;
 }
@@ -374,10 +383,11 @@ StoreTransaction RecordEnded(const Entry& entry, std::uint64_t now_ms) {
   const std::string key = EntryKey(entry.id, entry.attempt);
   const std::string ended = key + std::string(kEndedSuffix);
   StoreTransaction note;
-  note.conditions = {
-      {Condition::Type::kExists, key + std::string(kOutcomeSuffix)},
-      entry.ended_revision == 0 ? Condition{Condition::Type::kAbsent, ended} : Condition{Condition::Type::kUnchanged, ended, entry.ended_revision}};
-  note.writes = {{ended, "at=" + std::to_string(now_ms) + (entry.found_in.empty() ? "" : " found=" + Join(entry.found_in)) +
+  note.conditions = {{Condition::Type::kExists, key + std::string(kOutcomeSuffix)},
+                     entry.ended_revision == 0 ? Condition{Condition::Type::kAbsent, ended}
+                                               : Condition{Condition::Type::kUnchanged, ended, entry.ended_revision}};
+  note.writes = {{ended, "at=" + std::to_string(now_ms) +
+                             (entry.found_in.empty() ? "" : " found=" + Join(entry.found_in)) +
                              (entry.missing_in.empty() ? "" : " missing=" + Join(entry.missing_in))}};
   return note;
 }

@@ -50,9 +50,9 @@ struct KeyRange {
 struct StoreTransaction {
   std::vector<Condition> conditions;
   bool with_client_txn = false;     // its compares must hold as well, and its operations run with `writes`
-  std::vector<Write> writes;     // where all holds
+  std::vector<Write> writes;        // where all holds
   std::vector<Write> abort_writes;  // where the guards hold and the program's compares do not
-  std::vector<KeyRange> reads;   // where a guard does not hold
+  std::vector<KeyRange> reads;      // where a guard does not hold
 };
 
 struct StoredValue {
@@ -75,7 +75,7 @@ struct LedgerIdentity {
   std::string service;  // 16 hexadecimal digits
   std::uint64_t cluster = 0;
   Revision restore_revision = 0;  // what is not newer was there when the store was restored, and nobody has looked yet
-  Revision mod_revision = 0;   // of its key
+  Revision mod_revision = 0;      // of its key
 };
 
 enum class Outcome : std::uint8_t { kOpen, kCommit, kAbort, kExpired };
@@ -90,10 +90,10 @@ struct Entry {
   Revision create_revision = 0;
   Outcome outcome = Outcome::kOpen;
   std::uint64_t decided_ms = 0;
-  std::string digest;          // of what was decided: 16 hexadecimal digits; empty: nobody asked for it
-  std::string reason;             // of an abort, or a person's words
-  Revision decision_revision = 0;        // the revision of the outcome
-  std::uint64_t ended_ms = 0;  // 0: not by recovery
+  std::string digest;              // of what was decided: 16 hexadecimal digits; empty: nobody asked for it
+  std::string reason;              // of an abort, or a person's words
+  Revision decision_revision = 0;  // the revision of the outcome
+  std::uint64_t ended_ms = 0;      // 0: not by recovery
   // Of a person's outcome: the databases in which recovery found a branch to end, and those that held none. The latter
   // may not agree with it: nobody can ask them what became of a branch that has gone.
   bool by_operator = false;
@@ -204,7 +204,7 @@ class DecideCall final : public LedgerCall {
 // What recovery and people write besides. Each is one transaction, whose answer says only whether it ran.
 StoreTransaction DeleteUnusedEntry(const std::string& id);  // was begun, and no database has heard of it, nor will
 StoreTransaction RecordEnded(const Entry& entry, std::uint64_t now_ms);  // unless another note came first
-StoreTransaction CloseEntry(const Entry& entry);                            // a person's outcome is carried out everywhere
+StoreTransaction CloseEntry(const Entry& entry);                         // a person's outcome is carried out everywhere
 StoreTransaction ForgetEntry(const Entry& entry);
 StoreTransaction AcceptRestored(const LedgerIdentity& identity);
 

@@ -22,11 +22,12 @@ struct LedgerTest : testing::Test {
     return ::quorate::txn::Run(&store, BeginCall(identity(), {id, std::move(databases), 100, 1'000, retry}));
   }
   DecideCall Commit(const std::string& digest = "d1", bool compares_hold = true, std::uint32_t attempt = 1) {
-    return ::quorate::txn::Run(&store, DecideCall(identity(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}), compares_hold);
+    return ::quorate::txn::Run(&store, DecideCall(identity(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}),
+                               compares_hold);
   }
   DecideCall Abort(std::uint32_t attempt = 1) {
-    return ::quorate::txn::Run(&store,
-                               DecideCall(identity(), {kId, attempt, Outcome::kAbort, false, "", "a statement failed", 200}));
+    return ::quorate::txn::Run(
+        &store, DecideCall(identity(), {kId, attempt, Outcome::kAbort, false, "", "a statement failed", 200}));
   }
   Entry Read() {
     std::vector<StoredValue> found;
@@ -187,8 +188,9 @@ TEST_F(LedgerTest, TransactionBegunBeforeRestoreIsNotDecidedUntilAccepted) {
   EXPECT_EQ(Commit().result().status().code(), StatusCode::kFailedPrecondition);
   const std::string fresh = "1766327211124-b";
   ASSERT_TRUE(Start(fresh).result().ok());
-  EXPECT_EQ(*::quorate::txn::Run(&store, DecideCall(identity(), {fresh, 1, Outcome::kCommit, true, "d", "", 300})).result(),
-            Outcome::kCommit);
+  EXPECT_EQ(
+      *::quorate::txn::Run(&store, DecideCall(identity(), {fresh, 1, Outcome::kCommit, true, "d", "", 300})).result(),
+      Outcome::kCommit);
   // Until somebody has looked.
   store.Run(AcceptRestored(identity()));
   EXPECT_EQ(identity().restore_revision, 0);
@@ -217,22 +219,29 @@ struct RecoveryTest : LedgerTest {
     return {PostgresName(name), "", name};
   }
   // One look at the databases, of which a holds `prepared`.
-  std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<PreparedBranch>& prepared, std::uint64_t now_ms) {
+  std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<PreparedBranch>& prepared,
+                                            std::uint64_t now_ms) {
     std::vector<EndBranchRequest> ends;
-    for (std::vector<RecoveryRequest> requests = recovery->TakeRequests(now_ms); !requests.empty(); requests = recovery->TakeRequests(now_ms)) {
+    for (std::vector<RecoveryRequest> requests = recovery->TakeRequests(now_ms); !requests.empty();
+         requests = recovery->TakeRequests(now_ms)) {
       for (const RecoveryRequest& request : requests) {
         RecoveryResponse answer = std::monostate();
         if (const auto* list = std::get_if<ListPreparedRequest>(&request.body))
           answer = list->database == "a" ? prepared : std::vector<PreparedBranch>();
-        if (databases_down && std::holds_alternative<ListPreparedRequest>(request.body)) answer = Status::Unavailable("connection refused");
-        if (const auto* note = std::get_if<RecordEndedRequest>(&request.body)) store.Run(RecordEnded(note->entry, now_ms));
+        if (databases_down && std::holds_alternative<ListPreparedRequest>(request.body))
+          answer = Status::Unavailable("connection refused");
+        if (const auto* note = std::get_if<RecordEndedRequest>(&request.body))
+          store.Run(RecordEnded(note->entry, now_ms));
         if (const auto* close = std::get_if<CloseEntryRequest>(&request.body)) store.Run(CloseEntry(close->entry));
-        if (std::holds_alternative<ReadEntriesRequest>(request.body) || std::holds_alternative<ListOpenRequest>(request.body)) {
+        if (std::holds_alternative<ReadEntriesRequest>(request.body) ||
+            std::holds_alternative<ListOpenRequest>(request.body)) {
           std::vector<StoredValue> found;
           store.Read(AllEntriesRange(""), &found);
           std::vector<Entry> entries = ParseEntries(found);
           if (std::holds_alternative<ListOpenRequest>(request.body))
-            std::erase_if(entries, [](const Entry& candidate) { return candidate.outcome != Outcome::kOpen && !candidate.by_operator; });
+            std::erase_if(entries, [](const Entry& candidate) {
+              return candidate.outcome != Outcome::kOpen && !candidate.by_operator;
+            });
           answer = entries;
         }
         if (const auto* oldest = std::get_if<ListOldestRequest>(&request.body)) {
@@ -250,7 +259,7 @@ struct RecoveryTest : LedgerTest {
     }
     return ends;
   }
-  bool databases_down = false;                 // the databases
+  bool databases_down = false;       // the databases
   std::uint64_t wall_ahead_ms = 0;   // of the monotonic clock
   std::vector<std::string> expired;  // ids that recovery has asked to abort
 };
@@ -280,8 +289,9 @@ TEST_F(RecoveryTest, MissingBranchOfOperatorDecisionIsReported) {
   const auto resolve = [this](const std::string& id) {
     return *::quorate::txn::Run(
                 &store,
-                DecideCall(identity(),
-                       {.id = id, .requested = Outcome::kAbort, .reason = "ann: x", .now_ms = 5'000, .by_operator = true}))
+                DecideCall(
+                    identity(),
+                    {.id = id, .requested = Outcome::kAbort, .reason = "ann: x", .now_ms = 5'000, .by_operator = true}))
                 .result();
   };
   const std::string single_database_id = "1766327211124-b";
@@ -314,7 +324,8 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   const BranchName name{identity().service, kId, 2, "a"};
   Recovery recovery(identity().service, 0, {"a"}, {});
   RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
-  const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
+  const std::vector<EndBranchRequest> ends =
+      RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
   ASSERT_EQ(ends.size(), 2);
   EXPECT_TRUE(ends[0].commit);
   EXPECT_FALSE(ends[1].commit);
@@ -330,7 +341,8 @@ TEST_F(RecoveryTest, BranchIsNotEndedBeforeTimeLimit) {
 
 TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
   constexpr std::uint64_t kBeginMs = 100'000'000;
-  ASSERT_TRUE(::quorate::txn::Run(&store, BeginCall(identity(), {kId, {"a"}, kBeginMs, kBeginMs + 2'000})).result().ok());
+  ASSERT_TRUE(
+      ::quorate::txn::Run(&store, BeginCall(identity(), {kId, {"a"}, kBeginMs, kBeginMs + 2'000})).result().ok());
   for (const std::uint64_t wall_ms : {std::uint64_t{0}, kBeginMs - 30'000, kBeginMs + 30'000, 2 * kBeginMs}) {
     wall_ahead_ms = wall_ms;
     expired.clear();
@@ -375,10 +387,12 @@ TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
 }
 
 TEST_F(RecoveryTest, OperatorOutcomeOfUnknownIdIsKeptUntilEveryDatabaseAnswers) {
-  ASSERT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {.id = kId, .reason = "ann: x", .by_operator = true})).adopted());
+  ASSERT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {.id = kId, .reason = "ann: x", .by_operator = true}))
+                  .adopted());
   Recovery recovery(identity().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
+  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000)
+    RunRecovery(&recovery, {}, now_ms);
   EXPECT_EQ(Read().outcome, Outcome::kCommit);
   databases_down = false;
   for (int round = 0; round < 3; ++round) RunRecovery(&recovery, {}, now_ms += 5'000);
@@ -406,9 +420,11 @@ TEST_F(RecoveryTest, OutcomeIsKeptWhileDatabaseIsDownForDays) {
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(identity().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
+  for (databases_down = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000)
+    RunRecovery(&recovery, {}, now_ms);
   databases_down = false;
-  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&EndBranchRequest::commit, true)));
+  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, now_ms),
+              testing::ElementsAre(testing::Field(&EndBranchRequest::commit, true)));
 }
 
 TEST_F(RecoveryTest, UnresponsiveDatabaseDoesNotBlockOthers) {

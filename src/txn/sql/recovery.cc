@@ -26,7 +26,8 @@ bool HasBranchOf(const std::vector<PreparedBranch>& listed, const Entry& entry) 
 
 }  // namespace
 
-Recovery::Recovery(std::string service, Revision restore_revision, std::vector<std::string> databases, RecoveryOptions options)
+Recovery::Recovery(std::string service, Revision restore_revision, std::vector<std::string> databases,
+                   RecoveryOptions options)
     : service_(std::move(service)), restore_revision_(restore_revision), options_(options) {
   for (std::string& database : databases) polls_[std::move(database)];
 }
@@ -64,7 +65,8 @@ std::uint64_t Recovery::due_ms() const {
   return due;
 }
 
-void Recovery::OnResponse(std::uint64_t request_id, const RecoveryResponse& response, std::uint64_t now_ms, std::uint64_t wall_ms) {
+void Recovery::OnResponse(std::uint64_t request_id, const RecoveryResponse& response, std::uint64_t now_ms,
+                          std::uint64_t wall_ms) {
   wall_ms_ = wall_ms;
   const auto found = pending_.find(request_id);
   if (found == pending_.end()) return;  // answered twice
@@ -143,7 +145,7 @@ void Recovery::OnBranchesListed(const std::string& database, DatabasePoll* poll,
 }
 
 void Recovery::OnEntriesRead(const std::string& database, DatabasePoll* poll, const std::vector<Entry>& entries,
-                       std::uint64_t now_ms) {
+                             std::uint64_t now_ms) {
   std::map<std::pair<std::string_view, std::uint32_t>, const Entry*> known;
   for (const Entry& entry : entries) known[{entry.id, entry.attempt}] = &entry;
   for (const PreparedBranch& branch : poll->listed) {
@@ -159,8 +161,8 @@ void Recovery::OnEntriesRead(const std::string& database, DatabasePoll* poll, co
   }
 }
 
-void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry,
-                     std::uint64_t now_ms) {
+void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch,
+                             const Entry& entry, std::uint64_t now_ms) {
   if (!LimitExpired(entry, now_ms, &poll->expiry_ms)) {  // its program is at it, and would find nothing to end
     poll->report.in_doubt.push_back(branch);
     return;
@@ -184,7 +186,8 @@ void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, co
   Enqueue(ExpireEntryRequest{entry.id, entry.attempt}, database, branch);
 }
 
-void Recovery::EndBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry, bool commit) {
+void Recovery::EndBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch,
+                         const Entry& entry, bool commit) {
   ++poll->outstanding;
   Enqueue(EndBranchRequest{database, branch, commit}, database);
   // Its outcome is kept for a while from now on, not from the decision on.
@@ -217,7 +220,8 @@ void Recovery::OnOpenEntries(const std::vector<Entry>& entries, std::uint64_t no
     if (entry.by_operator) TrackOperatorDecision(entry, now_ms);
     if (entry.outcome != Outcome::kOpen) continue;
     if (oldest_open_ms_ == 0 || entry.begin_ms < oldest_open_ms_) oldest_open_ms_ = entry.begin_ms;
-    if (LimitExpired(entry, now_ms, &ledger_due_ms_) && !PredatesRestore(entry)) Enqueue(ExpireEntryRequest{entry.id, entry.attempt});
+    if (LimitExpired(entry, now_ms, &ledger_due_ms_) && !PredatesRestore(entry))
+      Enqueue(ExpireEntryRequest{entry.id, entry.attempt});
   }
 }
 
@@ -229,11 +233,13 @@ void Recovery::TrackOperatorDecision(const Entry& entry, std::uint64_t now_ms) {
   bool ended_everywhere = true;
   for (const std::string& name : entry.databases) {
     const auto poll = polls_.find(name);
-    const bool unconfirmed = poll == polls_.end() || poll->second.listed_seq <= first_read_seq || HasBranchOf(poll->second.listed, entry);
+    const bool unconfirmed =
+        poll == polls_.end() || poll->second.listed_seq <= first_read_seq || HasBranchOf(poll->second.listed, entry);
     // An entry that is older than the list: a newer one tells whether recovery has ended it.
     if (unconfirmed || absent_since.emplace(name, sequence_).first->second >= open_requested_seq_) {
       ended_everywhere = false;
-    } else if (!Contains(entry.found_in, name) && !Contains(entry.missing_in, name) && entry.decided_ms >= entry.deadline_ms) {
+    } else if (!Contains(entry.found_in, name) && !Contains(entry.missing_in, name) &&
+               entry.decided_ms >= entry.deadline_ms) {
       updated.missing_in.push_back(name);  // until the limit its program may have ended it, as decided
     }
   }
@@ -269,13 +275,14 @@ void Recovery::ReportUnknownDatabases(const Entry& entry) {
 void Recovery::OnOldestEntries(const std::vector<Entry>& entries) {
   // What cannot go, since its database is away, holds up nothing behind it.
   // Ids begin with their time: behind a young one nothing is old.
-  const bool more =
-      entries.size() >= options_.page_size && IdTimeMs(entries.back().id).value_or(0) + options_.retention_ms <= wall_ms_;
+  const bool more = entries.size() >= options_.page_size &&
+                    IdTimeMs(entries.back().id).value_or(0) + options_.retention_ms <= wall_ms_;
   oldest_after_ = more ? entries.back().id : "";
   const std::size_t before = candidates_.size();
   for (const Entry& entry : entries) {
     const std::uint64_t end_ms = std::max(entry.decided_ms, entry.ended_ms);
-    if (entry.outcome == Outcome::kOpen || wall_ms_ < end_ms + options_.retention_ms || PredatesRestore(entry)) continue;
+    if (entry.outcome == Outcome::kOpen || wall_ms_ < end_ms + options_.retention_ms || PredatesRestore(entry))
+      continue;
     candidates_.push_back({entry, sequence_});
   }
   // Programs may decide many pages between two looks, and as many have to go.
@@ -327,7 +334,8 @@ std::string Recovery::Describe() const {
     }
   }
   for (const ForgetCandidate& candidate : candidates_) text += "|" + candidate.entry.id;
-  for (const auto& [name, absent_since] : operator_decisions_) text += "|" + name.first + std::to_string(absent_since.size());
+  for (const auto& [name, absent_since] : operator_decisions_)
+    text += "|" + name.first + std::to_string(absent_since.size());
   for (const auto& [request_id, pending] : pending_) {
     text += "|" + std::to_string(pending.body.index()) + pending.database + pending.branch.raw_name;
   }

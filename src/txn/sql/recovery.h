@@ -34,7 +34,7 @@ namespace quorate::txn {
 
 // What a database holds prepared, of any program.
 struct PreparedBranch {
-  std::string raw_name;                 // as the database calls it
+  std::string raw_name;            // as the database calls it
   std::string owner;               // who may end it; empty: anybody
   std::optional<BranchName> name;  // nothing: not ours
   friend bool operator==(const PreparedBranch&, const PreparedBranch&) = default;
@@ -43,7 +43,7 @@ struct PreparedBranch {
 struct RecoveryOptions {
   std::uint64_t interval_ms = 5'000;        // between looks at a database and at the ledger
   std::uint64_t retention_ms = 86'400'000;  // how long an outcome is kept after its last branch has ended
-  std::size_t page_size = 1'000;                 // entries that are looked at together
+  std::size_t page_size = 1'000;            // entries that are looked at together
 };
 
 // What is asked. `ticket` comes back with the answer.
@@ -76,25 +76,27 @@ struct ForgetEntriesRequest {
   std::vector<Entry> entries;
 };
 using RecoveryRequestBody =
-    std::variant<ListPreparedRequest, ReadEntriesRequest, ListOpenRequest, ListOldestRequest, ExpireEntryRequest, EndBranchRequest, RecordEndedRequest, CloseEntryRequest, ForgetEntriesRequest>;
+    std::variant<ListPreparedRequest, ReadEntriesRequest, ListOpenRequest, ListOldestRequest, ExpireEntryRequest,
+                 EndBranchRequest, RecordEndedRequest, CloseEntryRequest, ForgetEntriesRequest>;
 struct RecoveryRequest {
   std::uint64_t id = 0;
   RecoveryRequestBody body;
 };
 
-using RecoveryResponse = std::variant<Status,                 // it could not be asked, or nobody knows what came of it
-                            std::monostate,         // done
-                            std::vector<PreparedBranch>,  // of AskPrepared
-                            std::vector<Entry>,     // of AskEntries, AskOpen, AskOldest
-                            Outcome>;               // of AskExpire: what holds
+using RecoveryResponse = std::variant<Status,          // it could not be asked, or nobody knows what came of it
+                                      std::monostate,  // done
+                                      std::vector<PreparedBranch>,  // of AskPrepared
+                                      std::vector<Entry>,           // of AskEntries, AskOpen, AskOldest
+                                      Outcome>;                     // of AskExpire: what holds
 
 // What people are to see.
 struct DatabaseReport {
   std::string problem;  // why it could not be asked; the branches are then those of the last list. Empty: all is well
   std::string refusal;  // what it said when a branch was to be ended
   std::vector<PreparedBranch> in_doubt;  // ours, without a final outcome yet
-  std::vector<PreparedBranch> unknown_branches;    // ours, but the ledger does not know them: the database was restored, perhaps
-  std::vector<PreparedBranch> awaiting_operator;      // to be rolled back once a person has looked at the restored store
+  std::vector<PreparedBranch>
+      unknown_branches;  // ours, but the ledger does not know them: the database was restored, perhaps
+  std::vector<PreparedBranch> awaiting_operator;  // to be rolled back once a person has looked at the restored store
   // Transactions that a person has decided, and of which it held no branch: it may not agree.
   std::vector<std::string> missing;
 };
@@ -105,9 +107,12 @@ class Recovery {
 
   // What to ask now. Call it after each answer, and when due() has come.
   std::vector<RecoveryRequest> TakeRequests(std::uint64_t now_ms);
-  void OnResponse(std::uint64_t request_id, const RecoveryResponse& response, std::uint64_t now_ms, std::uint64_t wall_ms);
-  std::uint64_t due_ms() const;                                  // when Next has something to ask without an answer
-  void SetRestoreRevision(Revision restore_revision) { restore_revision_ = restore_revision; }  // 0: a person has looked
+  void OnResponse(std::uint64_t request_id, const RecoveryResponse& response, std::uint64_t now_ms,
+                  std::uint64_t wall_ms);
+  std::uint64_t due_ms() const;  // when Next has something to ask without an answer
+  void SetRestoreRevision(Revision restore_revision) {
+    restore_revision_ = restore_revision;
+  }  // 0: a person has looked
 
   // Has the configured databases, and those that transactions name although they are not configured.
   const std::map<std::string, DatabaseReport>& reports() const { return reports_; }
@@ -119,11 +124,11 @@ class Recovery {
   struct DatabasePoll {
     std::uint64_t due_ms = 0;
     bool in_flight = false;
-    std::uint64_t listed_seq = 0;       // by count_, of the last whole list
-    std::uint64_t requested_seq = 0;       // by count_, of the list that is under way
+    std::uint64_t listed_seq = 0;        // by count_, of the last whole list
+    std::uint64_t requested_seq = 0;     // by count_, of the list that is under way
     std::vector<PreparedBranch> listed;  // ours, of the last whole list
-    std::size_t outstanding = 0;       // branches that are being ended, and what they wait for
-    std::uint64_t expiry_ms = 0;   // when the first limit of a listed branch expires
+    std::size_t outstanding = 0;         // branches that are being ended, and what they wait for
+    std::uint64_t expiry_ms = 0;         // when the first limit of a listed branch expires
     DatabaseReport report;
   };
   struct ForgetCandidate {  // to be forgotten, once its databases lack it
@@ -132,16 +137,19 @@ class Recovery {
   };
   struct Pending {
     RecoveryRequestBody body;
-    std::string database;  // of a look; empty: of the ledger's own round
-    PreparedBranch branch;       // that an AskExpire of a look is about
-    bool audit = false;    // an AskOldest that looks for unknown databases
+    std::string database;   // of a look; empty: of the ledger's own round
+    PreparedBranch branch;  // that an AskExpire of a look is about
+    bool audit = false;     // an AskOldest that looks for unknown databases
   };
 
   void Enqueue(RecoveryRequestBody body, std::string database = {}, PreparedBranch branch = {});
   void OnBranchesListed(const std::string& database, DatabasePoll* poll, const RecoveryResponse& response);
-  void OnEntriesRead(const std::string& database, DatabasePoll* poll, const std::vector<Entry>& entries, std::uint64_t now_ms);
-  void ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry, std::uint64_t now_ms);
-  void EndBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry, bool commit);
+  void OnEntriesRead(const std::string& database, DatabasePoll* poll, const std::vector<Entry>& entries,
+                     std::uint64_t now_ms);
+  void ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry,
+                     std::uint64_t now_ms);
+  void EndBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch, const Entry& entry,
+                 bool commit);
   void FinishPoll(const std::string& database, DatabasePoll* poll, std::uint64_t now_ms);
   void OnOpenEntries(const std::vector<Entry>& entries, std::uint64_t now_ms);
   void TrackOperatorDecision(const Entry& entry, std::uint64_t now_ms);
@@ -151,7 +159,9 @@ class Recovery {
   void OnOldestEntries(const std::vector<Entry>& entries);
   void ForgetEndedEntries();
   bool HasEnded(const ForgetCandidate& candidate) const;
-  bool PredatesRestore(const Entry& entry) const { return restore_revision_ != 0 && entry.create_revision <= restore_revision_; }
+  bool PredatesRestore(const Entry& entry) const {
+    return restore_revision_ != 0 && entry.create_revision <= restore_revision_;
+  }
 
   std::string service_;
   Revision restore_revision_;

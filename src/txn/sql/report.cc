@@ -31,11 +31,11 @@ RecoveryReport MakeReport(std::string reporter, const std::map<std::string, Data
   RecoveryReport report{OneLine(std::move(reporter)), {}};
   for (const auto& [name, database] : reports) {
     DatabaseSummary line{name,
-                      0,
-                      0,
-                      database.unknown_branches.size() + database.awaiting_operator.size(),
-                      OneLine(database.problem.empty() ? database.refusal : database.problem),
-                      database.missing.size()};
+                         0,
+                         0,
+                         database.unknown_branches.size() + database.awaiting_operator.size(),
+                         OneLine(database.problem.empty() ? database.refusal : database.problem),
+                         database.missing.size()};
     for (const auto* branches : {&database.in_doubt, &database.unknown_branches, &database.awaiting_operator}) {
       line.prepared += branches->size();
       for (const PreparedBranch& branch : *branches) {
@@ -67,9 +67,9 @@ RecoveryReport ParseReport(std::string_view text) {
     if (line.starts_with("by=")) report.reporter = line.substr(3);
     const std::string_view name = ParseField(line, "database");
     if (!IsDatabaseName(name)) continue;
-    report.databases.push_back({std::string(name), ParseNumber(ParseField(line, "prepared")), ParseNumber(ParseField(line, "oldest")),
-                                ParseNumber(ParseField(line, "for-people")), std::string(ParseField(line, "why")),
-                                ParseNumber(ParseField(line, "missing"))});
+    report.databases.push_back({std::string(name), ParseNumber(ParseField(line, "prepared")),
+                                ParseNumber(ParseField(line, "oldest")), ParseNumber(ParseField(line, "for-people")),
+                                std::string(ParseField(line, "why")), ParseNumber(ParseField(line, "missing"))});
   }
   return report;
 }

@@ -19,11 +19,11 @@ inline constexpr std::string_view kReportKey = "quorate/dtx/recovering";
 
 struct DatabaseSummary {
   std::string name;
-  std::uint64_t prepared = 0;    // branches of ours that have not ended
-  std::uint64_t oldest_ms = 0;   // when the oldest of their transactions was made; 0: there is none
+  std::uint64_t prepared = 0;        // branches of ours that have not ended
+  std::uint64_t oldest_ms = 0;       // when the oldest of their transactions was made; 0: there is none
   std::uint64_t needs_operator = 0;  // of those: what recovery does not end by itself, since something was restored
-  std::string problem;           // why the database, or a branch, does not do as it should
-  std::uint64_t missing = 0;     // transactions that a person has decided, and of which it held nothing
+  std::string problem;               // why the database, or a branch, does not do as it should
+  std::uint64_t missing = 0;         // transactions that a person has decided, and of which it held nothing
   friend bool operator==(const DatabaseSummary&, const DatabaseSummary&) = default;
 };
 struct RecoveryReport {

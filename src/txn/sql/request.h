@@ -1,7 +1,7 @@
 // What the ledger asks (txn/sql/ledger.h) in the shape of etcd's transactions, whichever library's values hold them.
 //
-// Used by dtx/ledger_proto.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read` know
-// those. Pure functions.
+// Used by dtx/ledger_proto.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read`
+// know those. Pure functions.
 #pragma once
 
 #include "txn/sql/ledger.h"

@@ -11,8 +11,8 @@
 
 namespace quorate::txn {
 
-inline constexpr std::uint64_t kIdAgeMaxMs = 23 * 3'600'000;  // recovery keeps outcomes for an hour longer
-inline constexpr std::uint64_t kIdClockSkewMaxMs = 3'600'000;      // by which the clock of who made it may be ahead
+inline constexpr std::uint64_t kIdAgeMaxMs = 23 * 3'600'000;   // recovery keeps outcomes for an hour longer
+inline constexpr std::uint64_t kIdClockSkewMaxMs = 3'600'000;  // by which the clock of who made it may be ahead
 
 inline Status CheckIdAge(const std::string& id, std::uint64_t now_ms) {
   const std::uint64_t id_time_ms = IdTimeMs(id).value_or(0);

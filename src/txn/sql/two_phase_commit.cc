@@ -51,9 +51,13 @@ void TwoPhaseCommit::OnResult(const StepRequest& request, StepResult result) {
       break;
     case Step::kPrepare:
       // Without an answer it may be prepared, now or later: only the ledger's word ends it.
-      branch = result == StepResult::kOk || result == StepResult::kUnknown ? BranchState::kPrepared : BranchState::kFinished;
-      if (result == StepResult::kRefused) Enqueue(Step::kRollBack, request.database);  // its session may be somebody's who goes on
-      if (result == StepResult::kRefused || (result == StepResult::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes))) Fail();
+      branch =
+          result == StepResult::kOk || result == StepResult::kUnknown ? BranchState::kPrepared : BranchState::kFinished;
+      if (result == StepResult::kRefused)
+        Enqueue(Step::kRollBack, request.database);  // its session may be somebody's who goes on
+      if (result == StepResult::kRefused ||
+          (result == StepResult::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes)))
+        Fail();
       break;
     default:
       return;  // an end that failed is recovery's
@@ -86,7 +90,9 @@ void TwoPhaseCommit::Fail() {
 
 void TwoPhaseCommit::GiveUp() {
   given_up_ = true;
-  std::erase_if(requests_, [](const StepRequest& request) { return request.step == Step::kDecide || request.step == Step::kAbort; });
+  std::erase_if(requests_, [](const StepRequest& request) {
+    return request.step == Step::kDecide || request.step == Step::kAbort;
+  });
   Fail();
   if (QUORATE_BUG(txn_rolled_back_while_the_decision_is_open)) EndPreparedBranches(false);
   Advance();
@@ -95,7 +101,8 @@ void TwoPhaseCommit::GiveUp() {
 void TwoPhaseCommit::Advance() {
   if (deciding_ || aborting_) return;
   const auto all = [this](auto predicate) {
-    return std::all_of(branches_.begin(), branches_.end(), [&predicate](const auto& entry) { return predicate(entry.second); });
+    return std::all_of(branches_.begin(), branches_.end(),
+                       [&predicate](const auto& entry) { return predicate(entry.second); });
   };
   if (failed_) {
     for (auto& [database, branch] : branches_) {
@@ -103,7 +110,9 @@ void TwoPhaseCommit::Advance() {
       branch = BranchState::kFinished;
       Enqueue(Step::kRollBack, database);
     }
-    if (!has_begun_ || !all([](BranchState branch) { return branch == BranchState::kPrepared || branch == BranchState::kFinished; })) return;
+    if (!has_begun_ ||
+        !all([](BranchState branch) { return branch == BranchState::kPrepared || branch == BranchState::kFinished; }))
+      return;
     aborting_ = true;
     return Enqueue(Step::kAbort);
   }
@@ -115,7 +124,8 @@ void TwoPhaseCommit::Advance() {
     }
     if (!branches_.empty()) return;
   }
-  if (!all([](BranchState branch) { return branch == BranchState::kPrepared || branch == BranchState::kFinished; })) return;
+  if (!all([](BranchState branch) { return branch == BranchState::kPrepared || branch == BranchState::kFinished; }))
+    return;
   deciding_ = true;
   Enqueue(Step::kDecide);
 }

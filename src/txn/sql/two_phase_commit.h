@@ -34,7 +34,7 @@ enum class Step : std::uint8_t {
 };
 enum class StepResult : std::uint8_t {
   kOk,
-  kRefused,        // of kDecide and kAbort: the ledger refuses, whoever asks
+  kRefused,   // of kDecide and kAbort: the ledger refuses, whoever asks
   kReadOnly,  // of kPrepare: there is nothing to end
   kUnknown,   // no answer: it may have happened
 };

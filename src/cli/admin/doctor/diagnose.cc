@@ -11,11 +11,11 @@ namespace quorate::cli::doctor {
 namespace {
 
 using health::Check;
+using health::ClusterHealth;
+using health::Concat;
 using health::Finding;
 using health::Findings;
-using health::ClusterHealth;
 using health::Remedy;
-using health::Concat;
 using health::Severity;
 using health::ShellQuote;
 
@@ -24,7 +24,8 @@ std::optional<ClusterHealth> BuildClusterView(const std::vector<ProbeResult>& pr
   const health::HealthReport* reference = nullptr;
   for (const ProbeResult& probe : probes) {
     if (probe.reports.empty()) continue;
-    if (reference == nullptr || (!reference->leader && probe.reports.front().leader)) reference = &probe.reports.front();
+    if (reference == nullptr || (!reference->leader && probe.reports.front().leader))
+      reference = &probe.reports.front();
   }
   if (reference == nullptr) return std::nullopt;
   std::map<ReplicaId, health::HealthReport> newest;
@@ -43,14 +44,15 @@ std::optional<ClusterHealth> BuildClusterView(const std::vector<ProbeResult>& pr
 }
 
 std::vector<Remedy> TlsRemedies(const ProbeResult& probe) {
-  const Remedy use_admin_port{"A member's admin port answers without TLS; on its machine", "quorate doctor --config FILE"};
+  const Remedy use_admin_port{"A member's admin port answers without TLS; on its machine",
+                              "quorate doctor --config FILE"};
   if (probe.error.find(" ended on ") != std::string::npos) {
     return {{"Put renewed files in the place of that member's --cert-file and --key-file; no restart is needed"},
             use_admin_port};
   }
   return {{"Name the CA, and a valid certificate if members ask for one (docs/troubleshoot.md)",
            Concat("quorate doctor --endpoints ", ShellQuote("https" + probe.url.substr(probe.url.find(':'))),
-               " --cacert FILE --cert FILE --key FILE")},
+                  " --cacert FILE --cert FILE --key FILE")},
           use_admin_port};
 }
 
@@ -62,13 +64,15 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
     case ProbeResult::Kind::kTlsError:
       return make_finding(" runs, but TLS with it fails: ", TlsRemedies(probe));
     case ProbeResult::Kind::kStarting:
-      return make_finding(" does not serve yet: ", {{"Wait; one that asks to be let in needs the others to have a leader"}});
+      return make_finding(" does not serve yet: ",
+                          {{"Wait; one that asks to be let in needs the others to have a leader"}});
     case ProbeResult::Kind::kUnknownServer:
-      return make_finding(" is an etcd, an older Quorate or something else: ", {{"The first two answer", "quorate status"}});
+      return make_finding(" is an etcd, an older Quorate or something else: ",
+                          {{"The first two answer", "quorate status"}});
     default:
       return make_finding(" does not answer: ",
-                   {{"Check the address and the way there, or name other members with --endpoints"},
-                    {"On a member's machine, also while it does not run", "quorate doctor --data-dir DIR"}});
+                          {{"Check the address and the way there, or name other members with --endpoints"},
+                           {"On a member's machine, also while it does not run", "quorate doctor --data-dir DIR"}});
   }
 }
 
@@ -88,8 +92,9 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
         {Severity::kCritical,
          Check::kClusters,
          report.name,
-         Concat(report.name, " at ", probe.url, " is of cluster ", Hex(report.cluster.value), ", ", view.best_report().name,
-             " of ", Hex(view.best_report().cluster.value), ": clients that use both see different data"),
+         Concat(report.name, " at ", probe.url, " is of cluster ", Hex(report.cluster.value), ", ",
+                view.best_report().name, " of ", Hex(view.best_report().cluster.value),
+                ": clients that use both see different data"),
          {{"If it was left behind by a recovery or a restore: stop it, move its directory away, and add it anew",
            Concat("quorate member add ", ShellQuote(report.name), " --peer HOST:PORT")},
           {"Else correct the endpoints"}}});
@@ -98,8 +103,9 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
   const auto member =
       std::find_if(members.begin(), members.end(), [&](const auto& entry) { return entry.client_url == probe.url; });
   const bool down = member != members.end() && !view.IsUp(member->id);
-  if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;                           // told of as such
-  if (member != members.end() && !down && probe.kind == ProbeResult::Kind::kUnknownServer) return;  // told of as an older version
+  if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;  // told of as such
+  if (member != members.end() && !down && probe.kind == ProbeResult::Kind::kUnknownServer)
+    return;  // told of as an older version
   if (down && probe.kind != ProbeResult::Kind::kStarting) RemoveRecoverAdvice(out);
   // Who asks through a tunnel or an admin port does not reach the rest, and hears of them all the same.
   if (probe.user_specified || down) out->push_back(UnreachableFinding(probe, Severity::kWarning));
@@ -114,8 +120,9 @@ Finding DiagnosePeerPorts(const LocalMember& local) {
     (member.reachable ? reachable : unreachable)
         .push_back(Concat(member.name, " (", member.peer_url, member.reachable ? "" : ": ", member.problem, ")"));
   }
-  const Remedy query_members{"Ask at their client or admin ports",
-                   Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellQuote(local.report.data_dir))};
+  const Remedy query_members{
+      "Ask at their client or admin ports",
+      Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellQuote(local.report.data_dir))};
   if (2 * unreachable.size() < local.report.members.size()) {
     if (local.running) reachable.insert(reachable.begin(), local.report.name);
     return {Severity::kCritical,
@@ -124,11 +131,12 @@ Finding DiagnosePeerPorts(const LocalMember& local) {
             Concat("members run, but none could be asked: ", health::FormatNames(reachable)),
             {query_members}};
   }
-  Finding finding{Severity::kCritical,
-                Check::kQuorum,
-                "",
-                Concat("no quorum from here: nothing answers on the peer ports of ", health::FormatNames(unreachable)),
-                {{"Start them, or mend the network: the cluster then goes on by itself, and nothing is lost"}}};
+  Finding finding{
+      Severity::kCritical,
+      Check::kQuorum,
+      "",
+      Concat("no quorum from here: nothing answers on the peer ports of ", health::FormatNames(unreachable)),
+      {{"Start them, or mend the network: the cluster then goes on by itself, and nothing is lost"}}};
   if (local.state == LocalMember::State::kIntact) {
     finding.fixes.push_back(health::RecoverRemedy(
         Concat("Only if they are lost for good: keep ", local.report.name, " stopped"), local.report.data_dir));
@@ -140,56 +148,60 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
   const health::HealthReport& report = local.report;
   const bool has_leader = view && view->best_report().leader;
   const auto make_finding = [&](const std::string& description, std::vector<Remedy> fixes) {
-    return Finding{has_leader ? Severity::kWarning : Severity::kCritical, Check::kDirectory, report.id ? report.name : "", description,
-                   std::move(fixes)};
+    return Finding{has_leader ? Severity::kWarning : Severity::kCritical, Check::kDirectory,
+                   report.id ? report.name : "", description, std::move(fixes)};
   };
   const Remedy replace =
       health::ReplaceRemedy("If its data is lost and the others have a majority", report.id ? report.name : "");
   switch (local.state) {
     case LocalMember::State::kUnreadable:
-      return make_finding(Concat(report.data_dir, " cannot be read: ", local.error), {{"Ask as root, or as the member's user"}});
+      return make_finding(Concat(report.data_dir, " cannot be read: ", local.error),
+                          {{"Ask as root, or as the member's user"}});
     case LocalMember::State::kEmpty:
       return make_finding(Concat("there is no member's data in ", report.data_dir),
-                   {{"Check the path, and that its disk is mounted"}, replace});
+                          {{"Check the path, and that its disk is mounted"}, replace});
     case LocalMember::State::kDamaged:
       return make_finding(
           Concat(report.data_dir, " is damaged: ", local.error),
           {replace, {"Else restore a backup (docs/operate.md); try it first", "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
       return make_finding(Concat(report.data_dir, " was an older copy of the member's disk, and is set aside"),
-                   {{Concat(local.running ? "Leave it running" : "Start it",
-                         ": it joins anew by itself as soon as the others have a majority")}});
+                          {{Concat(local.running ? "Leave it running" : "Start it",
+                                   ": it joins anew by itself as soon as the others have a majority")}});
     case LocalMember::State::kIntact:
       break;
   }
   if (view && report.cluster && report.cluster != view->best_report().cluster) {
     return make_finding(
         Concat(report.data_dir, " is of cluster ", Hex(report.cluster.value), ", those who answer of ",
-            Hex(view->best_report().cluster.value)),
+               Hex(view->best_report().cluster.value)),
         {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member anew",
           Concat("quorate member add ", ShellQuote(report.name), " --peer HOST:PORT")}});
   }
   if (has_leader && report.id && view->best_report().FindMember(report.id) == nullptr) {
     return make_finding(Concat(report.data_dir, " is of a member that was removed or replaced"),
-                 {{"Move it away; a new member starts with an empty directory"}});
+                        {{"Move it away; a new member starts with an empty directory"}});
   }
   if (local.running) return std::nullopt;
   if (!local.root_owned_file.empty()) {
     return make_finding(
-        Concat(report.name, " does not run, and ", local.root_owned_file, " is root's: somebody has started it as root"),
+        Concat(report.name, " does not run, and ", local.root_owned_file,
+               " is root's: somebody has started it as root"),
         {{"Give the files back, then start it",
           Concat("chown -R --reference ", ShellQuote(report.data_dir), " ", ShellQuote(report.data_dir))}});
   }
-  return make_finding(Concat(report.name, " does not run: no process uses ", report.data_dir),
-               {{"Start it as before; as a service", "systemctl start quorate"},
-                {"If it ends again, its last lines say why (docs/troubleshoot.md)", "journalctl -u quorate -n 20"}});
+  return make_finding(
+      Concat(report.name, " does not run: no process uses ", report.data_dir),
+      {{"Start it as before; as a service", "systemctl start quorate"},
+       {"If it ends again, its last lines say why (docs/troubleshoot.md)", "journalctl -u quorate -n 20"}});
 }
 
 void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
   if (std::optional<Finding> finding = DiagnoseDataDirectory(local, view)) {
     // The others' advice is to come here and ask.
-    std::erase_if(*out,
-                  [&](const Finding& entry) { return entry.check == Check::kMemberDown && entry.member == finding->member; });
+    std::erase_if(*out, [&](const Finding& entry) {
+      return entry.check == Check::kMemberDown && entry.member == finding->member;
+    });
     out->push_back(*std::move(finding));
   }
   if (!view || view->FindReport(local.report.id) == nullptr) health::CheckMember(local.report, out);
@@ -197,8 +209,8 @@ void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHe
 }
 
 void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
-  std::erase_if(*out,
-                [](const Finding& entry) { return entry.check == Check::kBackup; });  // files count for more than memory
+  std::erase_if(
+      *out, [](const Finding& entry) { return entry.check == Check::kBackup; });  // files count for more than memory
   if (folder.newest.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kBackup,

@@ -27,7 +27,8 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
   for (const ProbeResult& probe : facts.probes) {
     if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
   }
-  if (best == nullptr || selected_space == coord::kDefaultSpace || (best->reports.front().spaces == 0 && selected_space.empty()))
+  if (best == nullptr || selected_space == coord::kDefaultSpace ||
+      (best->reports.front().spaces == 0 && selected_space.empty()))
     return health::Findings();
   connection.endpoints = best->url;
   for (const health::MemberStatus& member : best->reports.front().members) {  // that may be the admin port

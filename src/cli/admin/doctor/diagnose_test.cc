@@ -9,14 +9,20 @@ namespace quorate::cli::doctor {
 namespace {
 
 struct DoctorTest : ::testing::Test {
-  DoctorTest() { facts.probes = {{"http://n1:2379", true, ProbeResult::Kind::kHealthReport, "", health::HealthyMembers(3)}}; }
+  DoctorTest() {
+    facts.probes = {{"http://n1:2379", true, ProbeResult::Kind::kHealthReport, "", health::HealthyMembers(3)}};
+  }
   std::vector<health::HealthReport>& Reports() { return facts.probes[0].reports; }
   void KeepFirstMembers(std::size_t count) {
     PartitionAfter(count, &Reports());
     Reports().resize(count);
   }
-  std::string FindingHeadings(const DiagnoseOptions& options = {}) const { return Headings(DiagnoseFacts(facts, options).findings); }
-  std::string AdvisedCommands(std::size_t index = 0) const { return CommandsOf(DiagnoseFacts(facts, {}).findings.at(index)); }
+  std::string FindingHeadings(const DiagnoseOptions& options = {}) const {
+    return Headings(DiagnoseFacts(facts, options).findings);
+  }
+  std::string AdvisedCommands(std::size_t index = 0) const {
+    return CommandsOf(DiagnoseFacts(facts, {}).findings.at(index));
+  }
   Facts facts;
 };
 

@@ -54,7 +54,8 @@ bool AnyMemberResponded(const std::vector<ProbeResult>& probes) {
   return std::any_of(probes.begin(), probes.end(), [](const ProbeResult& probe) { return !probe.reports.empty(); });
 }
 
-void InspectLocalMember(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
+void InspectLocalMember(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config,
+                        Facts* facts) {
   LocalMember local = ReadDataDirectory(arguments.data_dir.empty() ? config->data_dir : arguments.data_dir);
   if (!arguments.endpoints_given && !AnyMemberResponded(facts->probes))
     ProbeDefaultClientPorts(local, arguments.connection, &facts->probes);
@@ -83,7 +84,8 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
 
   Facts facts;
   facts.wall_ms = env::PosixClock().WallNs() / 1'000'000;
-  facts.probes = ProbeMembers(user_urls, config ? LocalMemberUrls(*config) : std::vector<std::string>(), arguments.connection);
+  facts.probes =
+      ProbeMembers(user_urls, config ? LocalMemberUrls(*config) : std::vector<std::string>(), arguments.connection);
   if (const auto& tls = endpoints->front().tls) {
     health::CertificateScanner scanner;
     scanner.Add(tls->options(), "--cert", "--cacert");
@@ -115,8 +117,8 @@ int RunDoctor(const DoctorArguments& arguments) {
   const std::vector<std::string>& checks = health::CheckNames();
   for (const std::string_view check : SplitList(arguments.ignore)) {
     if (std::find(checks.begin(), checks.end(), check) == checks.end()) {
-      return FailToRun(
-          "doctor", health::Concat("--ignore: there is no check \"", check, "\"; there are ", health::FormatNames(checks)));
+      return FailToRun("doctor", health::Concat("--ignore: there is no check \"", check, "\"; there are ",
+                                                health::FormatNames(checks)));
     }
     options.ignored_checks.emplace_back(check);
   }

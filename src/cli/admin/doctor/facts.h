@@ -21,7 +21,7 @@ struct ProbeResult {
   std::string url;
   bool user_specified = false;  // by the user; else by the member table, or by the settings of this machine's member
   Kind kind = Kind::kNoResponse;
-  std::string error = {};                     // there are no vitals
+  std::string error = {};                          // there are no vitals
   std::vector<health::HealthReport> reports = {};  // its own first
 };
 
@@ -29,16 +29,16 @@ struct ProbeResult {
 struct LocalMember {
   enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack };
   State state = State::kIntact;
-  std::string error;           // it is unreadable or damaged
+  std::string error;            // it is unreadable or damaged
   bool running = false;         // a process holds the directory
   std::string root_owned_file;  // one that is root's in a directory that is not
-  health::HealthReport report;     // what files can say of them; a seat is reached if something listens on its peer port
+  health::HealthReport report;  // what files can say of them; a seat is reached if something listens on its peer port
 };
 
 struct BackupFolder {
   std::string path;
-  std::string error;  // why it cannot be read
-  std::string newest;   // empty: there is none
+  std::string error;   // why it cannot be read
+  std::string newest;  // empty: there is none
   std::int64_t age_seconds = 0;
 };
 

@@ -15,11 +15,13 @@ namespace quorate::cli::doctor {
 
 // ask_members.cc: asks `named` and `own` (URLs; the second of this machine's member), then whom their answers name.
 // `how` has the files for TLS and the time limit of each of the two rounds.
-std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls, const std::vector<std::string>& local_urls,
-                              const ConnectionArguments& connection);
+std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls,
+                                      const std::vector<std::string>& local_urls,
+                                      const ConnectionArguments& connection);
 // A directory knows only peer addresses; clients are mostly served one port below. What is not of its cluster is left
 // out.
-void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection, std::vector<ProbeResult>* probes);
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection,
+                             std::vector<ProbeResult>* probes);
 // Where something listens on the others' peer ports.
 void ProbePeerPorts(double timeout_seconds, LocalMember* local);
 

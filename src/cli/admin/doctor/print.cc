@@ -12,8 +12,8 @@ std::string FormatAsText(const Diagnosis& diagnosis) {
   using health::Concat;
   std::string text = Concat(VerdictOf(diagnosis.findings), ": ", Printable(diagnosis.summary), "\n");
   for (const health::Finding& finding : diagnosis.findings) {
-    text +=
-        Concat("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ", Printable(finding.message), "\n");
+    text += Concat("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ",
+                   Printable(finding.message), "\n");
     for (const std::string& detail : finding.details) text += Concat("  - ", Printable(detail), "\n");
     for (const health::Remedy& remedy : finding.fixes) {
       text += Concat("  ", Printable(remedy.text), remedy.command.empty() ? ".\n" : ":\n");

@@ -25,13 +25,16 @@ ProbeResult FetchHealthReports(const std::string& url, bool user_specified, Conn
     return {url, user_specified, tls ? Kind::kTlsError : Kind::kNoResponse, response.status().message()};
   }
   const std::string_view body = HttpBody(*response);
-  if (auto reports = health::DecodeHealthReports(body)) return {url, user_specified, Kind::kHealthReport, "", *std::move(reports)};
+  if (auto reports = health::DecodeHealthReports(body))
+    return {url, user_specified, Kind::kHealthReport, "", *std::move(reports)};
   const std::string excerpt(body.substr(0, kExcerptBytesMax));
   if (response->starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
-  if (response->starts_with("HTTP/1.1 421")) return {url, user_specified, Kind::kUnknownServer, excerpt};  // --host-whitelist
+  if (response->starts_with("HTTP/1.1 421"))
+    return {url, user_specified, Kind::kUnknownServer, excerpt};  // --host-whitelist
   if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
     return {url, user_specified, Kind::kTlsError, excerpt};
-  return {url, user_specified, Kind::kUnknownServer, response->substr(0, std::min(response->find('\r'), kExcerptBytesMax))};
+  return {url, user_specified, Kind::kUnknownServer,
+          response->substr(0, std::min(response->find('\r'), kExcerptBytesMax))};
 }
 
 // The client addresses of the members that have not answered for themselves.
@@ -53,8 +56,9 @@ std::set<std::string> UrlsOfUnprobedMembers(const std::vector<ProbeResult>& prob
 
 }  // namespace
 
-std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls, const std::vector<std::string>& local_urls,
-                              const ConnectionArguments& connection) {
+std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls,
+                                      const std::vector<std::string>& local_urls,
+                                      const ConnectionArguments& connection) {
   std::set<std::string> probed_urls;
   std::vector<std::future<ProbeResult>> in_flight;
   std::vector<ProbeResult> probes;
@@ -73,22 +77,25 @@ std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls,
   return probes;
 }
 
-void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection, std::vector<ProbeResult>* probes) {
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection,
+                             std::vector<ProbeResult>* probes) {
   const Result<std::vector<client::Endpoint>> default_endpoints = Endpoints(connection);
   if (!default_endpoints.ok()) return;
   std::vector<std::string> urls;
   for (const health::MemberStatus& member : local.report.members) {
     const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
-    client::Endpoint default_endpoint = default_endpoints->front();  // on this machine; a lone server has no peer address
+    client::Endpoint default_endpoint =
+        default_endpoints->front();  // on this machine; a lone server has no peer address
     if (peer.ok()) default_endpoint.port = peer->front().port - 1;
     if (member.id == local.report.id) urls.push_back(default_endpoint.Url());
-    if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, default_endpoint.port, default_endpoint.tls}.Url());
+    if (peer.ok())
+      urls.push_back(client::Endpoint{peer->front().host, default_endpoint.port, default_endpoint.tls}.Url());
   }
   for (ProbeResult& probe : ProbeMembers({}, urls, connection)) {
     const bool same_cluster = probe.reports.empty() ? probe.kind != ProbeResult::Kind::kUnknownServer
-                                           : probe.reports.front().cluster == local.report.cluster;
-    const bool known =
-        std::any_of(probes->begin(), probes->end(), [&](const ProbeResult& existing) { return existing.url == probe.url; });
+                                                    : probe.reports.front().cluster == local.report.cluster;
+    const bool known = std::any_of(probes->begin(), probes->end(),
+                                   [&](const ProbeResult& existing) { return existing.url == probe.url; });
     if (same_cluster && !known) probes->push_back(std::move(probe));
   }
 }

@@ -14,7 +14,7 @@ namespace quorate::cli {
 struct BackupPlan {
   std::string folder;
   std::int64_t interval_seconds = 0;  // 0: once
-  std::size_t keep_count = 0;            // 0: all
+  std::size_t keep_count = 0;         // 0: all
 };
 
 // Their paths, the oldest first.

@@ -36,11 +36,14 @@ int RunVerify(const VerifyArguments& arguments) {
     JsonObject line;
     line.AddBytes("file", file).Add("revision", std::int64_t{verified->revision}).Add("time", created_at);
     if (verified->spaces != 0) line.Add("spaces", verified->spaces);
-    PrintLine(line.Add("keys", verified->keys).Add("value_bytes", verified->value_bytes).Add("leases", verified->leases).Line());
+    PrintLine(line.Add("keys", verified->keys)
+                  .Add("value_bytes", verified->value_bytes)
+                  .Add("leases", verified->leases)
+                  .Line());
   } else {
     PrintLine(file + " was restored and read: revision " + std::to_string(verified->revision) + ", keys " +
-              std::to_string(verified->keys) + ", bytes of values " + std::to_string(verified->value_bytes) + ", leases " +
-              std::to_string(verified->leases) + ", made " + created_at +
+              std::to_string(verified->keys) + ", bytes of values " + std::to_string(verified->value_bytes) +
+              ", leases " + std::to_string(verified->leases) + ", made " + created_at +
               (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)));
   }
   return kExitGood;

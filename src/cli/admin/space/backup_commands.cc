@@ -7,10 +7,10 @@
 #include <optional>
 #include <utility>
 
-#include "backup/restore/scratch_directory.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_spaces.h"
+#include "backup/restore/scratch_directory.h"
 #include "base/quantities.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/space_print.h"
@@ -78,8 +78,8 @@ class BackupCommand {
     }
     RETURN_IF_ERROR(MakeScratch());
     Result<RestoreSource> source = arguments_.deleted         ? FromDeleted()
-                               : arguments_.files.empty() ? FromDirectory()
-                                                          : FromFiles();
+                                   : arguments_.files.empty() ? FromDirectory()
+                                                              : FromFiles();
     return source.ok() ? RestoreAs(arguments_.name, *std::move(source), spaces_, arguments_.replace) : source.status();
   }
 
@@ -135,7 +135,8 @@ class BackupCommand {
     const auto is_voting = [](const v1::SpaceInfo::Copy& replica) {
       return replica.role() == "leader" || replica.role() == "follower";
     };
-    if (2 * std::ranges::count_if(space.copies(), is_voting) <= space.copies_size() && !SaveTo(NewScratchPath()).ok()) return {};
+    if (2 * std::ranges::count_if(space.copies(), is_voting) <= space.copies_size() && !SaveTo(NewScratchPath()).ok())
+      return {};
     return Status::FailedPrecondition("no majority is lost: most copies of space " + arguments_.name +
                                       " answer. Nothing was changed");
   }
@@ -177,7 +178,8 @@ class BackupCommand {
       names.push_back(part.name());
     }
     std::ranges::sort(names);
-    return Status::NotFound(path + " has no space " + AlternateName() + ": --of names one of " + server::AbbreviateNames(names));
+    return Status::NotFound(path + " has no space " + AlternateName() + ": --of names one of " +
+                            server::AbbreviateNames(names));
   }
 
   Result<RestoreSource> FromFiles() {
@@ -192,7 +194,8 @@ class BackupCommand {
   }
 
   Result<RestoreSource> FromDirectory() {
-    const Result<server::SourceSpace> space = server::ReadSpaceFromDirectory(arguments_.data_dir, AlternateName(), scratch_.path());
+    const Result<server::SourceSpace> space =
+        server::ReadSpaceFromDirectory(arguments_.data_dir, AlternateName(), scratch_.path());
     return space.ok() ? MakeSource(space->open(), space->row) : space.status();
   }
 
@@ -219,7 +222,8 @@ class BackupCommand {
     if (existing.ok()) {
       if (!replace)
         return {StatusCode::kAlreadyExists, "space " + name + " exists: take another name, or --replace it"};
-      if (requested.has_listen() || requested.has_listen_zookeeper() || requested.has_listen_consul() || requested.has_listen_dns()) {
+      if (requested.has_listen() || requested.has_listen_zookeeper() || requested.has_listen_consul() ||
+          requested.has_listen_dns()) {
         return Status::InvalidArgument(
             "it gets the ports of the space that it replaces: quorate space update changes them");
       }
@@ -245,8 +249,8 @@ class BackupCommand {
     }
     return spaces.Print(
         *space,
-        "Space " + name + " serves on " + ReplicaNodeNames(*space) + ": the state of revision " + std::to_string(old_revision) +
-            ", now revision " + std::to_string(old_revision + bump) + "\n" +
+        "Space " + name + " serves on " + ReplicaNodeNames(*space) + ": the state of revision " +
+            std::to_string(old_revision) + ", now revision " + std::to_string(old_revision + bump) + "\n" +
             (space->state() == "serving" ? "" : "It does not have all its copies yet: see quorate space describe\n"));
   }
 
@@ -287,7 +291,8 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       ->required();
 
   CLI::App& restore = add("restore", "Make a space of a backup, a deleted space or an etcd.", &BackupCommand::Restore);
-  restore.add_option("FILE", arguments->files, "a snapshot, also one of etcd; or the data directories of a stopped etcd");
+  restore.add_option("FILE", arguments->files,
+                     "a snapshot, also one of etcd; or the data directories of a stopped etcd");
   CLI::Option* deleted = restore.add_flag("--deleted", arguments->deleted, "from what its last deletion has left");
   restore.add_option("--id", arguments->id, "of an earlier one, as `space deleted` shows it")->needs(deleted);
   restore.add_option("--from-data-dir", arguments->data_dir, "from the copy in a stopped node's directory");
@@ -306,7 +311,8 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       command->add_flag("--replace", arguments->replace, "delete the space of that name once this one is whole");
     AddSettingsOptions(*command, &arguments->settings);
     command
-        ->add_option("--bump-revision", arguments->bump, "by how much the revision is raised (default: a thousand million)")
+        ->add_option("--bump-revision", arguments->bump,
+                     "by how much the revision is raised (default: a thousand million)")
         ->check(CLI::Range(Revision{0}, Revision{1} << 62));
     command->add_option("--scratch", arguments->scratch, "a folder with room for twice the space")
         ->envname("TMPDIR")

@@ -30,12 +30,14 @@ Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
     const Result<v1::SpaceInfo> space = spaces.Describe(move.name());
     if (!space.ok()) return space.status();
     const auto target = std::find_if(space->copies().begin(), space->copies().end(),
-                                    [&](const auto& replica) { return replica.node() == move.to(); });
+                                     [&](const auto& replica) { return replica.node() == move.to(); });
     if (target == space->copies().end() || space->state() == "deleting") break;
     if (move.leader() ? space->leader() == move.to() : space->state() == "serving" || space->state() == "degraded")
       return Status::Ok();
     if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
-    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken" ? 0 : stalled_polls + 1;
+    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken"
+                        ? 0
+                        : stalled_polls + 1;
   }
   return Status::FailedPrecondition("the move to " + move.to() + " does not get on: quorate space describe " +
                                     move.name());

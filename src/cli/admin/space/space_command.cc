@@ -15,8 +15,9 @@ namespace {
 Status CreateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
   v1::SpaceResponse response;
   RETURN_IF_ERROR(spaces.Write("Create", request, &response));
-  return spaces.Print(response.space(), "Space " + request.name() + " created, with " + response.space().settings().protocol() +
-                                       " on " + ReplicaNodeNames(response.space()) + "\n");
+  return spaces.Print(response.space(), "Space " + request.name() + " created, with " +
+                                            response.space().settings().protocol() + " on " +
+                                            ReplicaNodeNames(response.space()) + "\n");
 }
 
 Status UpdateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
@@ -54,10 +55,10 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
     return spaces.Print(response,
-                       "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
+                        "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
   }
   return spaces.Print(v1::SpaceResponse(),
-                     "Space " + request.name() + " deleted. Its snapshots stay for a day: quorate space deleted\n");
+                      "Space " + request.name() + " deleted. Its snapshots stay for a day: quorate space deleted\n");
 }
 
 }  // namespace
@@ -67,7 +68,7 @@ void AddSpace(CLI::App& app, Action* action) {
   space.require_subcommand(1);
   const auto request = std::make_shared<v1::SpaceRequest>();
   const auto add_named_command = [&](const char* name, const char* help,
-                          Status (*run)(const v1::SpaceRequest&, SpacesClient&)) -> CLI::App& {
+                                     Status (*run)(const v1::SpaceRequest&, SpacesClient&)) -> CLI::App& {
     CLI::App& command =
         AddCommand(space, name, help, action, [request, run](SpacesClient& spaces) { return run(*request, spaces); });
     command.add_option("NAME", *request->mutable_name(), "of the space: small letters, digits and dashes")->required();
@@ -76,7 +77,9 @@ void AddSpace(CLI::App& app, Action* action) {
   AddSettingsOptions(add_named_command("create", "Make a space.", CreateSpace), request.get());
   AddCommand(space, "list", "Show all spaces, with leader, copies, size and load.", action, ListSpaces);
   add_named_command("describe", "Show one space and each of its copies.", DescribeSpace);
-  AddSettingsOptions(add_named_command("update", "Change a space's copies, quota or ports while it serves.", UpdateSpace), request.get());
+  AddSettingsOptions(
+      add_named_command("update", "Change a space's copies, quota or ports while it serves.", UpdateSpace),
+      request.get());
 
   const auto deletion = std::make_shared<v1::DeleteSpaceRequest>();
   CLI::App& remove = AddCommand(space, "delete", "Delete a space. A snapshot of it stays for a day.", action,

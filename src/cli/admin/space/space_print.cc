@@ -60,7 +60,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   Table replicas({"NODE", "ROLE", "APPLIED", ""});
   for (const auto& replica : space.copies()) {
     replicas.Add({OrDash(replica.node()), replica.role(), std::to_string(replica.applied()),
-                replica.asleep() ? "asleep" : Printable(replica.trouble())});
+                  replica.asleep() ? "asleep" : Printable(replica.trouble())});
   }
   return properties.Text() + "\n" + replicas.Text();
 }
@@ -70,8 +70,8 @@ std::string SpacesTable(const v1::ListSpacesResponse& list) {
   Table table({"SPACE", "STATE", "PROTOCOL", "LEADER", "COPIES", "SIZE", "QUOTA", "LOAD", "PORT"});
   for (const v1::SpaceInfo& space : list.spaces()) {
     table.Add({space.settings().name(), StateText(space), space.settings().protocol(), OrDash(space.leader()),
-               ReplicaNodeNames(space), FormatBinarySize(space.size_bytes()), QuotaText(space), std::to_string(space.load()) + "/s",
-               OrDash(space.settings().listen())});
+               ReplicaNodeNames(space), FormatBinarySize(space.size_bytes()), QuotaText(space),
+               std::to_string(space.load()) + "/s", OrDash(space.settings().listen())});
   }
   return table.Text();
 }
@@ -80,7 +80,8 @@ std::string NodesTable(const v1::ListSpacesResponse& list) {
   Table table({"NODE", "STATE", "ZONE", "COPIES", "LEADS", "SIZE", "LOAD"});
   for (const auto& node : list.nodes()) {
     table.Add({OrDash(node.name()), node.state(), OrDash(node.zone()), std::to_string(node.copies()),
-               std::to_string(node.leaders()), FormatBinarySize(node.size_bytes()), std::to_string(node.load()) + "/s"});
+               std::to_string(node.leaders()), FormatBinarySize(node.size_bytes()),
+               std::to_string(node.load()) + "/s"});
   }
   const std::string when = list.replace_after_ms() == 0
                                ? "only when it is removed"

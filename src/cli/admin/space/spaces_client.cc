@@ -32,7 +32,8 @@ Status SpacesClient::Read(const char* method, const google::protobuf::Message& r
 
 Status SpacesClient::Write(const char* method, const google::protobuf::Message& request,
                            google::protobuf::Message* response) {
-  return ExplainUnimplemented(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
+  return ExplainUnimplemented(
+      client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
 }
 
 Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
@@ -96,19 +97,22 @@ void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
     command.add_option_function<std::string>(
         flag, [request, field](const std::string& given) { *(request->*field)() = given; }, help);
   };
-  add_string_option("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
+  add_string_option("--protocol", &v1::SpaceRequest::mutable_protocol,
+                    "raft, paxos or zab, for good (default: the cluster's)");
   command
       .add_option_function<std::uint32_t>(
           "--copies", [request](std::uint32_t replicas) { request->set_copies(replicas); }, "how many (default: 3)")
       ->check(CLI::Range(1, 9));
-  add_string_option("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
+  add_string_option("--on", &v1::SpaceRequest::mutable_nodes,
+                    "the nodes that may have a copy, between commas; '' for any");
   command.add_flag_function(
       "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
       "no two copies in one zone");
   command.add_option_function<std::int64_t>(
       "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
       "of keys and their history; 0 for none (default: the cluster's)");
-  add_string_option("--listen", &v1::SpaceRequest::mutable_listen, ":PORT that every node opens for its etcd clients; '' for none");
+  add_string_option("--listen", &v1::SpaceRequest::mutable_listen,
+                    ":PORT that every node opens for its etcd clients; '' for none");
   add_string_option("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
   add_string_option("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
   add_string_option("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");

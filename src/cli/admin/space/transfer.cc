@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kRestoreChunkBytes = 256 << 10;
 
 Status CallBackupsService(client::EtcdClient& client, const char* method, const google::protobuf::Message& request,
-                  google::protobuf::Message* response) {
+                          google::protobuf::Message* response) {
   if (Interrupted() != 0) return {StatusCode::kCancelled, "interrupted"};
   return client.Invoke(std::string("/quorate.v1.Backups/") + method, request, response,
                        client::EtcdClient::Effect::kWrite);
@@ -105,8 +105,8 @@ Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client) {
   return parts;
 }
 
-Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request, const server::SourceState& state,
-                            Revision bump) {
+Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request,
+                                   const server::SourceState& state, Revision bump) {
   v1::PlantRequest chunk_request;
   v1::PlantResponse response;
   const auto send = [&](std::string_view bytes) {

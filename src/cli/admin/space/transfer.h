@@ -19,7 +19,7 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
 Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client);
 
 // `first` has the settings. Done when the space serves and has all its copies, or they do not get on.
-Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request, const server::SourceState& state,
-                            Revision bump);
+Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request,
+                                   const server::SourceState& state, Revision bump);
 
 }  // namespace quorate::cli::space

@@ -32,13 +32,15 @@ Status FetchBuildInfo(const client::Endpoint& endpoint, Rollout::Member* member,
   }
   member->max_feature_level = static_cast<std::uint32_t>(ParseUpgradeGauge(*metrics, "level_known").value_or(0));
   member->incarnation = static_cast<std::uint64_t>(ParseUpgradeGauge(*metrics, "incarnation").value_or(0));
-  rollout->feature_level = std::max(rollout->feature_level, static_cast<std::uint32_t>(ParseUpgradeGauge(*metrics, "level").value_or(0)));
+  rollout->feature_level =
+      std::max(rollout->feature_level, static_cast<std::uint32_t>(ParseUpgradeGauge(*metrics, "level").value_or(0)));
   if (const std::optional<double> seconds = ParseUpgradeGauge(*metrics, "rises_in_seconds")) {
     rollout->level_rise_in_seconds = std::min(*seconds, rollout->level_rise_in_seconds.value_or(*seconds));
   }
   member->needed_by_spaces = ParseUpgradeGauge(*metrics, "spaces_depending") > 0;
-  return ParseUpgradeGauge(*metrics, "spaces_behind") > 0 ? Status::Unavailable("has copies of spaces that are catching up")
-                                                     : Status::Ok();
+  return ParseUpgradeGauge(*metrics, "spaces_behind") > 0
+             ? Status::Unavailable("has copies of spaces that are catching up")
+             : Status::Ok();
 }
 
 Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdClient& client) {
@@ -49,7 +51,7 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
 
 // Not ok: what is wrong with it.
 Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments connection, Rollout::Member* member,
-                     Rollout* rollout) {
+                         Rollout* rollout) {
   if (listed.clienturls().empty()) return Status::Unavailable("has never started, or has no port for clients");
   const Result<client::ClientOptions> options = OptionsOf(connection);
   if (!options.ok()) return options.status();

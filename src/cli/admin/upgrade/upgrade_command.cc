@@ -13,10 +13,10 @@
 #include "cli/admin/upgrade/rollout.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
+#include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
 #include "cli/common/table.h"
-#include "cli/common/program_name.h"
 #include "env/posix/posix_clock.h"
 
 namespace quorate::cli {
@@ -43,7 +43,8 @@ Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollou
     }
     const StatusCode code = rollout.status().code();
     const bool permanent_error = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
-    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error || std::chrono::steady_clock::now() >= deadline)
+    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error ||
+        std::chrono::steady_clock::now() >= deadline)
       return rollout;
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
@@ -53,7 +54,7 @@ Status CheckAllHealthy(const Result<Rollout>& rollout) {
   if (!rollout.ok()) return rollout.status();
   const Rollout::Member* unhealthy = rollout->FirstUnhealthy();
   return unhealthy == nullptr ? Status::Ok()
-                           : Status::FailedPrecondition(QuoteForShell(unhealthy->name) + " " + unhealthy->problem);
+                              : Status::FailedPrecondition(QuoteForShell(unhealthy->name) + " " + unhealthy->problem);
 }
 
 std::string LevelRiseTime(const Rollout& rollout) {
@@ -67,7 +68,7 @@ std::string NextStepText(const Rollout& rollout) {
   const auto voters =
       std::count_if(rollout.members.begin(), rollout.members.end(), [](const auto& member) { return member.is_voter; });
   return (outdated == nullptr ? "Safe: all run the same version, and any one member may be stopped."
-                            : "Safe: upgrade " + QuoteForShell(outdated->name) + " next.") +
+                              : "Safe: upgrade " + QuoteForShell(outdated->name) + " next.") +
          (voters < 3 ? " With fewer than three voters, clients wait while one is away." : "") +
          (std::ranges::any_of(rollout.members, &Rollout::Member::needed_by_spaces)
               ? " Spaces with fewer than three copies wait while one of their nodes is away."
@@ -79,8 +80,9 @@ std::string RollbackText(const Rollout& rollout) {
   const std::string builds = "Way back: to builds that know feature level " + std::to_string(rollout.feature_level);
   if (rollout.level_rise_in_seconds)
     return builds + ", until " + LevelRiseTime(rollout) + WithProgramName(" or quorate upgrade finish.");
-  const bool upgrade_started = std::any_of(rollout.members.begin(), rollout.members.end(),
-                                 [&](const auto& member) { return member.max_feature_level > rollout.feature_level; });
+  const bool upgrade_started = std::any_of(rollout.members.begin(), rollout.members.end(), [&](const auto& member) {
+    return member.max_feature_level > rollout.feature_level;
+  });
   return builds + (upgrade_started ? ", until a day after the last member was upgraded." : "; no rise is waiting.");
 }
 
@@ -90,7 +92,8 @@ void PrintRollout(const Rollout& rollout, bool json) {
   for (const Rollout::Member& member : rollout.members) {
     const std::string healthy_text = member.is_leader ? "well, leads" : "well";
     table.Add({QuoteForShell(member.name), member.version.empty() ? "?" : QuoteForShell(member.version),
-               member.max_feature_level == 0 ? "?" : std::to_string(member.max_feature_level), member.problem.empty() ? healthy_text : member.problem});
+               member.max_feature_level == 0 ? "?" : std::to_string(member.max_feature_level),
+               member.problem.empty() ? healthy_text : member.problem});
     JsonObject& entry = members.emplace_back().AddBytes("name", member.name).AddBytes("version", member.version);
     entry.Add("knows_level", std::uint64_t{member.max_feature_level})
         .Add("is_leader", member.is_leader)
@@ -99,7 +102,8 @@ void PrintRollout(const Rollout& rollout, bool json) {
   if (!json) return PrintLine(table.Text() + NextStepText(rollout) + "\n" + RollbackText(rollout));
   JsonObject line;
   line.Add("safe", rollout.FirstUnhealthy() == nullptr).Add("feature_level", std::uint64_t{rollout.feature_level});
-  if (rollout.FirstUnhealthy() == nullptr && rollout.FirstOutdated() != nullptr) line.AddBytes("next", rollout.FirstOutdated()->name);
+  if (rollout.FirstUnhealthy() == nullptr && rollout.FirstOutdated() != nullptr)
+    line.AddBytes("next", rollout.FirstOutdated()->name);
   if (rollout.level_rise_in_seconds) line.Add("way_back_until", LevelRiseTime(rollout));
   PrintLine(line.Add("members", members).Line());
 }
@@ -168,8 +172,9 @@ int FinishUpgrade(const UpgradeArguments& arguments) {
     PrintLine(JsonObject().Add("feature_level", level).Add("raised", level > rollout->feature_level).Line());
   } else {
     PrintLine("The cluster is at feature level " + std::to_string(level) +
-              (level > rollout->feature_level ? " now. Builds that do not know it start no more."
-                                      : " already: the highest that its builds and their --feature-level-max allow."));
+              (level > rollout->feature_level
+                   ? " now. Builds that do not know it start no more."
+                   : " already: the highest that its builds and their --feature-level-max allow."));
   }
   return kExitGood;
 }

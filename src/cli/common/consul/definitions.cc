@@ -44,7 +44,7 @@ Status AddDefinitions(const std::string& file, std::string_view text, std::strin
     for (const AgentDefinition& other : *definitions) {
       if (other.kind != kind || coord::consul::Lower(other.id) != coord::consul::Lower(definition->id)) continue;
       return ErrorAtLine(file, text, item.raw().data(),
-                     other.file + " has the " + kind + " " + other.id + " too: give each its own id");
+                         other.file + " has the " + kind + " " + other.id + " too: give each its own id");
     }
     definitions->emplace_back(*std::move(definition)).file = file;
   }
@@ -58,7 +58,7 @@ Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>
   const std::vector<json::Node>& nodes = document.nodes;
   if (std::string error; !json::ScanWhole(&document, &error)) {
     return ErrorAtLine(file, *text, text->data() + (nodes.empty() ? 0 : nodes.back().begin),
-                   "no JSON from here on: " + error);
+                       "no JSON from here on: " + error);
   }
   if (nodes[0].kind != json::Kind::kObject)
     return ErrorAtLine(file, *text, text->data(), R"(write it like {"service": {...}})");
@@ -109,7 +109,8 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
       }
     }
   }
-  std::ranges::stable_partition(definitions, [](const AgentDefinition& definition) { return definition.kind == "service"; });
+  std::ranges::stable_partition(definitions,
+                                [](const AgentDefinition& definition) { return definition.kind == "service"; });
   return definitions;
 }
 
@@ -131,10 +132,10 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
     std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
     AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
     AppendJsonFields(stored["ChkType"],
-                {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
-                 "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
-                 "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},
-                &body);
+                     {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
+                      "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
+                      "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},
+                     &body);
     Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
     if (!definition.ok()) {
       LogWarn(Printable(file + " is passed over: " + definition.status().message()));

@@ -73,7 +73,7 @@ Result<net::HttpReply> ServerPool::SendAndWait(ServerRequest request) {
 void ServerPool::SendTo(Id id, PendingRequest& pending, std::size_t server) {
   pending.server = server;
   pending.call = clients_[server].Send(pending.request.http, {.timeout_ns = pending.request.timeout_ns},
-                                    [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); });
+                                       [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); });
 }
 
 void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
@@ -84,7 +84,8 @@ void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   if (no_leader || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
     FailOver(pending.server, id);
     const bool safe_to_retry = pending.request.idempotent || code == StatusCode::kFailedPrecondition;
-    if (safe_to_retry && ++pending.failures < clients_.size()) return SendTo(id, pending, (pending.server + 1) % clients_.size());
+    if (safe_to_retry && ++pending.failures < clients_.size())
+      return SendTo(id, pending, (pending.server + 1) % clients_.size());
     if (!no_leader)
       reply = Status::Unavailable(clients_[pending.server].server().ToString() + ": " + reply.status().message());
   }

@@ -104,8 +104,8 @@ std::map<std::string, std::vector<LockEdge>> GroupEdgesByActor(const v1::ListLoc
 std::string EdgeText(const LockEdge& edge) {
   const v1::Lock& lock = *edge.lock;
   std::string text = (edge.holds() ? "holds " : "waits for ") + Printable(lock.name()) + " (" + ModeText(*edge.ticket) +
-                     ", for " + FormatTimeSpan(edge.ticket->age_ms()) + ", " + FormatTimeSpan(edge.ticket->ttl_left_ms()) +
-                     " left)";
+                     ", for " + FormatTimeSpan(edge.ticket->age_ms()) + ", " +
+                     FormatTimeSpan(edge.ticket->ttl_left_ms()) + " left)";
   if (edge.holds() || lock.holders().empty()) return text;
   text += " -> " + OwnerText(lock.holders(0).owner(), lock.holders(0).user());
   return lock.holder_count() == 1 ? text : text + " and " + std::to_string(lock.holder_count() - 1) + " more";
@@ -129,8 +129,9 @@ void PrintLocks(const v1::ListLocksResponse& list, bool json) {
     const bool has_token = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
     table.Add({Printable(lock.name()), held ? ModeText(first) : "free", std::to_string(lock.holder_count()),
                std::to_string(lock.waiter_count()), has_token ? std::to_string(first.token()) : "-",
-               has_token ? FormatTimeSpan(first.age_ms()) : "-", has_token || first.ttl_ms() != 0 ? FormatTimeSpan(first.ttl_left_ms()) : "-",
-               GuardsText(lock), OwnerText(first.owner(), first.user())});
+               has_token ? FormatTimeSpan(first.age_ms()) : "-",
+               has_token || first.ttl_ms() != 0 ? FormatTimeSpan(first.ttl_left_ms()) : "-", GuardsText(lock),
+               OwnerText(first.owner(), first.user())});
   }
   std::fputs(table.Text().c_str(), stdout);
 }
@@ -146,7 +147,8 @@ void PrintQueues(const v1::ListLocksResponse& list, bool json) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
         table.Add({std::to_string(ticket.ticket()), holding ? "holds" : "waits", ModeText(ticket),
                    holding ? std::to_string(ticket.token()) : "-", FormatTimeSpan(ticket.age_ms()),
-                   FormatTimeSpan(ticket.ttl_left_ms()), ticket.wait_left_ms() == 0 ? "-" : FormatTimeSpan(ticket.wait_left_ms()),
+                   FormatTimeSpan(ticket.ttl_left_ms()),
+                   ticket.wait_left_ms() == 0 ? "-" : FormatTimeSpan(ticket.wait_left_ms()),
                    OwnerText(ticket.owner(), ticket.user())});
       }
     }
@@ -161,11 +163,13 @@ void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
     if (json) {
       JsonObject out;
       out.Add("incident", kind).AddBytes("name", incident.name()).Add("time", time).AddBytes("user", incident.user());
-      PrintLine(out.AddBytes("who", incident.who()).AddBytes("why", incident.why()).AddBytes("what", incident.what()).Line());
+      PrintLine(
+          out.AddBytes("who", incident.who()).AddBytes("why", incident.why()).AddBytes("what", incident.what()).Line());
       continue;
     }
     std::string line = cli::Joined({time, incident.name(), kind}, " ");
-    if (!incident.who().empty() || !incident.user().empty()) line += " by " + OwnerText(incident.who(), incident.user());
+    if (!incident.who().empty() || !incident.user().empty())
+      line += " by " + OwnerText(incident.who(), incident.user());
     if (!incident.why().empty()) line += " (" + incident.why() + ")";
     PrintLine(Printable(line + ": " + incident.what()));
   }

@@ -53,7 +53,8 @@ int CallLocks(const LocksArguments& arguments, std::string_view path, Effect eff
   return status.ok() ? print(response) : ReportLockFailure(arguments.command, status);
 }
 
-int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, const std::string& text, bool success = true) {
+int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, const std::string& text,
+                    bool success = true) {
   PrintLine(arguments.json ? json.Line() : Printable(text));
   return success ? kExitGood : kExitRefused;
 }
@@ -108,10 +109,15 @@ int CheckLock(const LocksArguments& arguments) {
   return CallLocks<v1::CheckResponse>(
       arguments, client::path::kLocksCheck, Effect::kRead, request, [&](const auto& response) {
         JsonObject json;
-        json.Add("holds", response.holds()).Add("may_write", response.may_write()).Add("newest_token", response.newest_token());
-        const std::string verdict = !response.holds() ? "does not hold" : response.may_write() ? "holds" : "holds as a reader";
-        return PrintJsonOrText(arguments, json, verdict + "; the newest token is " + std::to_string(response.newest_token()),
-                         arguments.require_write ? response.may_write() : response.holds());
+        json.Add("holds", response.holds())
+            .Add("may_write", response.may_write())
+            .Add("newest_token", response.newest_token());
+        const std::string verdict = !response.holds()      ? "does not hold"
+                                    : response.may_write() ? "holds"
+                                                           : "holds as a reader";
+        return PrintJsonOrText(arguments, json,
+                               verdict + "; the newest token is " + std::to_string(response.newest_token()),
+                               arguments.require_write ? response.may_write() : response.holds());
       });
 }
 
@@ -129,7 +135,7 @@ int SetGuard(const LocksArguments& arguments, bool enable) {
   return CallLocks<v1::GuardResponse>(arguments, path, Effect::kWrite, request, [&](const auto& response) {
     const char* const verb = enable ? " guards " : response.changed() ? " no longer guards " : " did not guard ";
     return PrintJsonOrText(arguments, JsonObject().Add("changed", response.changed()),
-                     arguments.name + verb + GuardText(request.prefix()));
+                           arguments.name + verb + GuardText(request.prefix()));
   });
 }
 
@@ -143,14 +149,13 @@ int BreakHolders(const LocksArguments& arguments) {
       arguments, client::path::kLocksBreak, Effect::kWrite, request, [&](const auto& response) {
         const std::uint64_t count = response.broken();
         return PrintJsonOrText(arguments, JsonObject().Add("broken", count),
-                         "ended " + std::to_string(count) + (count == 1 ? " ticket" : " tickets"));
+                               "ended " + std::to_string(count) + (count == 1 ? " ticket" : " tickets"));
       });
 }
 
 int AcquireTicket(const LocksArguments& given) {
   LocksArguments arguments = given;
-  arguments.timeout_seconds +=
-      given.wait ? std::chrono::duration<double>(*given.wait).count() : kLockWaitSecondsMax;
+  arguments.timeout_seconds += given.wait ? std::chrono::duration<double>(*given.wait).count() : kLockWaitSecondsMax;
   v1::AcquireRequest request;
   request.set_name(arguments.name);
   request.set_mode(arguments.places != 0 ? v1::SEMAPHORE : arguments.shared ? v1::SHARED : v1::EXCLUSIVE);
@@ -164,7 +169,7 @@ int AcquireTicket(const LocksArguments& given) {
         const v1::Ticket& ticket = response.ticket();
         const std::string handle = std::to_string(ticket.ticket()) + "@" + LeaseHex(ticket.session());
         return PrintJsonOrText(arguments, JsonObject().Add("token", ticket.token()).Add("ticket", handle),
-                         std::to_string(ticket.token()) + " " + handle);
+                               std::to_string(ticket.token()) + " " + handle);
       });
 }
 
@@ -195,7 +200,7 @@ int RenewTicket(const LocksArguments& arguments) {
 int ReleaseTicket(const LocksArguments& arguments) {
   return CallOnTicket<v1::ReleaseResponse>(arguments, client::path::kLocksRelease, [&](const auto& response) {
     return PrintJsonOrText(arguments, JsonObject().Add("released", response.released()),
-                     response.released() ? "released" : "it had ended before");
+                           response.released() ? "released" : "it had ended before");
   });
 }
 
@@ -211,7 +216,8 @@ struct LocksCommands {
       static_cast<ConnectionArguments&>(*args) = *connection;
       args->command = "locks " + name;
       *action_out = [args, run] {
-        const bool valid_utf8 = IsUtf8(args->name) && IsUtf8(args->owner) && IsUtf8(args->author) && IsUtf8(args->reason);
+        const bool valid_utf8 =
+            IsUtf8(args->name) && IsUtf8(args->owner) && IsUtf8(args->author) && IsUtf8(args->reason);
         return valid_utf8 ? run(*args) : FailToRun(args->command, "names, owners and reasons are text in UTF-8");
       };
     });
@@ -239,8 +245,9 @@ void AddLockRequestOptions(CLI::App& command, LockRequestArguments* request) {
   const auto set_wait = [request](double seconds) {
     request->wait = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
   };
-  CLI::Option* const wait = command.add_option_function<double>("--wait", set_wait, "give up after so long in the queue")
-                                ->check(CLI::Range(0.0, kLockWaitSecondsMax));
+  CLI::Option* const wait =
+      command.add_option_function<double>("--wait", set_wait, "give up after so long in the queue")
+          ->check(CLI::Range(0.0, kLockWaitSecondsMax));
   command
       .add_flag_callback(
           "--try", [set_wait] { set_wait(0); }, "give up unless it is free now")
@@ -252,7 +259,7 @@ void AddLockRequestOptions(CLI::App& command, LockRequestArguments* request) {
 void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std::string>* tail) {
   LocksArguments& args = *commands.arguments;
   CLI::App* const run = commands.AddNamed("run", "Run the command behind -- while a lock is held, and no longer.",
-                                    [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
+                                          [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
   AddLockRequestOptions(*run, &args);
   run->footer(
       "The command finds its token in QUORATE_FENCING_TOKEN. Signals are passed on to it.\n"
@@ -260,13 +267,15 @@ void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std:
       "Exit status: the command's; 75 others hold the lock, 76 it was lost, 77 a deadlock.\n"
       "Example:\n"
       "  quorate locks run backup --wait 1m -- ./backup.sh");
-  CLI::App* const acquire = commands.AddNamed("acquire", "Take a lock for one TTL; prints TOKEN TICKET.", AcquireTicket);
+  CLI::App* const acquire =
+      commands.AddNamed("acquire", "Take a lock for one TTL; prints TOKEN TICKET.", AcquireTicket);
   AddLockRequestOptions(*acquire, &args);
   for (CLI::App* const command : {commands.AddNamed("renew", "Keep it for another TTL.", RenewTicket),
                                   commands.AddNamed("release", "Give it up.", ReleaseTicket)}) {
     command->add_option("TICKET", args.handle, "as acquire has printed it")->required();
   }
-  CLI::App* const check = commands.AddNamed("check", "Does a token still hold its lock? Exit status 0 says yes.", CheckLock);
+  CLI::App* const check =
+      commands.AddNamed("check", "Does a token still hold its lock? Exit status 0 says yes.", CheckLock);
   check->add_option("TOKEN", args.token, "the fencing token")->required();
   check->add_flag("--write", args.require_write, "a reader's token does not count");
 }
@@ -281,7 +290,7 @@ void AddLockOperatorCommands(const LocksCommands& commands) {
   for (CLI::App* const command : {ls, graph}) command->add_option("PREFIX", args.prefix, "of the locks' names");
 
   CLI::App* const guard = commands.AddNamed("guard", "Let keys be written with the lock's token only.",
-                                      [](const auto& given) { return SetGuard(given, true); });
+                                            [](const auto& given) { return SetGuard(given, true); });
   CLI::App* const unguard =
       commands.AddNamed("unguard", "End that; recorded.", [](const auto& given) { return SetGuard(given, false); });
   for (CLI::App* const command : {guard, unguard}) {

@@ -131,12 +131,14 @@ void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
     }
     const State state = grant.state();
     if (std::exchange(reported_state, state) == state || state == State::kLost) continue;
-    PrintRunNotice(grant.token().lock + (state == State::kHeld ? " is renewed again" : " is in doubt: no member renews it"));
+    PrintRunNotice(grant.token().lock +
+                   (state == State::kHeld ? " is renewed again" : " is in doubt: no member renews it"));
   } while (!waiter.Wait(supervisor.fd()));
 }
 
-int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options, const LockRequestArguments& arguments,
-               const std::vector<std::string>& command, EventWaiter& waiter) {
+int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options,
+                      const LockRequestArguments& arguments, const std::vector<std::string>& command,
+                      EventWaiter& waiter) {
   const TakeLock request = BuildTakeLockRequest(arguments, waiter);
   Supervisor supervisor;
   const auto grace = std::chrono::nanoseconds(request.options.ttl) / kGracesPerTtl;
@@ -162,7 +164,8 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
   }
   Reply<quorate::Grant> grant = future.get();
   if (interrupted != 0) return 128 + interrupted;
-  if (!grant.ok()) return ReportLockFailure(kLocksRunCommand, {static_cast<StatusCode>(grant.error().code), grant.error().text});
+  if (!grant.ok())
+    return ReportLockFailure(kLocksRunCommand, {static_cast<StatusCode>(grant.error().code), grant.error().text});
 
   MonitorLock(*grant, supervisor, waiter);
   const std::optional<int> status = supervisor.Finish();
@@ -181,7 +184,8 @@ int ReportLockFailure(const std::string& command, const Status& status) {
   return status.code() == StatusCode::kAborted ? kExitDeadlock : default_exit;
 }
 
-int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments, const std::vector<std::string>& command) {
+int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments,
+                 const std::vector<std::string>& command) {
   if (command.empty()) return FailToRun(kLocksRunCommand, "wants a command: quorate locks run NAME -- COMMAND...");
   const Result<quorate::ClientOptions> options = MakeLibraryClientOptions(connection);
   if (!options.ok()) return FailToRun(kLocksRunCommand, options.status().message());

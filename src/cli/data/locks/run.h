@@ -27,7 +27,8 @@ struct LockRequestArguments {
   std::string owner;
 };
 
-int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments, const std::vector<std::string>& command);
+int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments,
+                 const std::vector<std::string>& command);
 
 // As Fail, with the exit statuses above.
 int ReportLockFailure(const std::string& command, const Status& status);

@@ -113,7 +113,7 @@ int SuperviseCommand(int socket, pid_t command, std::chrono::nanoseconds deadlin
 }
 
 [[noreturn]] void SupervisorMain(int socket, const std::vector<std::string>& command, std::chrono::nanoseconds grace,
-                           const sigset_t& mask) {
+                                 const sigset_t& mask) {
   sigset_t all;
   sigfillset(&all);
   ::sigprocmask(SIG_SETMASK, &all, nullptr);

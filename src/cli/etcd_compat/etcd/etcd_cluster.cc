@@ -25,13 +25,14 @@ std::uint64_t EtcdHash(std::string_view text) {
 // etcd looks names up to compare them; here a name may stand for any address.
 bool MayBeSameAddress(const EtcdUrl& a, const EtcdUrl& b) {
   const bool both_are_ips = CheckBindUrls({a, b}).ok();
-  return a.address.port == b.address.port &&
-         (a.address.host == b.address.host || !both_are_ips || a.address.host == "localhost" || b.address.host == "localhost");
+  return a.address.port == b.address.port && (a.address.host == b.address.host || !both_are_ips ||
+                                              a.address.host == "localhost" || b.address.host == "localhost");
 }
 
 Status CheckAdvertised(const EtcdInitialMember& self, const std::vector<EtcdUrl>& advertised) {
   for (const EtcdUrl& url : self.peers) {
-    if (std::any_of(advertised.begin(), advertised.end(), [&](const EtcdUrl& other) { return MayBeSameAddress(url, other); })) {
+    if (std::any_of(advertised.begin(), advertised.end(),
+                    [&](const EtcdUrl& other) { return MayBeSameAddress(url, other); })) {
       continue;
     }
     return Status::InvalidArgument("--initial-cluster has " + self.name + "=" + url.text +
@@ -114,14 +115,16 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, Etc
                                      "scheme: members speak TLS, all of them or none");
     }
     if (initial_member.peers.size() > 1) {
-      settings->warnings.push_back("member " + initial_member.name + " is reached at " + peer.text + ", the first of its URLs");
+      settings->warnings.push_back("member " + initial_member.name + " is reached at " + peer.text +
+                                   ", the first of its URLs");
     }
     config->members.push_back({EtcdMemberId(initial_member, config->token), initial_member.name, peer.address});
     config->initial_voters.push_back(config->members.back().id);
     if (initial_member.name != config->name) continue;
     config->self = config->members.back().id;
     config->advertise_peer = peer.address;
-    if (!has_data && settings->Has("initial-advertise-peer-urls")) RETURN_IF_ERROR(CheckAdvertised(initial_member, advertised));
+    if (!has_data && settings->Has("initial-advertise-peer-urls"))
+      RETURN_IF_ERROR(CheckAdvertised(initial_member, advertised));
   }
   if (!config->self && !has_data) {
     return Status::InvalidArgument("couldn't find local name \"" + config->name +

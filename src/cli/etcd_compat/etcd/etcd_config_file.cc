@@ -22,7 +22,7 @@ struct YamlSection {
   std::string_view allowed_prefix;  // of "allowed-cn" and "allowed-hostname"
 };
 constexpr std::array kYamlSections = {YamlSection{"client-transport-security", "", "client-cert-"},
-                                  YamlSection{"peer-transport-security", "peer-", "peer-cert-"}};
+                                      YamlSection{"peer-transport-security", "peer-", "peer-cert-"}};
 constexpr YamlSection kRootSection{};
 
 // YAML has more words for a switch than Go's flags, and etcd's times are nanoseconds there.
@@ -96,8 +96,8 @@ class YamlConfigParser {
   }
 
   Status ParseEntry(const std::string& key, const YamlSection& section, const yaml_node_t& value) {
-    const auto* const subsection =
-        std::find_if(kYamlSections.begin(), kYamlSections.end(), [&](const YamlSection& candidate) { return candidate.name == key; });
+    const auto* const subsection = std::find_if(kYamlSections.begin(), kYamlSections.end(),
+                                                [&](const YamlSection& candidate) { return candidate.name == key; });
     if (section.name.empty() && subsection != kYamlSections.end()) return ParseMapping(value, *subsection);
     const bool is_allow_list = key.starts_with("allowed-");
     const std::string name = std::string(is_allow_list ? section.allowed_prefix : section.prefix) + key;

@@ -13,7 +13,8 @@ namespace {
 
 std::string ServeHelp(std::string_view flag) {
   const auto& specs = server::ServeFlagSpecs();
-  const auto spec = std::find_if(specs.begin(), specs.end(), [&](const auto& candidate) { return candidate.name == flag; });
+  const auto spec =
+      std::find_if(specs.begin(), specs.end(), [&](const auto& candidate) { return candidate.name == flag; });
   if (spec == specs.end()) return {};
   const std::string unit(spec->unit);
   return std::string(spec->help) + (unit.empty() ? "" : "; a number alone: " + unit);
@@ -42,8 +43,8 @@ std::string EtcdHelp() {
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     help += "\n" + std::string(group.title) + ":\n";
     for (const EtcdOption& option : group.options) {
-      help += "  --" + std::string(option.name) + " '" + std::string(option.default_value) + "'\n    " + DescribeEtcdOption(option) +
-              "\n";
+      help += "  --" + std::string(option.name) + " '" + std::string(option.default_value) + "'\n    " +
+              DescribeEtcdOption(option) + "\n";
     }
   }
   return help;

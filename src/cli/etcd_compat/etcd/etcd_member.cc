@@ -35,9 +35,9 @@ struct FlagLimits {
   std::uint64_t max;
 };
 constexpr std::array kFlagLimits{FlagLimits{"max-txn-ops", 0, 65'536}, FlagLimits{"max-request-bytes", 0, 16 << 20},
-                             FlagLimits{"max-concurrent-streams", 0, INT32_MAX},
-                             FlagLimits{"heartbeat-interval", 10, kElectionMsMax},
-                             FlagLimits{"election-timeout", 50, kElectionMsMax}};
+                                 FlagLimits{"max-concurrent-streams", 0, INT32_MAX},
+                                 FlagLimits{"heartbeat-interval", 10, kElectionMsMax},
+                                 FlagLimits{"election-timeout", 50, kElectionMsMax}};
 
 std::uint64_t ParseUintOrZero(const std::string& text) {
   std::uint64_t number = 0;
@@ -48,7 +48,8 @@ std::uint64_t ParseUintOrZero(const std::string& text) {
 bool IsEtcdDefault(const EtcdOption& option, const std::string& value) {
   const std::string default_value(option.default_value);
   if (value.empty() || value == default_value) return true;
-  if (option.type == EtcdValueType::kSwitch) return !default_value.empty() && *ParseBoolValue(value) == *ParseBoolValue(default_value);
+  if (option.type == EtcdValueType::kSwitch)
+    return !default_value.empty() && *ParseBoolValue(value) == *ParseBoolValue(default_value);
   return option.type == EtcdValueType::kTime && *ParseDuration(value) == *ParseDuration(default_value);
 }
 
@@ -76,7 +77,7 @@ void ClampToLimits(EtcdSettings* settings) {
     if (clamped == number) continue;
     given->second = std::to_string(clamped);
     settings->warnings.push_back("--" + given->first + " is " + given->second + ", the " +
-                                (clamped < number ? "most" : "least") + " that is possible");
+                                 (clamped < number ? "most" : "least") + " that is possible");
   }
 }
 
@@ -99,8 +100,9 @@ Status ValidateRaftTimeouts(const EtcdSettings& settings) {
 
 // The scheme of a URL decides whether its port speaks TLS: where none does, certificates do not count.
 Status ValidateTlsFlags(const std::string& prefix, const std::vector<EtcdUrl>& urls,
-                         std::span<const std::string_view> flags, EtcdSettings* settings) {
-  const bool has_certificate = !settings->Get(prefix + "cert-file").empty() && !settings->Get(prefix + "key-file").empty();
+                        std::span<const std::string_view> flags, EtcdSettings* settings) {
+  const bool has_certificate =
+      !settings->Get(prefix + "cert-file").empty() && !settings->Get(prefix + "key-file").empty();
   const std::string url_kind = prefix.empty() ? "client" : "peer";
   const auto tls_url = std::find_if(urls.begin(), urls.end(), [](const EtcdUrl& url) { return url.tls; });
   if (tls_url != urls.end()) {
@@ -110,8 +112,8 @@ Status ValidateTlsFlags(const std::string& prefix, const std::vector<EtcdUrl>& u
                                    " with HTTPS scheme");
   }
   if (has_certificate) {
-    settings->warnings.push_back("scheme is HTTP while key and cert files are present; ignoring key and cert files of " +
-                                url_kind + " URLs");
+    settings->warnings.push_back(
+        "scheme is HTTP while key and cert files are present; ignoring key and cert files of " + url_kind + " URLs");
   }
   for (const std::string_view flag : flags) settings->etcd_flags.erase(std::string(flag));
   return Status::Ok();

@@ -26,11 +26,11 @@ std::string RefusalMessage(FlagValues flags) {
 }
 
 const FlagValues kThreeMemberFlags{{"name", "b"},
-                   {"listen-peer-urls", "http://0.0.0.0:2380"},
-                   {"initial-advertise-peer-urls", "http://b:2380"},
-                   {"listen-client-urls", "http://0.0.0.0:2379"},
-                   {"advertise-client-urls", "http://b:2379"},
-                   {"initial-cluster", "a=http://a:2380,b=http://b:2380,c=http://c:2380"}};
+                                   {"listen-peer-urls", "http://0.0.0.0:2380"},
+                                   {"initial-advertise-peer-urls", "http://b:2380"},
+                                   {"listen-client-urls", "http://0.0.0.0:2379"},
+                                   {"advertise-client-urls", "http://b:2379"},
+                                   {"initial-cluster", "a=http://a:2380,b=http://b:2380,c=http://c:2380"}};
 
 FlagValues WithOverrides(FlagValues flags, const FlagValues& overrides) {
   for (const auto& [name, value] : overrides) flags[name] = value;
@@ -56,8 +56,8 @@ TEST(EtcdMemberTest, NoFlagsGiveEtcdDefaults) {
 
 TEST(EtcdMemberTest, InitialClusterOrderDoesNotAffectIds) {
   const Result<EtcdMember> first = Configure(kThreeMemberFlags);
-  const Result<EtcdMember> reordered =
-      Configure(WithOverrides(kThreeMemberFlags, {{"initial-cluster", "c=http://c:2380, b=http://b:2380,\na=http://a:2380,"}}));
+  const Result<EtcdMember> reordered = Configure(
+      WithOverrides(kThreeMemberFlags, {{"initial-cluster", "c=http://c:2380, b=http://b:2380,\na=http://a:2380,"}}));
   ASSERT_TRUE(first.ok()) << first.status().message();
   ASSERT_TRUE(reordered.ok()) << reordered.status().message();
   EXPECT_EQ(first->config.cluster, reordered->config.cluster);
@@ -69,7 +69,8 @@ TEST(EtcdMemberTest, InitialClusterOrderDoesNotAffectIds) {
 }
 
 TEST(EtcdMemberTest, ExistingClusterStateJoinsThroughOtherMembers) {
-  const Result<EtcdMember> member = Configure(WithOverrides(kThreeMemberFlags, {{"initial-cluster-state", "existing"}}));
+  const Result<EtcdMember> member =
+      Configure(WithOverrides(kThreeMemberFlags, {{"initial-cluster-state", "existing"}}));
   ASSERT_TRUE(member.ok()) << member.status().message();
   ASSERT_TRUE(member->config.join);
   EXPECT_EQ(member->config.join->size(), 2U);
@@ -88,17 +89,18 @@ TEST(EtcdMemberTest, InitialClusterIsIgnoredWhenDataExists) {
 
 TEST(EtcdMemberTest, WildcardAddressIsAdvertisedUnchanged) {
   const FlagValues single_member{{"listen-client-urls", "http://0.0.0.0:2379"},
-                    {"advertise-client-urls", "http://0.0.0.0:2379"},
-                    {"listen-peer-urls", "http://0.0.0.0:2380"},
-                    {"initial-advertise-peer-urls", "http://0.0.0.0:2380"},
-                    {"initial-cluster", "default=http://0.0.0.0:2380"}};
+                                 {"advertise-client-urls", "http://0.0.0.0:2379"},
+                                 {"listen-peer-urls", "http://0.0.0.0:2380"},
+                                 {"initial-advertise-peer-urls", "http://0.0.0.0:2380"},
+                                 {"initial-cluster", "default=http://0.0.0.0:2380"}};
   const Result<EtcdMember> member = Configure(single_member);
   ASSERT_TRUE(member.ok()) << member.status().message();
   EXPECT_EQ(member->config.advertise_etcd, Words{"http://0.0.0.0:2379"});
 }
 
 TEST(EtcdMemberTest, UrlSchemeDeterminesWhetherPortUsesTls) {
-  const FlagValues with_certificates = WithOverrides(kThreeMemberFlags, {{"cert-file", "/c"}, {"key-file", "/k"}, {"trusted-ca-file", "/ca"}});
+  const FlagValues with_certificates =
+      WithOverrides(kThreeMemberFlags, {{"cert-file", "/c"}, {"key-file", "/k"}, {"trusted-ca-file", "/ca"}});
   const Result<EtcdMember> plaintext = Configure(with_certificates);
   ASSERT_TRUE(plaintext.ok()) << plaintext.status().message();
   EXPECT_FALSE(plaintext->config.etcd_tls.enabled());
@@ -109,9 +111,10 @@ TEST(EtcdMemberTest, UrlSchemeDeterminesWhetherPortUsesTls) {
   EXPECT_EQ(mixed->config.listen_etcd,
             (std::vector<server::ClientAddress>{{{"127.0.0.1", 2379}, false}, {{"10.0.0.1", 2379}, true}}));
   EXPECT_EQ(mixed->config.etcd_tls.ca_file, "/ca");
-  EXPECT_TRUE(
-      RefusalMessage(WithOverrides(kThreeMemberFlags, {{"listen-client-urls", both}})).starts_with("TLS key/cert (--cert-file, --key-file) must"));
-  EXPECT_TRUE(RefusalMessage(WithOverrides(kThreeMemberFlags, {{"listen-peer-urls", "https://0.0.0.0:2380"}, {"peer-auto-tls", "true"}}))
+  EXPECT_TRUE(RefusalMessage(WithOverrides(kThreeMemberFlags, {{"listen-client-urls", both}}))
+                  .starts_with("TLS key/cert (--cert-file, --key-file) must"));
+  EXPECT_TRUE(RefusalMessage(WithOverrides(kThreeMemberFlags,
+                                           {{"listen-peer-urls", "https://0.0.0.0:2380"}, {"peer-auto-tls", "true"}}))
                   .starts_with("--initial-cluster: http://a:2380 and --listen-peer-urls must have the same scheme"));
 }
 
@@ -126,10 +129,10 @@ TEST(EtcdMemberTest, IgnoredFlagWarnsUnlessSetToEtcdDefault) {
 
 TEST(EtcdMemberTest, UnsupportedFlagIsRejectedByName) {
   for (const auto& [name, value] : FlagValues{{"discovery", "http://d/x"},
-                                         {"discovery-srv", "example.com"},
-                                         {"enable-v2", "true"},
-                                         {"force-new-cluster", "true"},
-                                         {"proxy", "on"}}) {
+                                              {"discovery-srv", "example.com"},
+                                              {"enable-v2", "true"},
+                                              {"force-new-cluster", "true"},
+                                              {"proxy", "on"}}) {
     EXPECT_TRUE(RefusalMessage({{name, value}}).starts_with("--" + name + ": ")) << name;
   }
 }
@@ -147,8 +150,8 @@ TEST(EtcdMemberTest, InvalidFlagsFailWithEtcdErrorMessages) {
   EXPECT_EQ(
       RefusalMessage(WithOverrides(kThreeMemberFlags, {{"initial-advertise-peer-urls", "http://10.0.0.9:2381"}})),
       "--initial-cluster has b=http://b:2380 but missing from --initial-advertise-peer-urls=http://10.0.0.9:2381");
-  EXPECT_TRUE(
-      RefusalMessage(WithOverrides(kThreeMemberFlags, {{"initial-cluster", "a=http://b:2380,b=http://b:2380"}})).ends_with("has duplicate url"));
+  EXPECT_TRUE(RefusalMessage(WithOverrides(kThreeMemberFlags, {{"initial-cluster", "a=http://b:2380,b=http://b:2380"}}))
+                  .ends_with("has duplicate url"));
 }
 
 }  // namespace

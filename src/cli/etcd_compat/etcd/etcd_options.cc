@@ -23,7 +23,8 @@ constexpr std::string_view kNoProxy = "there is no v2 proxy";
 constexpr std::string_view kAlwaysChecksummed = "whatever is read from the disk is held to its checksum, always";
 constexpr std::string_view kPartOfDiscovery = "belongs to discovery, which is refused";
 constexpr std::string_view kSinglePeerCert = "links to other members show the certificate of --peer-cert-file";
-constexpr std::string_view kNoPeerSanCheck = "a member's certificate is held to its CA, not to the address that it comes from";
+constexpr std::string_view kNoPeerSanCheck =
+    "a member's certificate is held to its CA, not to the address that it comes from";
 constexpr std::string_view kLeasesCheckpointed = "a lease always goes on where it was after a change of leader";
 constexpr std::string_view kIncrementalCompaction = "compaction is done in small steps that give way to requests";
 constexpr std::string_view kLatencyInMetrics = "how long requests take is in /metrics, not in the log";
@@ -40,14 +41,16 @@ std::vector<EtcdOption> MemberOptions() {
       {"snapshot-count", kAllVersions, kCount, "100000", kIgnored, "", kLogKeptByBytes},
       {"heartbeat-interval", kAllVersions, kCount, "100", kServeFlag, "heartbeat-interval", "at least 10"},
       {"election-timeout", kAllVersions, kCount, "1000", kServeFlag, "election-timeout", ""},
-      {"initial-election-tick-advance", kAllVersions, kSwitch, "true", kIgnored, "", "the first election needs no such help"},
+      {"initial-election-tick-advance", kAllVersions, kSwitch, "true", kIgnored, "",
+       "the first election needs no such help"},
       {"listen-peer-urls", kAllVersions, kUrls, "http://localhost:2380", kTranslated, "",
        "where the other members connect; of several the one that --initial-advertise-peer-urls names, else the first"},
       {"listen-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "",
        "where clients connect: gRPC, the JSON gateway, /health, /version, /metrics"},
       {"listen-client-http-urls", "3.4 3.5 3.6", kUrls, "", kTranslated, "",
        "more of the same: every client port speaks both gRPC and HTTP"},
-      {"listen-metrics-urls", kAllVersions, kUrls, "", kTranslated, "", "ports with /metrics, /health, /livez and /readyz alone"},
+      {"listen-metrics-urls", kAllVersions, kUrls, "", kTranslated, "",
+       "ports with /metrics, /health, /livez and /readyz alone"},
       {"max-snapshots", kAllVersions, kCount, "5", kIgnored, "", "there is one snapshot, and nothing to clean up"},
       {"max-wals", kAllVersions, kCount, "5", kIgnored, "", kLogKeptByBytes},
       {"quota-backend-bytes", kAllVersions, kInteger, "0", kServeFlag, "quota-backend-bytes", ""},
@@ -76,11 +79,12 @@ std::vector<EtcdOption> ClusterOptions() {
        "where the other members reach this one; of several the first"},
       {"initial-cluster", kAllVersions, kText, "", kTranslated, "",
        "NAME=URL,NAME=URL of all members; by default this one alone. Ignored once there is data"},
-      {"initial-cluster-state", kAllVersions, kChoice, "new", kTranslated, "", "existing: this member joins, after member add",
-       "new existing"},
+      {"initial-cluster-state", kAllVersions, kChoice, "new", kTranslated, "",
+       "existing: this member joins, after member add", "new existing"},
       {"initial-cluster-token", kAllVersions, kText, "etcd-cluster", kTranslated, "",
        "keeps clusters with the same addresses apart; ids follow from it as in etcd"},
-      {"advertise-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "", "what the list of members says"},
+      {"advertise-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "",
+       "what the list of members says"},
       {"discovery", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
       {"discovery-srv", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
       {"discovery-srv-name", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
@@ -99,7 +103,8 @@ std::vector<EtcdOption> ClusterOptions() {
       {"discovery-cacert", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"discovery-user", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"discovery-password", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
-      {"strict-reconfig-check", kAllVersions, kSwitch, "true", kIgnored, "", "changes that would cost the quorum are refused"},
+      {"strict-reconfig-check", kAllVersions, kSwitch, "true", kIgnored, "",
+       "changes that would cost the quorum are refused"},
       {"pre-vote", kAllVersions, kSwitch, "true", kIgnored, "", "it is always on"},
       {"max-learners", "3.6", kInteger, "1", kIgnored, "", "a cluster has one learner at a time"},
       {"auto-compaction-mode", kAllVersions, kText, "periodic", kServeFlag, "auto-compaction-mode", ""},
@@ -155,7 +160,8 @@ std::vector<EtcdOption> LoggingOptions() {
       {"log-format", "3.6", kChoice, "json", kTranslated, "", "console: lines of text", "json console"},
       {"log-package-levels", "3.4", kText, "", kIgnored, "", "the log has one level: --log-level"},
       {"debug", "3.4", kSwitch, "false", kTranslated, "", "the same as --log-level=debug"},
-      {"enable-log-rotation", kSince35, kSwitch, "false", kIgnored, "", "logrotate does that; SIGHUP opens the file anew"},
+      {"enable-log-rotation", kSince35, kSwitch, "false", kIgnored, "",
+       "logrotate does that; SIGHUP opens the file anew"},
       {"log-rotation-config-json", kSince35, kText,
        R"({"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false})", kIgnored, "",
        "logrotate does that; SIGHUP opens the file anew"},
@@ -181,7 +187,8 @@ std::vector<EtcdOption> LoggingOptions() {
 std::vector<EtcdOption> TuningOptions() {
   return {
       {"watch-progress-notify-interval", "3.6", kTime, "10m", kServeFlag, "watch-progress-notify-interval", ""},
-      {"experimental-watch-progress-notify-interval", kAllVersions, kTime, "10m", kServeFlag, "watch-progress-notify-interval", ""},
+      {"experimental-watch-progress-notify-interval", kAllVersions, kTime, "10m", kServeFlag,
+       "watch-progress-notify-interval", ""},
       {"feature-gates", "3.6", kText, "", kIgnored, "", "none of etcd's features is a matter of choice here"},
       {"corrupt-check-time", "3.6", kTime, "0s", kIgnored, "", kAlwaysChecksummed},
       {"compact-hash-check-time", "3.6", kTime, "1m", kIgnored, "", kAlwaysChecksummed},
@@ -194,7 +201,8 @@ std::vector<EtcdOption> TuningOptions() {
       {"experimental-compaction-batch-limit", kAllVersions, kInteger, "0", kIgnored, "", kIncrementalCompaction},
       {"experimental-compaction-sleep-interval", kSince35, kTime, "0s", kIgnored, "", kIncrementalCompaction},
       {"experimental-enable-lease-checkpoint", kAllVersions, kSwitch, "false", kIgnored, "", kLeasesCheckpointed},
-      {"experimental-enable-lease-checkpoint-persist", kAllVersions, kSwitch, "false", kIgnored, "", kLeasesCheckpointed},
+      {"experimental-enable-lease-checkpoint-persist", kAllVersions, kSwitch, "false", kIgnored, "",
+       kLeasesCheckpointed},
       {"snapshot-catchup-entries", "3.6", kCount, "5000", kIgnored, "", kLogKeptByBytes},
       {"experimental-snapshot-catchup-entries", kSince35, kCount, "5000", kIgnored, "", kLogKeptByBytes},
       {"bootstrap-defrag-threshold-megabytes", "3.6", kCount, "0", kIgnored, "", kNoBbolt},
@@ -208,7 +216,8 @@ std::vector<EtcdOption> TuningOptions() {
       {"downgrade-check-time", "3.6", kTime, "5s", kIgnored, "", "members agree on their common level by themselves"},
       {"experimental-downgrade-check-time", kSince35, kTime, "5s", kIgnored, "",
        "members agree on their common level by themselves"},
-      {"unsafe-no-fsync", kAllVersions, kSwitch, "false", kIgnored, "", "every write is on the disk before it is acknowledged"},
+      {"unsafe-no-fsync", kAllVersions, kSwitch, "false", kIgnored, "",
+       "every write is on the disk before it is acknowledged"},
   };
 }
 
@@ -279,7 +288,8 @@ const std::vector<EtcdOption>& EtcdOptions() {
 
 const EtcdOption* FindEtcdOption(std::string_view name) {
   const auto& all = EtcdOptions();
-  const auto found = std::find_if(all.begin(), all.end(), [&](const EtcdOption& option) { return option.name == name; });
+  const auto found =
+      std::find_if(all.begin(), all.end(), [&](const EtcdOption& option) { return option.name == name; });
   return found == all.end() ? nullptr : &*found;
 }
 

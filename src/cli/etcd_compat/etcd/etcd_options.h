@@ -24,10 +24,10 @@ enum class EtcdValueType {
 };
 
 enum class EtcdEffect {
-  kServeFlag,     // it is the flag EtcdOption::serve of `quorate serve`
-  kTranslated,   // names, addresses and members: member_config.cc
+  kServeFlag,   // it is the flag EtcdOption::serve of `quorate serve`
+  kTranslated,  // names, addresses and members: member_config.cc
   kIgnored,     // taken, and told to have no effect when it is not etcd's default
-  kRefused,  // refused when it is not etcd's default
+  kRefused,     // refused when it is not etcd's default
 };
 
 struct EtcdOption {
@@ -36,9 +36,9 @@ struct EtcdOption {
   EtcdValueType type;
   std::string_view default_value;  // what etcd takes when it is not given
   EtcdEffect effect;
-  std::string_view serve_flag;      // kSame: the flag without dashes
-  std::string_view help;       // what it does, why it has no effect, or what to do instead
-  std::string_view choices{};  // kChoice: separated by blanks
+  std::string_view serve_flag;  // kSame: the flag without dashes
+  std::string_view help;        // what it does, why it has no effect, or what to do instead
+  std::string_view choices{};   // kChoice: separated by blanks
 };
 
 struct EtcdOptionGroup {

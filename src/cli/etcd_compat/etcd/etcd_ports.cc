@@ -21,7 +21,7 @@ Status ReadBindUrls(const EtcdSettings& settings, std::string_view flag, std::ve
 
 // etcd's default is of no use to other machines where every address is listened on.
 Status ReadAdvertisedUrls(const EtcdSettings& settings, std::string_view flag, const std::vector<EtcdUrl>& listen,
-                      std::vector<EtcdUrl>* urls) {
+                          std::vector<EtcdUrl>* urls) {
   RETURN_IF_ERROR(ReadUrls(settings, flag, urls));
   if (settings.Has(flag) || listen.empty() || listen.front().address.host != "0.0.0.0") return Status::Ok();
   const std::string host = DefaultHost();
@@ -66,7 +66,8 @@ const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports) {
   const env::HostPort& advertised = ports.advertised_peer.front().address;
   const auto find = [&](auto matches) { return std::find_if(ports.peer.begin(), ports.peer.end(), matches); };
   auto chosen = find([&](const EtcdUrl& url) { return url.address == advertised; });
-  if (chosen == ports.peer.end()) chosen = find([&](const EtcdUrl& url) { return url.address.port == advertised.port; });
+  if (chosen == ports.peer.end())
+    chosen = find([&](const EtcdUrl& url) { return url.address.port == advertised.port; });
   return chosen == ports.peer.end() ? ports.peer.front() : *chosen;
 }
 

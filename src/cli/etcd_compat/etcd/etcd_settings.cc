@@ -60,8 +60,9 @@ Result<EtcdSettings> MergeEtcdEnvironment(const EtcdArguments& arguments, const 
     const std::string variable = line.substr(0, equals);
     const std::string value = line.substr(equals + 1);
     const auto& all = EtcdOptions();
-    const auto option =
-        std::find_if(all.begin(), all.end(), [&](const EtcdOption& candidate) { return EtcdEnvVariableName(candidate.name) == variable; });
+    const auto option = std::find_if(all.begin(), all.end(), [&](const EtcdOption& candidate) {
+      return EtcdEnvVariableName(candidate.name) == variable;
+    });
     if (option == all.end() || variable == "ETCD_VERSION") {  // images set that one
       settings.warnings.push_back("unrecognized environment variable " + variable);
     } else if (const auto flag = arguments.flags.find(option->name); flag != arguments.flags.end()) {
@@ -118,7 +119,8 @@ Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const st
   const auto flag = arguments.flags.find("config-file");
   std::string file = flag == arguments.flags.end() ? "" : flag->second;
   if (file.empty()) file = FindEnvValue(environment, EtcdEnvVariableName("config-file"));
-  Result<EtcdSettings> settings = file.empty() ? MergeEtcdEnvironment(arguments, environment) : ReadEtcdConfigFile(file);
+  Result<EtcdSettings> settings =
+      file.empty() ? MergeEtcdEnvironment(arguments, environment) : ReadEtcdConfigFile(file);
   if (!settings.ok()) return settings;
   settings->from_file = !file.empty();
   if (settings->from_file) {

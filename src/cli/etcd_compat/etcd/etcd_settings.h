@@ -15,8 +15,9 @@ namespace quorate::cli {
 
 struct EtcdSettings {
   std::map<std::string, std::string, std::less<>> etcd_flags;  // by the flag's name
-  std::map<std::string, std::string, std::less<>> quorate_flags;    // flags of `quorate serve` that etcd lacks, from QUORATE_...
-  std::vector<std::string> warnings;                       // for the log
+  std::map<std::string, std::string, std::less<>>
+      quorate_flags;                  // flags of `quorate serve` that etcd lacks, from QUORATE_...
+  std::vector<std::string> warnings;  // for the log
   bool from_file = false;
 
   bool Has(std::string_view name) const { return etcd_flags.find(name) != etcd_flags.end(); }

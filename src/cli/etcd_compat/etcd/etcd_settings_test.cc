@@ -49,7 +49,8 @@ TEST(EtcdArgumentsTest, InvalidFlagsFailWithGoErrorMessages) {
   EXPECT_EQ(ParseErrorMessage({"--name"}), "flag needs an argument: -name");
   EXPECT_EQ(ParseErrorMessage({"---name=x"}), "bad flag syntax: ---name=x");
   EXPECT_EQ(ParseErrorMessage({"--auto-tls=maybe"}), "invalid boolean value \"maybe\" for -auto-tls: parse error");
-  EXPECT_EQ(ParseErrorMessage({"--snapshot-count", "many"}), "invalid value \"many\" for flag -snapshot-count: parse error");
+  EXPECT_EQ(ParseErrorMessage({"--snapshot-count", "many"}),
+            "invalid value \"many\" for flag -snapshot-count: parse error");
   EXPECT_EQ(ParseErrorMessage({"--initial-cluster-state=old"}),
             "invalid value \"old\" for flag -initial-cluster-state: invalid value");
   EXPECT_EQ(ParseErrorMessage({"--listen-client-urls=127.0.0.1:2379"}),
@@ -63,13 +64,14 @@ TEST(EtcdSettingsTest, EnvVariablesSupplyUnsetFlags) {
   ASSERT_TRUE(parsed.ok()) << parsed.status().message();
   EXPECT_EQ(parsed->etcd_flags, (decltype(parsed->etcd_flags){{"data-dir", "/d"}, {"name", "a"}}));
   EXPECT_EQ(parsed->warnings, (Words{"ETCD_ENABLE_V2 is ignored: there is no v2 API",
-                                  "unrecognized environment variable ETCD_SERVICE_HOST"}));
+                                     "unrecognized environment variable ETCD_SERVICE_HOST"}));
   EXPECT_EQ(parsed->Get("initial-cluster-token"), "etcd-cluster");
 }
 
 TEST(EtcdSettingsTest, ConflictingFlagAndEnvVariableAreRejected) {
   const Status conflict = Gather({"--name=a"}, {"ETCD_NAME=b"}).status();
-  EXPECT_TRUE(conflict.message().starts_with("conflicting environment variable is shadowed by corresponding command-line"));
+  EXPECT_TRUE(
+      conflict.message().starts_with("conflicting environment variable is shadowed by corresponding command-line"));
   EXPECT_EQ(Gather({"--name=a"}, {"ETCD_NAME=a"})->Get("name"), "a");
   EXPECT_EQ(Gather({}, {"ETCD_MAX_WALS=x"}).status().message(), "invalid value \"x\" for ETCD_MAX_WALS: parse error");
 }
@@ -97,15 +99,16 @@ TEST_F(EtcdConfigFileTest, ParsesEveryValueType) {
       "peer-transport-security:\n  cert-file: /p\n  allowed-cn: x\n  allowed-hostname:\n"
       "enable-v2: true\nunheard-of: 1\n");
   ASSERT_TRUE(parsed.ok()) << parsed.status().message();
-  EXPECT_EQ(parsed->etcd_flags, (decltype(parsed->etcd_flags){{"cert-file", "/c"},
-                                                {"client-cert-auth", "true"},
-                                                {"experimental-watch-progress-notify-interval", "5000000000ns"},
-                                                {"log-outputs", "stderr,/var/log/etcd.log"},
-                                                {"name", "a"},
-                                                {"peer-cert-allowed-cn", "x"},
-                                                {"peer-cert-file", "/p"},
-                                                {"snapshot-count", "10000"},
-                                                {"strict-reconfig-check", "true"}}));
+  EXPECT_EQ(parsed->etcd_flags,
+            (decltype(parsed->etcd_flags){{"cert-file", "/c"},
+                                          {"client-cert-auth", "true"},
+                                          {"experimental-watch-progress-notify-interval", "5000000000ns"},
+                                          {"log-outputs", "stderr,/var/log/etcd.log"},
+                                          {"name", "a"},
+                                          {"peer-cert-allowed-cn", "x"},
+                                          {"peer-cert-file", "/p"},
+                                          {"snapshot-count", "10000"},
+                                          {"strict-reconfig-check", "true"}}));
   EXPECT_EQ(parsed->warnings.size(), 2U);
 }
 

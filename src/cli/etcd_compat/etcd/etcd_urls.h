@@ -13,9 +13,9 @@
 namespace quorate::cli {
 
 struct EtcdUrl {
-  std::string text;  // as etcd lists it
+  std::string text;       // as etcd lists it
   env::HostPort address;  // a socket file has no port
-  bool tls = false;  // https, unixs
+  bool tls = false;       // https, unixs
   bool is_socket() const { return address.port == 0 && address.host.starts_with(env::kSocketFileScheme); }
   bool is_wildcard() const { return address.host == "0.0.0.0" || address.host == "::"; }
   friend bool operator==(const EtcdUrl&, const EtcdUrl&) = default;

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "cli/common/output.h"
-#include "cli/etcd_compat/etcdctl/program.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
+#include "cli/etcd_compat/etcdctl/program.h"
 
 namespace quorate::cli::etcdctl {
 namespace {
@@ -30,7 +30,9 @@ std::string BashScript(const Program& program) {
   for (const bool nested : {true, false}) {  // the longer path is looked for first
     for (const Command& command : program.commands) {
       if ((command.name.find(' ') != std::string_view::npos) != nested) continue;
-      cases.append("    \"").append(command.name).append(" \"*) words=\"" + CompletionCandidates(program, &command) + "\" ;;\n");
+      cases.append("    \"")
+          .append(command.name)
+          .append(" \"*) words=\"" + CompletionCandidates(program, &command) + "\" ;;\n");
     }
   }
   return "_" + name +

@@ -66,7 +66,7 @@ int MakeMirror(Invocation& call) {
   if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "make-mirror takes one destination argument");
   if (flags.GetBool("no-dest-prefix") && !flags.GetString("dest-prefix").empty()) {
     return ReportError(kExitBadArguments,
-                  "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
+                       "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
   }
   if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
   MirrorArguments arguments;

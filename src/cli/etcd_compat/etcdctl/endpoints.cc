@@ -45,8 +45,8 @@ struct EndpointResponse {
 
 // One after another.
 template <class Response>
-Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(Invocation& call,
-                                                const std::function<Result<Response>(client::EtcdClient& client)>& query) {
+Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(
+    Invocation& call, const std::function<Result<Response>(client::EtcdClient& client)>& query) {
   const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
   if (!endpoints.ok()) return endpoints.status();
   std::vector<EndpointResponse<Response>> responses;

@@ -8,8 +8,8 @@
 
 #include "cli/common/connection.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
+#include "cli/etcd_compat/etcdctl/kv.h"
 
 namespace quorate::cli {
 namespace etcdctl {
@@ -26,15 +26,16 @@ int PrintEtcdutlVersion(Invocation& /*call*/) {
 }
 
 int RefuseMigration(Invocation& /*call*/) {
-  return ReportError(kExitBadFeature,
-                "there is no store of etcd's API 2 here: migrate it with the etcd 3.4 that it belongs to, and save a "
-                "snapshot of that");
+  return ReportError(
+      kExitBadFeature,
+      "there is no store of etcd's API 2 here: migrate it with the etcd 3.4 that it belongs to, and save a "
+      "snapshot of that");
 }
 
 Program EtcdctlProgram();
 
 const Flag kWriteOutFlag = {"write-out", FlagType::kText, "simple",
-                        "the form of answers: fields, json, protobuf, simple, table", 'w'};
+                            "the form of answers: fields, json, protobuf, simple, table", 'w'};
 
 std::vector<Flag> GlobalFlags() {
   return {{"cacert", FlagType::kText, "", "certificates of the CAs that members are known by"},
@@ -70,20 +71,22 @@ std::vector<Flag> CheckFlags(std::string_view prefix) {
 }
 
 std::vector<Flag> RestoreFlags() {
-  return {{"bump-revision", FlagType::kUint, "0", "by how much the revision is raised"},
-          {"data-dir", FlagType::kText, "", "the directory that is made"},
-          {"initial-advertise-peer-urls", FlagType::kText, "http://localhost:2380", "where the others reach this member"},
-          {"initial-cluster", FlagType::kText, "default=http://localhost:2380", "the members of the new cluster"},
-          {"initial-cluster-token", FlagType::kText, "etcd-cluster", "what makes the new cluster another than the old"},
-          {"initial-memory-map-size", FlagType::kUint, "0", "taken, without a meaning here"},
-          {"mark-compacted", FlagType::kSwitch, "false", "what was before counts as compacted; goes with --bump-revision"},
-          {"name", FlagType::kText, "default", "of this member"},
-          {"skip-hash-check", FlagType::kSwitch, "false",
-           "taken: a file without a hash is restored, one with a wrong hash never"},
-          {"wal-dir", FlagType::kText, "", "taken: the log stands in the data directory"}};
+  return {
+      {"bump-revision", FlagType::kUint, "0", "by how much the revision is raised"},
+      {"data-dir", FlagType::kText, "", "the directory that is made"},
+      {"initial-advertise-peer-urls", FlagType::kText, "http://localhost:2380", "where the others reach this member"},
+      {"initial-cluster", FlagType::kText, "default=http://localhost:2380", "the members of the new cluster"},
+      {"initial-cluster-token", FlagType::kText, "etcd-cluster", "what makes the new cluster another than the old"},
+      {"initial-memory-map-size", FlagType::kUint, "0", "taken, without a meaning here"},
+      {"mark-compacted", FlagType::kSwitch, "false", "what was before counts as compacted; goes with --bump-revision"},
+      {"name", FlagType::kText, "default", "of this member"},
+      {"skip-hash-check", FlagType::kSwitch, "false",
+       "taken: a file without a hash is restored, one with a wrong hash never"},
+      {"wal-dir", FlagType::kText, "", "taken: the log stands in the data directory"}};
 }
 
-const std::vector<Flag> kClusterFlags = {{"cluster", FlagType::kSwitch, "false", "all members, by their client addresses"}};
+const std::vector<Flag> kClusterFlags = {
+    {"cluster", FlagType::kSwitch, "false", "all members, by their client addresses"}};
 const std::vector<Flag> kInteractiveFlags = {
     {"interactive", FlagType::kSwitch, "true", "ask for the password; false: read it from standard input"}};
 
@@ -300,7 +303,7 @@ int EtcdctlMain(int argc, char** argv) {
   const std::string_view api = variable == nullptr ? "" : variable;
   if (api == "2") {
     return etcdctl::ReportError(etcdctl::kExitError,
-                           "API 2 is not served: leave ETCDCTL_API out, or set it to 3, and use get, put and del");
+                                "API 2 is not served: leave ETCDCTL_API out, or set it to 3, and use get, put and del");
   }
   if (!api.empty() && api != "3") {
     std::fprintf(stderr, "unsupported API version: %s\n", variable);

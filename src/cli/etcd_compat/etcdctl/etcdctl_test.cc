@@ -48,8 +48,9 @@ TEST(EtcdctlFlagsTest, InvalidFlagsFailWithPflagErrorMessages) {
   EXPECT_EQ(ParseErrorMessage({"-lz"}), "unknown shorthand flag: 'z' in -z");
   EXPECT_EQ(ParseErrorMessage({"--rev"}), "flag needs an argument: --rev");
   EXPECT_EQ(ParseErrorMessage({"-w"}), "flag needs an argument: 'w' in -w");
-  EXPECT_EQ(ParseErrorMessage({"-l=maybe"}), R"(invalid argument "maybe" for "-l, --listen" flag: strconv.ParseBool: parsing )"
-                                      R"("maybe": invalid syntax)");
+  EXPECT_EQ(ParseErrorMessage({"-l=maybe"}),
+            R"(invalid argument "maybe" for "-l, --listen" flag: strconv.ParseBool: parsing )"
+            R"("maybe": invalid syntax)");
   EXPECT_EQ(ParseErrorMessage({"--=x"}), "bad flag syntax: --=x");
 }
 

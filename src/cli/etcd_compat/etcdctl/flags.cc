@@ -35,13 +35,14 @@ Flags::Flags(std::vector<Flag> definitions) : definitions_(std::move(definitions
 }
 
 const Flag* Flags::Find(std::string_view name) const {
-  const auto found = std::find_if(definitions_.begin(), definitions_.end(), [&](const Flag& flag) { return flag.name == name; });
+  const auto found =
+      std::find_if(definitions_.begin(), definitions_.end(), [&](const Flag& flag) { return flag.name == name; });
   return found == definitions_.end() ? nullptr : &*found;
 }
 
 const Flag* Flags::Find(char shorthand) const {
-  const auto found =
-      std::find_if(definitions_.begin(), definitions_.end(), [&](const Flag& flag) { return flag.shorthand == shorthand; });
+  const auto found = std::find_if(definitions_.begin(), definitions_.end(),
+                                  [&](const Flag& flag) { return flag.shorthand == shorthand; });
   return found == definitions_.end() || shorthand == 0 ? nullptr : &*found;
 }
 

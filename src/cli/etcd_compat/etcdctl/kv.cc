@@ -24,7 +24,8 @@ struct KeyInterval {
   std::string end;
 };
 
-Result<KeyInterval> ParseKeyInterval(const std::string& command, const Flags& flags, const std::vector<std::string>& arguments) {
+Result<KeyInterval> ParseKeyInterval(const std::string& command, const Flags& flags,
+                                     const std::vector<std::string>& arguments) {
   const bool prefix = flags.GetBool("prefix");
   const bool from_key = flags.GetBool("from-key");
   if (arguments.empty() || (command == "del" && arguments.size() > 2)) {
@@ -53,7 +54,7 @@ std::string ToUpper(std::string text) {
 // A flag's value that is one of `words`, in any case; the first stands for none.
 template <class Value, std::size_t kCount>
 Result<Value> ParseSortChoice(const char* choice_name, const std::string& given,
-                     const std::array<std::pair<const char*, Value>, kCount>& choices) {
+                              const std::array<std::pair<const char*, Value>, kCount>& choices) {
   for (const auto& [word, value] : choices) {
     if (ToUpper(given) == word) return value;
   }
@@ -115,7 +116,8 @@ std::vector<Flag> DelFlags() {
 }
 
 int FailInvalidRequest(const Status& status) {
-  return ReportError(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments, status.message());
+  return ReportError(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments,
+                     status.message());
 }
 
 Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments) {
@@ -140,7 +142,8 @@ Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std
   return request;
 }
 
-Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags, const std::vector<std::string>& arguments) {
+Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags,
+                                                            const std::vector<std::string>& arguments) {
   const Result<KeyInterval> keys = ParseKeyInterval("del", flags, arguments);
   if (!keys.ok()) return keys.status();
   etcdserverpb::DeleteRangeRequest request;
@@ -151,7 +154,7 @@ Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags, 
 }
 
 Result<etcdserverpb::PutRequest> BuildPutRequest(const Flags& flags, const std::vector<std::string>& arguments,
-                                       const std::string& value) {
+                                                 const std::string& value) {
   if (arguments.empty()) return Status::InvalidArgument(kPutUsageError);
   etcdserverpb::PutRequest request;
   request.set_key(arguments[0]);
@@ -186,7 +189,8 @@ int GetKeys(Invocation& call) {
     if (values_only && call.connection.write_out != "simple") {
       return ReportError(kExitBadArguments, "print-value-only is only for `--write-out=simple`");
     }
-    return PrintResponse(call, found, [&](const auto& response) { Print(response, MakePrintStyle(call, values_only)); });
+    return PrintResponse(call, found,
+                         [&](const auto& response) { Print(response, MakePrintStyle(call, values_only)); });
   });
 }
 
@@ -200,7 +204,8 @@ int PutKey(Invocation& call) {
   const Result<etcdserverpb::PutRequest> request = BuildPutRequest(call.flags, call.arguments, value);
   if (!request.ok()) return FailInvalidRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, client.Put(*request), [&](const auto& response) { Print(response, MakePrintStyle(call)); });
+    return PrintResponse(call, client.Put(*request),
+                         [&](const auto& response) { Print(response, MakePrintStyle(call)); });
   });
 }
 
@@ -208,7 +213,8 @@ int DeleteKeys(Invocation& call) {
   const Result<etcdserverpb::DeleteRangeRequest> request = BuildDeleteRequest(call.flags, call.arguments);
   if (!request.ok()) return FailInvalidRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, client.DeleteRange(*request), [&](const auto& response) { Print(response, MakePrintStyle(call)); });
+    return PrintResponse(call, client.DeleteRange(*request),
+                         [&](const auto& response) { Print(response, MakePrintStyle(call)); });
   });
 }
 

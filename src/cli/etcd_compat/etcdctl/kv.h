@@ -18,10 +18,11 @@ std::vector<Flag> DelFlags();
 
 // INVALID_ARGUMENT: the arguments are wrong; UNIMPLEMENTED: a flag's value is. See RefuseRequest.
 Result<etcdserverpb::RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments);
-Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags, const std::vector<std::string>& arguments);
+Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags,
+                                                            const std::vector<std::string>& arguments);
 // `value`: what stands for one that is not among the arguments.
 Result<etcdserverpb::PutRequest> BuildPutRequest(const Flags& flags, const std::vector<std::string>& arguments,
-                                       const std::string& value);
+                                                 const std::string& value);
 int FailInvalidRequest(const Status& status);
 
 int GetKeys(Invocation& call);

@@ -27,9 +27,10 @@ int WithLeaseId(Invocation& call, const char* usage_error, Handler handler, doub
 
 // etcdctl's JSON of most of these is not that of the message.
 template <class Response, class SimplePrinter>
-int ShowLease(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple, int exit = kExitError,
-              const std::string& error_prefix = {}) {
-  if (!response.ok() || call.connection.write_out != "json") return PrintResponse(call, response, print_simple, exit, error_prefix);
+int ShowLease(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple,
+              int exit = kExitError, const std::string& error_prefix = {}) {
+  if (!response.ok() || call.connection.write_out != "json")
+    return PrintResponse(call, response, print_simple, exit, error_prefix);
   PrintLine(LeaseEtcdJson(*response));
   return 0;
 }
@@ -101,7 +102,8 @@ int KeepLeaseAlive(Invocation& call) {
       std::this_thread::sleep_for(std::chrono::seconds(std::max<std::int64_t>(renewed->ttl(), 1)) / 3.0);
     }
   };
-  return WithLeaseId(call, "lease keep-alive command needs lease ID as argument", handler, once ? 0 : kNoTimeoutSeconds);
+  return WithLeaseId(call, "lease keep-alive command needs lease ID as argument", handler,
+                     once ? 0 : kNoTimeoutSeconds);
 }
 
 int ListLeases(Invocation& call) {

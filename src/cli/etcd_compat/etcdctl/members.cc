@@ -42,8 +42,8 @@ std::string MemberListHexJson(const etcdserverpb::MemberListResponse& response) 
                ",\"clientURLS\":" + JsonStringArray(member.clienturls()) + "}";
   }
   return "{\"header\":{\"cluster_id\":\"" + Hex(response.header().cluster_id()) + "\",\"member_id\":\"" +
-         Hex(response.header().member_id()) + "\",\"raft_term\":" + std::to_string(response.header().raft_term()) + "}" +
-         (members.empty() ? "" : ",\"members\":[" + members + "]") + "}";
+         Hex(response.header().member_id()) + "\",\"raft_term\":" + std::to_string(response.header().raft_term()) +
+         "}" + (members.empty() ? "" : ",\"members\":[" + members + "]") + "}";
 }
 
 // "Member ID removed from cluster ID", each id in sixteen places.
@@ -91,11 +91,13 @@ Status AddPeerUrls(const std::string& urls, Request* request) {
 }
 
 // What an etcd's start script reads.
-void PrintNewMemberEnvironment(const std::string& name, const std::string& urls, const etcdserverpb::MemberAddResponse& added) {
+void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
+                               const etcdserverpb::MemberAddResponse& added) {
   std::vector<std::string> cluster;
   for (const etcdserverpb::Member& member : added.members()) {
     const std::string& member_name = member.id() == added.member().id() ? name : member.name();
-    for (const std::string& url : member.peerurls()) cluster.push_back(std::string(member_name).append("=").append(url));
+    for (const std::string& url : member.peerurls())
+      cluster.push_back(std::string(member_name).append("=").append(url));
   }
   PrintLine("\nETCD_NAME=" + GoQuoted(name));
   PrintLine("ETCD_INITIAL_CLUSTER=" + GoQuoted(Joined(cluster, ",")));
@@ -138,7 +140,8 @@ int AddMember(Invocation& call) {
   if (urls.empty()) return ReportError(kExitBadArguments, "member peer urls not provided");
   return WithClient(call, [&](client::EtcdClient& client) {
     etcdserverpb::MemberAddRequest request;
-    if (const Status status = AddPeerUrls(urls, &request); !status.ok()) return ReportError(kExitError, status.message());
+    if (const Status status = AddPeerUrls(urls, &request); !status.ok())
+      return ReportError(kExitError, status.message());
     request.set_islearner(call.flags.GetBool("learner"));
     return PrintResponse(call, client.MemberAdd(request), [&](const auto& added) {
       PrintMemberChange(added.member().id(), "added to", added.header());
@@ -153,7 +156,7 @@ int RemoveMember(Invocation& call) {
       etcdserverpb::MemberRemoveRequest request;
       request.set_id(id);
       return PrintResponse(call, client.MemberRemove(request),
-                  [&](const auto& response) { PrintMemberChange(id, "removed from", response.header()); });
+                           [&](const auto& response) { PrintMemberChange(id, "removed from", response.header()); });
     });
   });
 }
@@ -165,9 +168,10 @@ int UpdateMember(Invocation& call) {
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberUpdateRequest request;
       request.set_id(id);
-      if (const Status status = AddPeerUrls(urls, &request); !status.ok()) return ReportError(kExitError, status.message());
+      if (const Status status = AddPeerUrls(urls, &request); !status.ok())
+        return ReportError(kExitError, status.message());
       return PrintResponse(call, client.MemberUpdate(request),
-                  [&](const auto& response) { PrintMemberChange(id, "updated in", response.header()); });
+                           [&](const auto& response) { PrintMemberChange(id, "updated in", response.header()); });
     });
   });
 }
@@ -178,7 +182,7 @@ int PromoteMember(Invocation& call) {
       etcdserverpb::MemberPromoteRequest request;
       request.set_id(id);
       return PrintResponse(call, client.MemberPromote(request),
-                  [&](const auto& response) { PrintMemberChange(id, "promoted in", response.header()); });
+                           [&](const auto& response) { PrintMemberChange(id, "promoted in", response.header()); });
     });
   });
 }
@@ -202,8 +206,9 @@ int MoveLeader(Invocation& call) {
     if (status->header().member_id() != leader) continue;
     etcdserverpb::MoveLeaderRequest request;
     request.set_targetid(*target);
-    return PrintResponse(call, (*client)->MoveLeader(request),
-                [&](const auto&) { PrintLine("Leadership transferred from " + Hex(leader) + " to " + Hex(*target)); });
+    return PrintResponse(call, (*client)->MoveLeader(request), [&](const auto&) {
+      PrintLine("Leadership transferred from " + Hex(leader) + " to " + Hex(*target));
+    });
   }
   return ReportError(kExitBadArguments, "no leader endpoint given at [" + Joined(tried, " ") + "]");
 }

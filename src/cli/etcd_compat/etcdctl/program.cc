@@ -121,7 +121,8 @@ int Run(const Program& program, std::vector<std::string> words) {
     if (pos == words.size()) break;
     if (command == nullptr && !help_requested && words[pos] == "help") {
       help_requested = true;
-    } else if (const Command* const next = FindByNameOrPrefix(Subcommands(program, command), words[pos]); next != nullptr) {
+    } else if (const Command* const next = FindByNameOrPrefix(Subcommands(program, command), words[pos]);
+               next != nullptr) {
       command = next;
     } else if (command == nullptr && !help_requested) {
       return FailUnknownCommand(program, words[pos]);
@@ -133,7 +134,8 @@ int Run(const Program& program, std::vector<std::string> words) {
   Invocation call{Flags(AllFlags(program, command)), {}, words, {}};
   const Status parsed = call.flags.Parse(words, &call.arguments);
   if (!parsed.ok()) return FailInvalidFlags(program, command, parsed.message());
-  if (help_requested || call.flags.GetBool("help") || command == nullptr || command->run == nullptr) return PrintHelp(program, command);
+  if (help_requested || call.flags.GetBool("help") || command == nullptr || command->run == nullptr)
+    return PrintHelp(program, command);
   if (const std::string missing = MissingFlags(*command, call.flags); !missing.empty()) {
     return FailInvalidFlags(program, command, missing);
   }

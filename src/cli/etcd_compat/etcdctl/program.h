@@ -19,7 +19,7 @@ struct Invocation {
   Flags flags;
   std::vector<std::string> arguments;
   std::vector<std::string> raw_arguments;  // as they were typed, without the program's name
-  ConnectionArguments connection;  // once Connect has read them
+  ConnectionArguments connection;          // once Connect has read them
 };
 
 struct Command {
@@ -27,15 +27,15 @@ struct Command {
   std::string_view arguments;  // as the usage shows them
   std::string_view help;
   int (*run)(Invocation& call) = nullptr;  // null: it only has others below it
-  std::vector<Flag> flags = {};      // those below it have them, too
+  std::vector<Flag> flags = {};            // those below it have them, too
   std::vector<std::string_view> required_flags = {};
 };
 
 struct Program {
   std::string_view name;
   std::string_view help;
-  bool cobra_usage = false;       // the usage is cobra's own, on standard error when it is about a mistake
-  std::vector<Flag> flags;  // of every command
+  bool cobra_usage = false;  // the usage is cobra's own, on standard error when it is about a mistake
+  std::vector<Flag> flags;   // of every command
   std::vector<Command> commands;
 };
 

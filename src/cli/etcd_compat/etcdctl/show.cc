@@ -28,8 +28,8 @@ int ReadEnvVariables(Flags& flags) {
     if (value == nullptr || *value == '\0') continue;
     if (flags.IsSet(flag.name)) {
       return ReportError(kExitError, "conflicting environment variable " + GoQuoted(name) +
-                                    " is shadowed by corresponding command-line flag (either unset environment "
-                                    "variable or disable flag)");
+                                         " is shadowed by corresponding command-line flag (either unset environment "
+                                         "variable or disable flag)");
     }
     if (!flags.Set(flag, value).ok()) continue;
   }
@@ -80,7 +80,7 @@ int ReadConnectionFlags(Invocation& call) {
   if (flags.GetBool("debug")) PrintDebugSettings(flags);
   if (!flags.GetString("discovery-srv").empty()) {
     return ReportError(kExitBadFeature,
-                  "--discovery-srv is not supported: name the members in --endpoints or ETCDCTL_ENDPOINTS");
+                       "--discovery-srv is not supported: name the members in --endpoints or ETCDCTL_ENDPOINTS");
   }
   for (const char* name : {"cert", "key", "cacert"}) {
     if (flags.IsSet(name) && flags.GetString(name).empty()) {

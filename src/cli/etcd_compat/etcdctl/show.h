@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cli/common/output.h"
-#include "cli/etcd_compat/etcdctl/program.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
+#include "cli/etcd_compat/etcdctl/program.h"
 
 namespace quorate::cli::etcdctl {
 
@@ -26,8 +26,8 @@ int FailUnsupportedFormat(const std::string& format);
 
 // The answer is printed by `simple` or as a whole message; a failure with `exit`, behind `failed` if that is not empty.
 template <class Response, class SimplePrinter>
-int PrintResponse(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple, int exit = kExitError,
-         const std::string& error_prefix = {}) {
+int PrintResponse(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple,
+                  int exit = kExitError, const std::string& error_prefix = {}) {
   if (!response.ok()) return ReportRpcError(response.status(), exit, error_prefix);
   const std::string& format = call.connection.write_out;
   if (format == "table") return FailUnsupportedFormat(format);

@@ -22,7 +22,8 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-constexpr double kSnapshotIdleTimeoutSeconds = 60;  // that a server may say nothing for, unless --command-timeout is given
+constexpr double kSnapshotIdleTimeoutSeconds =
+    60;  // that a server may say nothing for, unless --command-timeout is given
 
 std::int64_t DecodeBigEndian64(std::string_view bytes) {
   std::uint64_t number = 0;
@@ -62,15 +63,16 @@ int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
   } else if (format == "table") {
     PrintTable({"hash", "revision", "total keys", "total size"}, {row});
   } else if (format == "json") {
-    PrintLine("{\"hash\":" + Decimal(summary.hash) + ",\"revision\":" + revision + ",\"totalKey\":" + Decimal(summary.keys) +
-              ",\"totalSize\":" + Decimal(summary.bytes) + "}");
+    PrintLine("{\"hash\":" + Decimal(summary.hash) + ",\"revision\":" + revision +
+              ",\"totalKey\":" + Decimal(summary.keys) + ",\"totalSize\":" + Decimal(summary.bytes) + "}");
   } else if (format == "fields") {
     std::fputs((FieldLine("Hash", Decimal(summary.hash)) + FieldLine("Revision", revision) +
                 FieldLine("Keys", Decimal(summary.keys)) + FieldLine("Size", Decimal(summary.bytes)))
                    .c_str(),
                stdout);
   } else {
-    return format == "protobuf" ? FailUnsupportedFormat(format) : ReportError(kExitBadFeature, "unsupported output format");
+    return format == "protobuf" ? FailUnsupportedFormat(format)
+                                : ReportError(kExitBadFeature, "unsupported output format");
   }
   return 0;
 }
@@ -97,7 +99,7 @@ int SaveSnapshot(Invocation& call) {
     const std::vector<std::string_view> endpoints = SplitList(call.connection.endpoints);
     if (endpoints.size() != 1) {
       return ReportError(kExitInterrupted, "snapshot must be requested to one selected node, not multiple [" +
-                                          Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
+                                               Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
     }
     const Status saved = SaveEtcdSnapshot(client, path);
     if (!saved.ok()) return ReportRpcError(saved, kExitInterrupted);
@@ -108,7 +110,8 @@ int SaveSnapshot(Invocation& call) {
 }
 
 int ShowSnapshotStatus(Invocation& call) {
-  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "snapshot status requires exactly one argument");
+  if (call.arguments.size() != 1)
+    return ReportError(kExitBadArguments, "snapshot status requires exactly one argument");
   const std::string& path = call.arguments[0];
   struct stat file_info = {};
   if (::stat(path.c_str(), &file_info) != 0) {
@@ -123,7 +126,8 @@ int ShowSnapshotStatus(Invocation& call) {
 
 int RestoreSnapshot(Invocation& call) {
   const Flags& flags = call.flags;
-  if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "snapshot restore requires exactly one argument");
+  if (call.arguments.size() != 1)
+    return ReportError(kExitBadArguments, "snapshot restore requires exactly one argument");
   const std::int64_t bump = flags.GetInt("bump-revision");
   if ((bump > 0) != flags.GetBool("mark-compacted")) {
     return ReportError(kExitBadArguments, "--mark-compacted required if --revision-bump > 0");

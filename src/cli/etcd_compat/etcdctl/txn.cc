@@ -74,8 +74,8 @@ Result<Comparison> ParseComparison(const std::string& line) {
     comparison.value = *value;
     return comparison;
   }
-  return InputError("malformed comparison: " + line + "; got " + comparison.target + "(" + GoQuoted(comparison.key) + ") " +
-                    comparison.op + " \"\"");
+  return InputError("malformed comparison: " + line + "; got " + comparison.target + "(" + GoQuoted(comparison.key) +
+                    ") " + comparison.op + " \"\"");
 }
 
 Status SetNumericTarget(const std::string& target, std::int64_t number, Compare* compare) {
@@ -159,8 +159,8 @@ Status ReadTxnSection(bool interactive, const char* prompt, Read read) {
 
 Result<etcdserverpb::TxnRequest> ReadTxn(bool interactive) {
   etcdserverpb::TxnRequest txn;
-  RETURN_IF_ERROR(
-      ReadTxnSection(interactive, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
+  RETURN_IF_ERROR(ReadTxnSection(
+      interactive, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
   RETURN_IF_ERROR(ReadTxnSection(interactive, "success requests (get, put, del):", [&](const std::string& line) {
     return ReadRequest(line, txn.add_success());
   }));
@@ -204,7 +204,8 @@ int RunTxn(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<etcdserverpb::TxnRequest> txn = ReadTxn(call.flags.GetBool("interactive"));
     if (!txn.ok()) return FailInvalidInput(txn.status());
-    return PrintResponse(call, client.Txn(*txn), [&](const auto& response) { Print(response, {.hex = call.connection.hex}); });
+    return PrintResponse(call, client.Txn(*txn),
+                         [&](const auto& response) { Print(response, {.hex = call.connection.hex}); });
   });
 }
 

@@ -21,7 +21,11 @@ std::string TabAlignedColumns(const Lines& lines, const std::string& indent) {
   width = (width + kTabWidth - 1) / kTabWidth * kTabWidth;
   std::string text;
   for (const auto& [left, right] : lines) {
-    text.append(indent).append(left).append((width - left.size() + kTabWidth - 1) / kTabWidth, '\t').append(right).append("\n");
+    text.append(indent)
+        .append(left)
+        .append((width - left.size() + kTabWidth - 1) / kTabWidth, '\t')
+        .append(right)
+        .append("\n");
   }
   return text;
 }
@@ -72,7 +76,8 @@ std::string CobraFlagsText(const std::vector<Flag>& flags) {
     std::string help(flag.help);
     const bool zero = flag.default_value.empty() || flag.default_value == "0" || flag.default_value == "false";
     if (!zero) {
-      help += " (default " + (flag.type == FlagType::kText ? GoQuoted(flag.default_value) : std::string(flag.default_value)) + ")";
+      help += " (default " +
+              (flag.type == FlagType::kText ? GoQuoted(flag.default_value) : std::string(flag.default_value)) + ")";
     }
     lines.emplace_back(std::move(left), std::move(help));
   }

@@ -17,8 +17,8 @@ namespace {
 const std::string kNoEnd(1, '\0');  // also the least key
 
 template <class Response>
-Result<Response> InvokeAuth(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request,
-                   bool read_only = false) {
+Result<Response> InvokeAuth(client::EtcdClient& client, const char* method,
+                            const google::protobuf::MessageLite& request, bool read_only = false) {
   Response response;
   const Status status = client.Auth(method, request, &response, read_only);
   if (!status.ok()) return status;
@@ -27,15 +27,18 @@ Result<Response> InvokeAuth(client::EtcdClient& client, const char* method, cons
 
 // Asks and says `done`.
 template <class Response>
-int RunAuthChange(Invocation& call, const char* method, const google::protobuf::MessageLite& request, const std::string& success_message) {
+int RunAuthChange(Invocation& call, const char* method, const google::protobuf::MessageLite& request,
+                  const std::string& success_message) {
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call, InvokeAuth<Response>(client, method, request), [&](const auto&) { PrintLine(success_message); });
+    return PrintResponse(call, InvokeAuth<Response>(client, method, request),
+                         [&](const auto&) { PrintLine(success_message); });
   });
 }
 
 // Asks for what etcdctl does not print with `-w fields`.
 template <class Response, class SimplePrinter>
-int RunAuthQuery(Invocation& call, const char* method, const google::protobuf::MessageLite& request, SimplePrinter print_simple) {
+int RunAuthQuery(Invocation& call, const char* method, const google::protobuf::MessageLite& request,
+                 SimplePrinter print_simple) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<Response> response = InvokeAuth<Response>(client, method, request, true);
     if (response.ok() && call.connection.write_out == "fields") return FailUnsupportedFormat("fields");
@@ -109,7 +112,8 @@ int RunAuthDisable(Invocation& call) {
   if (!HasArgumentCount(call, 0)) return FailUnexpectedArguments("auth disable");
   return WithClient(call, [](client::EtcdClient& client) {
     const Status disabled =
-        InvokeAuth<etcdserverpb::AuthDisableResponse>(client, "AuthDisable", etcdserverpb::AuthDisableRequest()).status();
+        InvokeAuth<etcdserverpb::AuthDisableResponse>(client, "AuthDisable", etcdserverpb::AuthDisableRequest())
+            .status();
     if (!disabled.ok()) return ReportRpcError(disabled);
     PrintLine("Authentication Disabled");
     return 0;
@@ -126,7 +130,8 @@ int ShowAuthStatus(Invocation& call) {
 }
 
 int AddUser(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user add command requires user name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "user add command requires user name as its argument");
   std::string name = call.arguments[0];
   etcdserverpb::AuthUserAddRequest request;
   const std::size_t colon = name.find(':');
@@ -148,7 +153,8 @@ int AddUser(Invocation& call) {
 }
 
 int DeleteUser(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user delete command requires user name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "user delete command requires user name as its argument");
   const std::string& name = call.arguments[0];
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(name);
@@ -156,7 +162,8 @@ int DeleteUser(Invocation& call) {
 }
 
 int GetUser(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user get command requires user name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "user get command requires user name as its argument");
   const std::string& name = call.arguments[0];
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(name);
@@ -175,8 +182,9 @@ int GetUser(Invocation& call) {
       PrintLine("");
       etcdserverpb::AuthRoleGetRequest role_request;
       role_request.set_role(role);
-      const int exit = PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", role_request, true),
-                            [&](const auto& response) { PrintRole(role, response, false); });
+      const int exit =
+          PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", role_request, true),
+                        [&](const auto& response) { PrintRole(role, response, false); });
       if (exit != 0) return exit;
     }
     return 0;
@@ -186,20 +194,23 @@ int GetUser(Invocation& call) {
 int ListUsers(Invocation& call) {
   if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "user list command requires no arguments");
   return RunAuthQuery<etcdserverpb::AuthUserListResponse>(call, "UserList", etcdserverpb::AuthUserListRequest(),
-                                                  [](const auto& list) {
-                                                    for (const std::string& name : list.users()) PrintLine(name);
-                                                  });
+                                                          [](const auto& list) {
+                                                            for (const std::string& name : list.users())
+                                                              PrintLine(name);
+                                                          });
 }
 
 int SetPassword(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "user passwd command requires user name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "user passwd command requires user name as its argument");
   const std::string& name = call.arguments[0];
   const Result<std::string> password = call.flags.GetBool("interactive") ? AskNewPassword(name) : ReadPassword();
   if (!password.ok()) return ReportError(kExitBadArguments, password.status().message());
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(name);
   request.set_password(*password);
-  return RunAuthChange<etcdserverpb::AuthUserChangePasswordResponse>(call, "UserChangePassword", request, "Password updated");
+  return RunAuthChange<etcdserverpb::AuthUserChangePasswordResponse>(call, "UserChangePassword", request,
+                                                                     "Password updated");
 }
 
 int GrantRole(Invocation& call) {
@@ -225,45 +236,50 @@ int RevokeRole(Invocation& call) {
 }
 
 int AddRole(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role add command requires role name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "role add command requires role name as its argument");
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(call.arguments[0]);
-  return RunAuthChange<etcdserverpb::AuthRoleAddResponse>(call, "RoleAdd", request, "Role " + request.name() + " created");
+  return RunAuthChange<etcdserverpb::AuthRoleAddResponse>(call, "RoleAdd", request,
+                                                          "Role " + request.name() + " created");
 }
 
 int DeleteRole(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role delete command requires role name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "role delete command requires role name as its argument");
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(call.arguments[0]);
   return RunAuthChange<etcdserverpb::AuthRoleDeleteResponse>(call, "RoleDelete", request,
-                                                      "Role " + request.role() + " deleted");
+                                                             "Role " + request.role() + " deleted");
 }
 
 int GetRole(Invocation& call) {
-  if (!HasArgumentCount(call, 1)) return ReportError(kExitBadArguments, "role get command requires role name as its argument");
+  if (!HasArgumentCount(call, 1))
+    return ReportError(kExitBadArguments, "role get command requires role name as its argument");
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(call.arguments[0]);
   return WithClient(call, [&](client::EtcdClient& client) {
     return PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", request, true),
-                [&](const auto& role) { PrintRole(request.role(), role, false); });
+                         [&](const auto& role) { PrintRole(request.role(), role, false); });
   });
 }
 
 int ListRoles(Invocation& call) {
   if (!HasArgumentCount(call, 0)) return ReportError(kExitBadArguments, "role list command requires no arguments");
   return WithClient(call, [&](client::EtcdClient& client) {
-    return PrintResponse(call,
-                InvokeAuth<etcdserverpb::AuthRoleListResponse>(client, "RoleList", etcdserverpb::AuthRoleListRequest(), true),
-                [](const auto& list) {
-                  for (const std::string& name : list.roles()) PrintLine(name);
-                });
+    return PrintResponse(
+        call,
+        InvokeAuth<etcdserverpb::AuthRoleListResponse>(client, "RoleList", etcdserverpb::AuthRoleListRequest(), true),
+        [](const auto& list) {
+          for (const std::string& name : list.roles()) PrintLine(name);
+        });
   });
 }
 
 int GrantPermission(Invocation& call) {
   if (call.arguments.size() < 3) {
     return ReportError(kExitBadArguments,
-                  "role grant command requires role name, permission type, and key [endkey] as its argument");
+                       "role grant command requires role name, permission type, and key [endkey] as its argument");
   }
   std::string type;
   for (const char c : call.arguments[1]) type += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
@@ -279,13 +295,13 @@ int GrantPermission(Invocation& call) {
   request.mutable_perm()->set_key(keys->key);
   request.mutable_perm()->set_range_end(keys->end);
   return RunAuthChange<etcdserverpb::AuthRoleGrantPermissionResponse>(call, "RoleGrantPermission", request,
-                                                               "Role " + request.name() + " updated");
+                                                                      "Role " + request.name() + " updated");
 }
 
 int RevokePermission(Invocation& call) {
   if (call.arguments.size() < 2) {
     return ReportError(kExitBadArguments,
-                  "role revoke-permission command requires role name and key [endkey] as its argument");
+                       "role revoke-permission command requires role name and key [endkey] as its argument");
   }
   const Result<PermissionRange> keys = ParsePermissionRange(call, 1);
   if (!keys.ok()) return ReportError(kExitBadArguments, keys.status().message());
@@ -295,8 +311,8 @@ int RevokePermission(Invocation& call) {
   request.set_range_end(keys->end);
   const std::string& key = call.arguments[1];
   const std::string range_text = keys->end.empty()     ? "key " + key
-                         : keys->end == kNoEnd ? "range [" + key + ", <open ended>"
-                                               : "range [" + key + ", " + keys->end + ")";
+                                 : keys->end == kNoEnd ? "range [" + key + ", <open ended>"
+                                                       : "range [" + key + ", " + keys->end + ")";
   return RunAuthChange<etcdserverpb::AuthRoleRevokePermissionResponse>(
       call, "RoleRevokePermission", request, "Permission of " + range_text + " is revoked from role " + request.role());
 }

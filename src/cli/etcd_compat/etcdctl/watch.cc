@@ -105,7 +105,8 @@ void HandleWatchResponse(const Invocation& call, const WatchSpec& watch, const e
 }
 
 // Until the server or Ctrl-C ends it.
-Status RunWatchStream(const Invocation& call, const WatchSpec& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
+Status RunWatchStream(const Invocation& call, const WatchSpec& watch, client::EtcdClient& client,
+                      const std::function<bool()>& stop) {
   const auto show = [&](const etcdserverpb::WatchResponse& response) {
     HandleWatchResponse(call, watch, response);
     return true;
@@ -153,7 +154,8 @@ int RunInteractiveWatches(Invocation& call) {
 int WatchKeys(Invocation& call) {
   const std::string end = GetEnvOrEmpty("ETCDCTL_WATCH_RANGE_END");
   if (GetEnvOrEmpty("ETCDCTL_WATCH_KEY").empty() && !end.empty()) {
-    return ReportError(kExitBadArguments, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=" + GoQuoted(end));
+    return ReportError(kExitBadArguments,
+                       "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=" + GoQuoted(end));
   }
   if (call.flags.GetBool("interactive")) {
     const int exit = ReadConnectionFlags(call);

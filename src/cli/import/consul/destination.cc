@@ -16,7 +16,8 @@ constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
 
 // The keys of those in `held` that have the same `field` as one in `wanted`.
 template <class Record>
-void AddConflictingKeys(const Rows& existing, const Rows& desired, std::string Record::*field, std::set<RowKey>* conflicts) {
+void AddConflictingKeys(const Rows& existing, const Rows& desired, std::string Record::*field,
+                        std::set<RowKey>* conflicts) {
   std::set<std::string> desired_values;
   for (const Record& record : RecordsIn<Record>(desired)) desired_values.insert(record.*field);
   for (const Record& record : RecordsIn<Record>(existing)) {
@@ -73,7 +74,8 @@ state::Operations Destination::Differences(const Rows& desired) const {
       operations.push_back({Verb::kImport, record});
   }
   for (const auto& [key, record] : existing_) {
-    if (!desired.contains(key) && imported_.contains(key) && !IsMemberRecord(key)) operations.push_back({Verb::kErase, record});
+    if (!desired.contains(key) && imported_.contains(key) && !IsMemberRecord(key))
+      operations.push_back({Verb::kErase, record});
   }
   return operations;
 }
@@ -98,7 +100,8 @@ Status Destination::Write(const Rows& desired, state::Index index) {
 Status Destination::Verify(const Rows& desired) {
   RETURN_IF_ERROR(Read());
   state::Operations differences = Differences(desired);
-  std::erase_if(differences, [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
+  std::erase_if(differences,
+                [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
   if (differences.empty()) return Status::Ok();
   return Status::FailedPrecondition(std::to_string(differences.size()) +
                                     " records are not as they were sent: has it clients already?");
@@ -121,7 +124,8 @@ Status Destination::Send(const state::Operations& operations) {
     for (std::size_t bytes = 0; next != operations.end() && bytes < kImportBatchBytes; ++next) {
       bytes += batch.emplace_back(*next).record.bytes.size();
     }
-    RETURN_IF_ERROR(BodyOf(servers_.SendAndWait(servers_.MakePut(kImportRoute, EncodeOperations(batch).operations))).status());
+    RETURN_IF_ERROR(
+        BodyOf(servers_.SendAndWait(servers_.MakePut(kImportRoute, EncodeOperations(batch).operations))).status());
   }
   return Status::Ok();
 }

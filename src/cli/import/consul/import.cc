@@ -68,7 +68,8 @@ class ConsulImporter {
   Status Prepare() {
     RETURN_IF_ERROR(from_.Open(arguments_.from));
     RETURN_IF_ERROR(to_.Open(arguments_.to));
-    const Result<Datacenter> source_dc = InspectDatacenter(from_, "--from-token-file"), target_dc = InspectDatacenter(to_, "--token-file");
+    const Result<Datacenter> source_dc = InspectDatacenter(from_, "--from-token-file"),
+                             target_dc = InspectDatacenter(to_, "--token-file");
     RETURN_IF_ERROR(WithPrefix("Consul", source_dc.status()));
     RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
     if (source_dc->name != target_dc->name)
@@ -106,7 +107,7 @@ class ConsulImporter {
     std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
     PrintUnmanagedChecks();
     PrintNotice("Copied and checked " + FormatCounts() +
-                 "; following. To switch: keep all clients from writing, press Ctrl-C.");
+                "; following. To switch: keep all clients from writing, press Ctrl-C.");
     for (int seen_interrupts = 0;;) {
       while (Interruptions() == seen_interrupts) SyncChanges();
       seen_interrupts = Interruptions();
@@ -114,7 +115,7 @@ class ConsulImporter {
       if (switched.ok()) return;
       write_pending_ = true;
       PrintNotice("No switch: " + switched.message() + ". The copy is as of index " + std::to_string(written_index_) +
-                   ". Ctrl-C tries again, Ctrl-\\ leaves it so.");
+                  ". Ctrl-C tries again, Ctrl-\\ leaves it so.");
     }
   }
 
@@ -135,7 +136,8 @@ class ConsulImporter {
     Pause(kQuietPeriodNs);
     const Result<std::string> changed_list = source_->ReadAll();
     RETURN_IF_ERROR(WithPrefix("Consul", changed_list.status()));
-    if (!changed_list->empty()) return Status::FailedPrecondition("Consul's " + *changed_list + " are still being written");
+    if (!changed_list->empty())
+      return Status::FailedPrecondition("Consul's " + *changed_list + " are still being written");
     RETURN_IF_ERROR(Write());
     return Renew();
   }
@@ -144,7 +146,8 @@ class ConsulImporter {
     for (const std::string& directory : arguments_.directories) {
       const Result<std::vector<AgentDefinition>> stored_checks = ReadConsulAgentChecks(directory);
       RETURN_IF_ERROR(stored_checks.status());
-      for (const AgentDefinition& stored : *stored_checks) definitions_[KeyOf(stored.checks.front())] = stored.checks.front().definition;
+      for (const AgentDefinition& stored : *stored_checks)
+        definitions_[KeyOf(stored.checks.front())] = stored.checks.front().definition;
     }
     return Status::Ok();
   }
@@ -212,7 +215,8 @@ class ConsulImporter {
       PrintNotice("Consul has no leader. The copy is whole if the server that is left led last.");
     PrintUnmanagedChecks();
     if (!arguments_.json)
-      return PrintLine("The cluster holds Consul's " + FormatCounts() + " as of index " + std::to_string(written_index_) + ".");
+      return PrintLine("The cluster holds Consul's " + FormatCounts() + " as of index " +
+                       std::to_string(written_index_) + ".");
     JsonObject line;
     for (const auto& [name, count] : RecordCounts()) line.Add(name, count);
     PrintLine(line.Add("index", written_index_).Line());

@@ -78,7 +78,7 @@ Result<bool> Source::PollChanges() {
     }
     if (list.watch != 0) continue;
     list.watch = servers_.Send(MakeListRequest(list, "stale&wait=60s&index=" + std::to_string(list.index)),
-                              [&list](Result<net::HttpReply> reply) { list.pending_reply = std::move(reply); });
+                               [&list](Result<net::HttpReply> reply) { list.pending_reply = std::move(reply); });
   }
   if (!changed) RETURN_IF_ERROR(failure);
   return changed;
@@ -93,7 +93,8 @@ Result<std::string> Source::ReadAll() {
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
     list.pending_reply.reset();
-    const Result<bool> changed = ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency);
+    const Result<bool> changed =
+        ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency);
     RETURN_IF_ERROR(changed.status());
     if (*changed && list.kind != RecordKind::kService) changed_list = list.name;  // checks change by themselves
   }
@@ -107,7 +108,8 @@ Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, co
   const api::Index index = header == nullptr ? 0 : std::strtoull(header->c_str(), nullptr, 10);
   const Result<std::string> body = reply->status == 404 && index != 0 ? std::string("[]") : BodyOf(std::move(reply));
   if (!body.ok()) return Status(body.status().code(), error_prefix + body.status().message());
-  if (index < list.index && consistency == "stale") return Status::Unavailable(error_prefix + "this server is behind another");
+  if (index < list.index && consistency == "stale")
+    return Status::Unavailable(error_prefix + "this server is behind another");
   api::Input input(*body);
   Rows rows;
   for (const api::Value& item : input.root().Items()) {

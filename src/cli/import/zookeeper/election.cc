@@ -29,7 +29,8 @@ Status CheckMajority(const std::vector<ServerFiles>& servers, const Voters& vote
     const auto refuse = [&](const std::string& reason) { return Status::FailedPrecondition(server.name + reason); };
     const std::string is_of_server = " is of server " + std::to_string(server.id);
     if (server.standalone) return refuse(" has no currentEpoch: it is not of a member of an ensemble");
-    if (voters.ids.empty()) return refuse(is_of_server + " of an ensemble: name all that voted in it, as --voters 1,2,3");
+    if (voters.ids.empty())
+      return refuse(is_of_server + " of an ensemble: name all that voted in it, as --voters 1,2,3");
     if (!voters.ids.contains(server.id)) return refuse(is_of_server + ", which does not vote: leave it out");
     if (!given_ids.insert(server.id).second) return refuse(is_of_server + ", as another directory is");
   }

@@ -19,8 +19,8 @@ struct Voters {
   bool grouped = false;  // then a majority by heads proves nothing, and all are needed
   std::vector<client::Endpoint> election_ports;
 };
-Voters ParseVotersFromConfig(const std::string& config);      // the data of /zookeeper/config
-Result<Voters> ParseVoterList(const std::string& list);  // "1,2,3"
+Voters ParseVotersFromConfig(const std::string& config);  // the data of /zookeeper/config
+Result<Voters> ParseVoterList(const std::string& list);   // "1,2,3"
 
 struct ElectionResult {
   ServerFiles winner;

@@ -71,7 +71,8 @@ Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
   if (const auto size = std::filesystem::file_size(file, size_error); !size_error) bytes.reserve(size);
   char buffer[65536];
   int bytes_read = 0;
-  while ((bytes_read = ::gzread(in, buffer, sizeof buffer)) > 0) bytes.append(buffer, static_cast<std::size_t>(bytes_read));
+  while ((bytes_read = ::gzread(in, buffer, sizeof buffer)) > 0)
+    bytes.append(buffer, static_cast<std::size_t>(bytes_read));
   const Status status = bytes_read == 0 ? Status::Ok() : Status::DataLoss(::gzerror(in, &bytes_read));
   ::gzclose_r(in);
   RETURN_IF_ERROR(status);

@@ -45,7 +45,7 @@ class Image {
 
   void ReadSnapshot(frontend::zookeeper::JuteReader& in);  // between header and checksum
   bool Apply(const LoggedTxn& txn);                        // false: it cannot be read
-  Status Finalize();                                         // after the last
+  Status Finalize();                                       // after the last
 
   const Znodes& znodes() const { return znodes_; }
   std::vector<coord::OpenZnodeSession> Sessions() const;
@@ -61,7 +61,7 @@ class Image {
   std::string QuotaUsage(std::string_view path);
 
   Znodes znodes_;
-  std::map<std::int64_t, std::int32_t> session_timeouts_;          // of the sessions
+  std::map<std::int64_t, std::int32_t> session_timeouts_;     // of the sessions
   std::map<std::int64_t, std::set<std::string>> ephemerals_;  // their ephemerals, and some that are gone
 };
 

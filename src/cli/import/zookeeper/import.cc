@@ -34,7 +34,8 @@ Status CheckStopped(const std::vector<client::Endpoint>& ports) {
 
 class ZooKeeperImporter {
  public:
-  ZooKeeperImporter(const ImportArguments& arguments, const Ensemble& source, Voters voters, client::EtcdClient& cluster)
+  ZooKeeperImporter(const ImportArguments& arguments, const Ensemble& source, Voters voters,
+                    client::EtcdClient& cluster)
       : arguments_(arguments),
         source_(source),
         voters_(std::move(voters)),
@@ -77,11 +78,13 @@ class ZooKeeperImporter {
     if (std::exchange(walk_complete_, mirror_.walk_complete()) || !walk_complete_) return writer_.status();
     RETURN_IF_ERROR(writer_.Verify());
     if (mirror_.unreadable_count() != 0) {
-      PrintNotice("Subtrees that it may not read (--from-user) come at the switch: " + std::to_string(mirror_.unreadable_count()));
+      PrintNotice("Subtrees that it may not read (--from-user) come at the switch: " +
+                  std::to_string(mirror_.unreadable_count()));
     }
-    PrintNotice("Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
-         (mirror_.has_recursive_watch() ? "following." : "no recursive watch there, so changes come at the switch.") +
-         " To switch: stop all old servers, bring their directories up to date here, press Ctrl-C.");
+    PrintNotice(
+        "Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
+        (mirror_.has_recursive_watch() ? "following." : "no recursive watch there, so changes come at the switch.") +
+        " To switch: stop all old servers, bring their directories up to date here, press Ctrl-C.");
     return Status::Ok();
   }
 
@@ -89,7 +92,8 @@ class ZooKeeperImporter {
     const Voters config_voters = ParseVotersFromConfig(mirror_.config());
     RETURN_IF_ERROR(CheckStopped(source_.servers));
     RETURN_IF_ERROR(CheckStopped(config_voters.election_ports));
-    Result<ElectionResult> election = ElectServer(arguments_.directories, config_voters.ids.empty() ? voters_ : config_voters);
+    Result<ElectionResult> election =
+        ElectServer(arguments_.directories, config_voters.ids.empty() ? voters_ : config_voters);
     RETURN_IF_ERROR(election.status());
     const ServerFiles& winner = election->winner;
     if (std::max(winner.last_zxid, winner.current_epoch << kCounterBits) < mirror_.last_zxid()) {

@@ -74,7 +74,9 @@ bool IsNextZxid(Revision previous, Revision zxid) {
 }
 
 Status ReplayLogs(const ServerFiles& files, Revision applied, Image* image) {
-  const auto gap_error = [&] { return Status::DataLoss(files.name + ": no log has what followed " + FormatZxid(applied)); };
+  const auto gap_error = [&] {
+    return Status::DataLoss(files.name + ": no log has what followed " + FormatZxid(applied));
+  };
   auto log = files.logs.upper_bound(applied);
   if (log != files.logs.begin()) --log;
   for (; log != files.logs.end(); ++log) {
@@ -104,8 +106,8 @@ Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
   files.name = directories.substr(0, colon);
   const fs::path data = fs::path(files.name) / kVersionFolder;
   RETURN_IF_ERROR(ListByZxid(data, "snapshot.", &files.snapshots));
-  RETURN_IF_ERROR(
-      ListByZxid(separate_log_dir ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.", &files.logs));
+  RETURN_IF_ERROR(ListByZxid(separate_log_dir ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.",
+                             &files.logs));
   if (files.snapshots.empty()) return Status::NotFound(data.string() + " has no snapshot");
   if (files.logs.empty() && !separate_log_dir) {
     return Status::NotFound(data.string() + " has no log: name the server's dataLogDir too, as DATADIR:DATALOGDIR");

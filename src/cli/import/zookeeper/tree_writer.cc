@@ -165,7 +165,8 @@ Status TreeWriter::Send(const v1::ImportZnodesRequest& batch, v1::ImportZnodesRe
 Status TreeWriter::RetryUntilTimeout(const std::function<Status()>& call) const {
   for (const auto start = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kRetryDelay)) {
     Status status = call();
-    const bool unreachable = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
+    const bool unreachable =
+        status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
     if (!unreachable || std::chrono::steady_clock::now() - start > timeout_) return status;
   }
 }

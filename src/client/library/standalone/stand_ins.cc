@@ -28,8 +28,9 @@ bool SocketBatch::Gains(std::size_t) {
 void SocketBatch::Run(Way direction, std::span<Transfer> transfers) {
   for (Transfer& transfer : transfers) {
     do {
-      transfer.done = direction == Way::kSend ? ::send(transfer.fd, transfer.data, transfer.size, MSG_NOSIGNAL | MSG_DONTWAIT)
-                                        : ::recv(transfer.fd, transfer.data, transfer.size, MSG_DONTWAIT);
+      transfer.done = direction == Way::kSend
+                          ? ::send(transfer.fd, transfer.data, transfer.size, MSG_NOSIGNAL | MSG_DONTWAIT)
+                          : ::recv(transfer.fd, transfer.data, transfer.size, MSG_DONTWAIT);
     } while (transfer.done < 0 && errno == EINTR);
     if (transfer.done < 0) transfer.done = -errno;
   }

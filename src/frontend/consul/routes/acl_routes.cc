@@ -75,7 +75,10 @@ void WriteGrants(Output& out, const auto& store, const Grants& grants) {
   if (grants.nodes.empty()) return;
   out.Array("NodeIdentities");
   for (const AclIdentity& identity : grants.nodes)
-    out.Object().Text("NodeName", identity.name).Text("Datacenter", identity.datacenters.empty() ? "" : identity.datacenters[0]).End();
+    out.Object()
+        .Text("NodeName", identity.name)
+        .Text("Datacenter", identity.datacenters.empty() ? "" : identity.datacenters[0])
+        .End();
   out.End();
 }
 
@@ -92,7 +95,8 @@ Output& WriteAcl(Output& out, const auto&, const Policy& policy, Detail detail) 
 }
 
 Output& WriteAcl(Output& out, const auto& store, const Role& role, Detail) {
-  WriteGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store, role.grants);
+  WriteGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store,
+              role.grants);
   return EndAcl(out, role);
 }
 
@@ -121,7 +125,8 @@ Status ListAcls(Call& call) {
   for (const Record& record : call.store().All<Record>()) {
     bool wanted = FindAcl<Record>(call, record.id) != nullptr;
     if constexpr (requires { record.grants; }) wanted = wanted && matches_parameter("policy", record.grants.policies);
-    if constexpr (requires { record.roles; }) wanted = wanted && matches_parameter("role", record.roles) && matches_parameter("authmethod", {});
+    if constexpr (requires { record.roles; })
+      wanted = wanted && matches_parameter("role", record.roles) && matches_parameter("authmethod", {});
     if (wanted) records.push_back(&record);
   }
   return call.RenderArray(std::move(records), [targets = LinkTargets(call.store())](Output& out, const Record* record) {
@@ -137,7 +142,7 @@ Status GetAcl(Call& call) {
                                : FindAcl<Record>(call, call.request.name);
   if (found == nullptr) return std::is_same_v<Record, Role> ? call.Send(404) : AclNotFound();
   return call.SendJson(WriteAcl(Output().Object(), call.store(), *found,
-                           call.rights().CanWrite(Resource::kAcl) ? Detail::kFull : Detail::kWithoutSecret));
+                                call.rights().CanWrite(Resource::kAcl) ? Detail::kFull : Detail::kWithoutSecret));
 }
 
 Status GetOwnToken(Call& call) {
@@ -187,7 +192,8 @@ Status AddTemplatedPolicies(const Call& call, Value json, Grants* grants) {
       grants->services.push_back({name, datacenters});
     } else if (kind == "builtin/node") {
       const std::string& local_datacenter = call.options().datacenter;
-      if (datacenters.empty() || std::ranges::count(datacenters, local_datacenter) != 0) grants->nodes.push_back({name, {local_datacenter}});
+      if (datacenters.empty() || std::ranges::count(datacenters, local_datacenter) != 0)
+        grants->nodes.push_back({name, {local_datacenter}});
     } else {
       return Unsupported("the templates are builtin/service and builtin/node: write a policy");
     }
@@ -201,8 +207,8 @@ Status SaveAcl(Call& call, Record record) {
   const Record* old = FindAcl<Record>(call, record.id);
   record.modify_index = old == nullptr ? 0 : old->modify_index;
   return call.Write({Op(Verb::kCas, record)}, [](Call& resumed, const Outcome& outcome) {
-    return resumed.SendJson(WriteAcl(Output().Object(), resumed.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
-                             Detail::kFull));
+    return resumed.SendJson(WriteAcl(Output().Object(), resumed.store(),
+                                     Unpack<Record>(outcome.results[0]).value_or(Record()), Detail::kFull));
   });
 }
 
@@ -313,7 +319,8 @@ Status PutToken(Call& call) {
   RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
-  RETURN_IF_ERROR(call.request.name.empty() ? InitNewToken(call, ttl_ns, &token) : ValidateTokenUpdate(call, ttl_ns, &token));
+  RETURN_IF_ERROR(call.request.name.empty() ? InitNewToken(call, ttl_ns, &token)
+                                            : ValidateTokenUpdate(call, ttl_ns, &token));
   RETURN_IF_ERROR(ResolveGrants(call.store(), &token.grants));
   RETURN_IF_ERROR(ResolveLinks<Role>(call.store(), &token.roles));
   return token.legacy_rules.empty() ? SaveAcl(call, std::move(token))
@@ -349,7 +356,8 @@ Status Bootstrap(Call& call) {
       {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& resumed, const Outcome& outcome) {
         if (!outcome.failures.empty()) return kRefusal(resumed.store());
         const Token created = Unpack<Token>(outcome.results[0]).value_or(Token());
-        return resumed.SendJson(WriteAcl(Output().Object().Text("ID", created.secret), resumed.store(), created, Detail::kFull));
+        return resumed.SendJson(
+            WriteAcl(Output().Object().Text("ID", created.secret), resumed.store(), created, Detail::kFull));
       });
 }
 

@@ -4,9 +4,9 @@
 
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
+#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/filter.h"
-#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -69,7 +69,8 @@ Status ScheduleExpiriesAndRespond(Call& call, const Outcome& outcome) {
 Status AddCheckDefinition(const Call& call, Check check, Operations* operations) {
   check.run_by_agent = !call.request.node.empty();
   std::uint64_t& deregister_after_ns = check.definition.deregister_after_ns;
-  if (deregister_after_ns != 0) deregister_after_ns = std::max(deregister_after_ns, call.options().deregister_after_min_ns);
+  if (deregister_after_ns != 0)
+    deregister_after_ns = std::max(deregister_after_ns, call.options().deregister_after_min_ns);
   operations->push_back(Op(Verb::kRedefine, check));
   return AuthorizeChange(call, check);
 }
@@ -80,8 +81,8 @@ Status RegisterService(Call& call) {
   Service& service = registration->service;
   const Service* existing = FindOnAgent<Service>(call, service.id);
   const bool same_instance = existing != nullptr && !service.address.empty() && existing->address == service.address &&
-                     existing->port == service.port && !service.address.starts_with("127.") &&
-                     service.address != "localhost";
+                             existing->port == service.port && !service.address.starts_with("127.") &&
+                             service.address != "localhost";
   service.node = same_instance ? existing->node : call.node();
   RETURN_IF_ERROR(AuthorizeChange(call, service));
   Operations operations{Op(Verb::kSet, service)};
@@ -127,8 +128,8 @@ std::string TruncateOutput(const Check& check, const std::string& output) {
   const auto check_limit = static_cast<std::size_t>(check.definition.output_max);
   const std::size_t max_bytes = check_limit == 0 ? kOutputBytesMax : std::min(check_limit, kOutputBytesMax);
   if (output.size() <= max_bytes) return output;
-  return output.substr(0, max_bytes) + " ... (captured " + std::to_string(max_bytes) + " of " + std::to_string(output.size()) +
-         " bytes)";
+  return output.substr(0, max_bytes) + " ... (captured " + std::to_string(max_bytes) + " of " +
+         std::to_string(output.size()) + " bytes)";
 }
 
 bool IsUnchanged(const Check& check, const std::string& status, const std::string& output) {
@@ -136,15 +137,18 @@ bool IsUnchanged(const Check& check, const std::string& status, const std::strin
 }
 
 // On a state that is of the present. `wound`: the key of a check whose timer this call has just wound.
-Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output, std::string_view renewed_key = {}) {
+Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output,
+                        std::string_view renewed_key = {}) {
   const Check* check = FindOnAgent<Check>(call, call.request.name);
   if (check != nullptr) RETURN_IF_ERROR(AuthorizeChange(call, *check));
-  const bool imported_ttl = check != nullptr && check->definition_hidden && check->type == "ttl";  // Consul does not tell how long
+  const bool imported_ttl =
+      check != nullptr && check->definition_hidden && check->type == "ttl";  // Consul does not tell how long
   if (check == nullptr || (check->definition.ttl_ns == 0 && !check->run_by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
-  const bool ttl_is_fresh = check->definition.ttl_ns == 0 ||
-                       (KeyOf(*check) == renewed_key && call.store().Find<Timer>(TimerName(TimerKind::kCheck, renewed_key)) != nullptr);
+  const bool ttl_is_fresh =
+      check->definition.ttl_ns == 0 ||
+      (KeyOf(*check) == renewed_key && call.store().Find<Timer>(TimerName(TimerKind::kCheck, renewed_key)) != nullptr);
   if (ttl_is_fresh && IsUnchanged(*check, status, output)) return call.Send(200);
   const Check report{.node = check->node, .id = check->id, .status = status, .output = TruncateOutput(*check, output)};
   return call.Write({Op(Verb::kReport, report)}, ScheduleExpiriesAndRespond);
@@ -153,7 +157,9 @@ Status ApplyCheckReport(Call& call, const std::string& status, const std::string
 Status ReportCheckStatus(Call& call, const std::string& status, const std::string& output) {
   const Check* check = FindOnAgent<Check>(call, call.request.name);
   if (check != nullptr && IsUnchanged(*check, status, output) && AuthorizeChange(call, *check).ok()) {
-    auto apply_report = [status, output, key = KeyOf(*check)](Call& resumed) { return ApplyCheckReport(resumed, status, output, key); };
+    auto apply_report = [status, output, key = KeyOf(*check)](Call& resumed) {
+      return ApplyCheckReport(resumed, status, output, key);
+    };
     if (call.api.renewals().Add(*check, call.BindCallback(std::move(apply_report)))) return {};
   }
   return call.WaitForBarrier() ? Status() : ApplyCheckReport(call, status, output);
@@ -168,7 +174,8 @@ Status UpdateCheck(Call& call) {
   Input in(call.request.body);
   const std::string status = in["Status"].Text(), output = in["Output"].Text();
   RETURN_IF_ERROR(in.status());
-  return IsValidCheckStatus(status) ? ReportCheckStatus(call, status, output) : BadRequest("Invalid check status: '" + status + "'");
+  return IsValidCheckStatus(status) ? ReportCheckStatus(call, status, output)
+                                    : BadRequest("Invalid check status: '" + status + "'");
 }
 
 Status SetMaintenance(Call& call) {
@@ -222,9 +229,11 @@ void WriteListing(Output& out, const Listing& listing) {
 
 template <class Record>
 Status ListOnAgent(Call& call, const Record& schema_sample) {
-  const Result<Filter> filter = Filter::Create(call.request["filter"], ListingOf(call.store(), schema_sample), WriteListing);
+  const Result<Filter> filter =
+      Filter::Create(call.request["filter"], ListingOf(call.store(), schema_sample), WriteListing);
   if (!filter.ok()) return filter.status();
-  if (!call.rights().CanReadAny(Resource::kService) && !call.rights().CanReadAny(Resource::kNode)) return call.SendJson("{}");
+  if (!call.rights().CanReadAny(Resource::kService) && !call.rights().CanReadAny(Resource::kNode))
+    return call.SendJson("{}");
   std::vector<std::pair<std::string_view, Listing>> items;
   for (const Record& record : call.store().Lookup<Record>(By::kNode, Lower(call.node()))) {
     if (IsListed(call.rights(), record)) items.emplace_back(record.id, ListingOf(call.store(), record));
@@ -296,7 +305,8 @@ void WriteHealth(Output& out, const Instance& instance, const AggregatedHealth& 
 Status RespondWithHealth(Call& call, std::vector<Instance> instances, AggregatedHealth worst, bool as_array) {
   HealthAggregator health;
   for (const Instance& instance : instances) {
-    if (AggregatedHealth current = health.Aggregate(instance); worst.code == 404 || current.code > worst.code) worst = std::move(current);
+    if (AggregatedHealth current = health.Aggregate(instance); worst.code == 404 || current.code > worst.code)
+      worst = std::move(current);
   }
   call.AddHeader("X-Consul-Reason", worst.status);
   call.AddHeader("X-Content-Type-Options", "nosniff");
@@ -349,8 +359,10 @@ Routes AgentRoutes() {
       {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>, Route::kBlindWrite},
       {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>, Route::kBlindWrite},
       {"PUT", "/v1/agent/check/update/", UpdateCheck, Route::kBlindWrite},
-      {"GET", "/v1/agent/services", [](Call& call) { return ListOnAgent(call, *SchemaSample().service); }, Route::kLocal},
-      {"GET", "/v1/agent/checks", [](Call& call) { return ListOnAgent(call, *SchemaSample().checks[0]); }, Route::kLocal},
+      {"GET", "/v1/agent/services", [](Call& call) { return ListOnAgent(call, *SchemaSample().service); },
+       Route::kLocal},
+      {"GET", "/v1/agent/checks", [](Call& call) { return ListOnAgent(call, *SchemaSample().checks[0]); },
+       Route::kLocal},
       {"GET", "/v1/agent/service/", GetAgentService, Route::kLocal},
       {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
       {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},

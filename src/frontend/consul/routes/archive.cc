@@ -12,7 +12,8 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::size_t kBlock = 512, kModeOffset = 100, kSizeOffset = 124, kSizeDigits = 11, kChecksumOffset = 148, kTypeOffset = 156;
+constexpr std::size_t kBlock = 512, kModeOffset = 100, kSizeOffset = 124, kSizeDigits = 11, kChecksumOffset = 148,
+                      kTypeOffset = 156;
 constexpr int kGzipWindow = 16 + MAX_WBITS;
 
 std::size_t RoundUpToBlock(std::size_t bytes) {
@@ -36,7 +37,8 @@ void AppendFile(std::string_view name, std::string_view content, std::string* ta
 }
 
 // Nothing: it ends too early, or gives more than `most`.
-std::optional<std::string> RunZlib(z_stream* stream, int (*step)(z_stream*, int), std::string_view in, std::size_t max_bytes) {
+std::optional<std::string> RunZlib(z_stream* stream, int (*step)(z_stream*, int), std::string_view in,
+                                   std::size_t max_bytes) {
   stream->next_in = reinterpret_cast<Bytef*>(const_cast<char*>(in.data()));
   stream->avail_in = static_cast<uInt>(in.size());
   std::string out;
@@ -81,7 +83,9 @@ std::optional<Archive> ReadArchive(std::string_view file) {
     std::size_t size = 0;
     std::from_chars(&tar[offset + kSizeOffset], &tar[offset + kSizeOffset + kSizeDigits], size, 8);
     if (size == 0) break;
-    (name == "meta.json" ? archive.meta : name == "state.bin" ? archive.state : sums) = tar.substr(offset + kBlock, size);
+    (name == "meta.json"   ? archive.meta
+     : name == "state.bin" ? archive.state
+                           : sums) = tar.substr(offset + kBlock, size);
     offset += kBlock + RoundUpToBlock(size);
   }
   for (const std::string* part : {&archive.meta, &archive.state}) {

@@ -5,10 +5,10 @@
 
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/parse.h"
-#include "frontend/consul/routes/filter.h"
-#include "frontend/consul/routes/coordinates.h"
 #include "frontend/consul/format.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/routes/coordinates.h"
+#include "frontend/consul/routes/filter.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -71,8 +71,9 @@ Status RegisterInCatalog(Call& call) {
   return call.Propose(operations, [first_check, name = node.name](Call& resumed, const Outcome& outcome) {
     if (outcome.failures.empty()) return resumed.SendJson("true");
     const Failure& first = outcome.failures[0];
-    return Error(first.operation < first_check ? "failed inserting node: " + first.message
-                                               : "failed inserting check: " + first.message + " on node " + Quote(name));
+    return Error(first.operation < first_check
+                     ? "failed inserting node: " + first.message
+                     : "failed inserting check: " + first.message + " on node " + Quote(name));
   });
 }
 
@@ -96,8 +97,9 @@ Status DeregisterFromCatalog(Call& call) {
   if (node.empty()) return Error("Must provide node");
   if (!service.empty()) return DeregisterRecord(call, "service", Service{node, service});
   if (!check.empty()) return DeregisterRecord(call, "check", Check{node, check});
-  return call.rights().CanChange(call.store(), Node{node}) ? call.Write({Op(Verb::kDelete, Node{node})}, Call::RespondTrue)
-                                                         : Denied();
+  return call.rights().CanChange(call.store(), Node{node})
+             ? call.Write({Op(Verb::kDelete, Node{node})}, Call::RespondTrue)
+             : Denied();
 }
 
 // ---- reading
@@ -129,20 +131,23 @@ void WriteWithChecks(Output& out, const Instance& item) {
 }
 
 // `gather` returns only what the token may see.
-Status RespondWithList(Call& call, const Strings& topics, ItemWriter write_item, const std::function<std::vector<Instance>()>& gather) {
+Status RespondWithList(Call& call, const Strings& topics, ItemWriter write_item,
+                       const std::function<std::vector<Instance>()>& gather) {
   const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), write_item);
   if (!filter.ok() || call.BlockIfUnchanged(topics)) return filter.status();
   const Pairs meta = WantedMeta(call.request);
   std::vector<Instance> items;
   if (!IsPeerQuery(call.request) && call.rights().CanReadAny(Resource::kNode)) items = gather();
-  std::erase_if(items, [&](const Instance& item) { return item.node == nullptr || !ContainsAll(item.node->meta, meta); });
+  std::erase_if(items,
+                [&](const Instance& item) { return item.node == nullptr || !ContainsAll(item.node->meta, meta); });
   const std::string& near = call.request["near"];
   SortByDistance(call.store(), near == "_agent" ? call.node() : near, &items);
   auto render = [items = std::move(items), filter = *filter, write_item](Output& out) {
     RETURN_IF_ERROR(filter.Prepare(out));
     out.Array();
     for (auto item = items.begin(); item != items.end() && !out.full(); ++item) {
-      if (write_item == WriteWithChecks ? filter.Matches(*item, out) : filter.Matches(*item, write_item, out)) write_item(out, *item);
+      if (write_item == WriteWithChecks ? filter.Matches(*item, out) : filter.Matches(*item, write_item, out))
+        write_item(out, *item);
     }
     return Status();
   };
@@ -181,7 +186,9 @@ Status ListHealthOfService(Call& call) {
 }
 
 Status ListChecks(Call& call, const Strings& topics, Store::Range<Check> checks, std::string_view status = "any") {
-  const ItemWriter write_item = [](Output& out, const Instance& item) { WriteJson(out, *item.checks[0], item.service); };
+  const ItemWriter write_item = [](Output& out, const Instance& item) {
+    WriteJson(out, *item.checks[0], item.service);
+  };
   return RespondWithList(call, topics, write_item, [&] {
     std::vector<Instance> items;
     for (const Check& check : checks) {
@@ -205,7 +212,8 @@ Status ListChecksInState(Call& call) {
 
 Status ListServiceNames(Call& call) {
   const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), WriteCatalogService);
-  if (!filter.ok() || call.BlockIfUnchanged(TopicsWithNodeMeta(call.request, TopicOf(TopicKind::kServices)))) return filter.status();
+  if (!filter.ok() || call.BlockIfUnchanged(TopicsWithNodeMeta(call.request, TopicOf(TopicKind::kServices))))
+    return filter.status();
   if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService)) return call.SendJson("{}");
   const Pairs meta = WantedMeta(call.request);
   std::vector<std::pair<const Node*, const Service*>> items;
@@ -253,7 +261,8 @@ Status GetNodeWithServices(Call& call, bool as_list) {
     WriteJson(out.Object().Key("Node"), *node);
     as_null ? out.Raw("Services", "null") : as_list ? out.Array("Services") : out.Object("Services");
     for (const Service* service : services) {
-      if (!out.full() && filter.Matches(*service, write_item, out)) WriteJson(as_list ? out : out.Key(service->id), *service);
+      if (!out.full() && filter.Matches(*service, write_item, out))
+        WriteJson(as_list ? out : out.Key(service->id), *service);
     }
     return Status();
   };
@@ -281,7 +290,8 @@ Routes CatalogRoutes() {
       {"GET", "/v1/catalog/datacenters", ListDatacenters, Route::kLocal | Route::kNoToken},
       {"GET", "/v1/catalog/nodes", ListNodes, kList},
       {"GET", "/v1/catalog/services", ListServiceNames, kList},
-      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, WriteCatalogService, false); }, kList, kService},
+      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, WriteCatalogService, false); }, kList,
+       kService},
       {"GET", "/v1/catalog/node/", [](Call& call) { return GetNodeWithServices(call, false); }, kList, kNode},
       {"GET", "/v1/catalog/node-services/", [](Call& call) { return GetNodeWithServices(call, true); }, kList, kNode},
       {"GET", "/v1/catalog/connect/", ListNoProxies, kList, kService},

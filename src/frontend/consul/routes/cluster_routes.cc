@@ -34,7 +34,7 @@ Status ListPeers(Call& call) {
 
 // One of the cluster, or with no id a host of `quorate agent`.
 void WriteMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
-                const std::string& suffix = {}) {
+                 const std::string& suffix = {}) {
   out.Object()
       .Text("Name", member.name + suffix)
       .Text("Addr", node == nullptr ? member.host : node->address)
@@ -218,9 +218,13 @@ Status GetAutopilotHealth(Call& call) {
   const std::vector<Member> members = call.api.group().members();
   const bool healthy = std::ranges::all_of(members, &Member::alive);
   const std::int64_t quorum = std::ranges::count(members, true, &Member::voter) / 2 + 1;
-  const std::int64_t live_voters = std::ranges::count_if(members, [](const Member& peer) { return peer.voter && peer.alive; });
+  const std::int64_t live_voters =
+      std::ranges::count_if(members, [](const Member& peer) { return peer.voter && peer.alive; });
   Output out;
-  out.Object().Bool("Healthy", healthy).Signed("FailureTolerance", std::max(live_voters, quorum) - quorum).Array("Servers");
+  out.Object()
+      .Bool("Healthy", healthy)
+      .Signed("FailureTolerance", std::max(live_voters, quorum) - quorum)
+      .Array("Servers");
   for (const Member& member : members) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Name", member.name).Text("Address", AddressOf(member));
     out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);

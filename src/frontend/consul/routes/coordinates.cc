@@ -37,7 +37,8 @@ void SortByDistance(const Store& store, std::string_view origin_node, std::vecto
   std::multimap<double, Instance> sorted;
   for (Instance& instance : *instances) {
     const std::string node = KeyOf(*instance.node);
-    sorted.emplace(node == Lower(origin_node) ? -kUnknownDistance : Distance(origin, CoordinateOf(store, node)), std::move(instance));
+    sorted.emplace(node == Lower(origin_node) ? -kUnknownDistance : Distance(origin, CoordinateOf(store, node)),
+                   std::move(instance));
   }
   instances->clear();
   for (auto& [distance, instance] : sorted) instances->push_back(std::move(instance));

@@ -18,7 +18,8 @@ struct Coordinate {
   std::vector<double> vec;
   double error = 0, adjustment = 0, height = 0;
 };
-inline constexpr std::string_view kDefaultCoordinateJson = R"({"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001})";
+inline constexpr std::string_view kDefaultCoordinateJson =
+    R"({"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001})";
 
 // Those equally far stay in their order; all do if `to` is empty.
 void SortByDistance(const Store& store, std::string_view origin_node, std::vector<Instance>* instances);

@@ -45,7 +45,8 @@ Status FireEvent(Call& call) {
 // For a Renderer: it reports its work to `out`, and its result means nothing once `out` is full.
 bool IsForNode(const Event& event, const std::string& node, const std::vector<const Service*>& services, Output& out) {
   if (event.node_filter.empty() && event.service_filter.empty()) return true;
-  if (!out.ChargeWork(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter))) return false;
+  if (!out.ChargeWork(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter)))
+    return false;
   const auto matches = [&out](const Pattern& pattern, std::string_view text) {
     return !out.ChargeWork(pattern.CostOf(text)) || pattern.Matches(text);
   };

@@ -5,10 +5,10 @@
 #include <span>
 #include <vector>
 
-#include "frontend/consul/lexer.h"
-#include "frontend/consul/input.h"
-#include "frontend/consul/pattern.h"
 #include "frontend/consul/format.h"
+#include "frontend/consul/input.h"
+#include "frontend/consul/lexer.h"
+#include "frontend/consul/pattern.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
@@ -19,7 +19,8 @@ struct Expression {
   bool negated = false;
   std::vector<Expression> parts = {};  // of the last two
   Strings selector = {};
-  bool result_if_absent = false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
+  bool result_if_absent =
+      false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -50,7 +51,7 @@ bool Compare(const Expression& expr, Value operand) {
     default:
       if (is_string) return FindSubstring(operand.Text(), expr.value) != std::string::npos;
       return operand.kind() == json::Kind::kArray ? std::ranges::count(operand.List(), expr.value) != 0
-                                               : operand.Member(expr.value).has_value();
+                                                  : operand.Member(expr.value).has_value();
   }
 }
 
@@ -62,7 +63,8 @@ std::string CompilePattern(Expression* expr) {
 
 Status CompileDeferredPatterns(Expression* expr, Output& out) {
   for (Expression& part : expr->parts) RETURN_IF_ERROR(CompileDeferredPatterns(&part, out));
-  if (expr->op != Operator::kMatch || expr->pattern || !out.ChargeWork(Pattern::CostOfCompiling(expr->value))) return {};
+  if (expr->op != Operator::kMatch || expr->pattern || !out.ChargeWork(Pattern::CostOfCompiling(expr->value)))
+    return {};
   const std::string error = CompilePattern(expr);
   return error.empty() ? Status() : Error(kFilterErrorPrefix + error);
 }
@@ -149,11 +151,13 @@ class FilterParser {
     const bool is_string = current.kind() == json::Kind::kString, is_collection = current.kind() >= json::Kind::kArray;
     if (!is_string && (expr->op == Operator::kMatch || is_collection == (expr->op == Operator::kEqual))) {
       constexpr const char* kNames[] = {"Equal", "In", "Is Empty", "Matches"};
-      return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(expr->op)]) + error_suffix);
+      return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(expr->op)]) +
+                      error_suffix);
     }
     if (!is_string && !is_collection && !Coerce(current.kind(), &expr->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(expr->value) + error_suffix);
-    expr->result_if_absent = expr->op == Operator::kEmpty || (expr->op == Operator::kEqual && is_field && Compare(*expr, current));
+    expr->result_if_absent =
+        expr->op == Operator::kEmpty || (expr->op == Operator::kEqual && is_field && Compare(*expr, current));
     if (expr->op != Operator::kMatch) return;
     pattern_bytes_ += expr->value.size() + 1;
     if (pattern_bytes_ > kEagerPatternBytesMax) return;
@@ -181,7 +185,8 @@ bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Ou
   }
   if (current.kind() == json::Kind::kArray)
     return std::ranges::any_of(current.Items(), [&](Value item) { return EvaluateAtPath(expr, item, depth, out); });
-  if (const std::optional<Value> inner = current.Member(expr.selector[depth])) return EvaluateAtPath(expr, *inner, depth + 1, out);
+  if (const std::optional<Value> inner = current.Member(expr.selector[depth]))
+    return EvaluateAtPath(expr, *inner, depth + 1, out);
   return expr.result_if_absent != expr.negated;
 }
 
@@ -201,8 +206,8 @@ bool EvaluateExpression(const Expression& expr, Value item, const Instance* with
     return selects_check ? EvaluateForAnyCheck(expr, *with_checks, out) : EvaluateAtPath(expr, item, 0, out);
   }
   const auto evaluate = [&](const Expression& part) { return EvaluateExpression(part, item, with_checks, out); };
-  return (expr.op == Operator::kAll ? std::ranges::all_of(expr.parts, evaluate) : std::ranges::any_of(expr.parts, evaluate)) !=
-         expr.negated;
+  return (expr.op == Operator::kAll ? std::ranges::all_of(expr.parts, evaluate)
+                                    : std::ranges::any_of(expr.parts, evaluate)) != expr.negated;
 }
 
 }  // namespace
@@ -233,7 +238,8 @@ bool Filter::Matches(const Instance& instance, Output& out) const {
     sample.checks.push_back(check);
     return true;
   });
-  return Evaluate(ToJson(sample, [](Output& writer, const Instance& item) { WriteJson(writer, item); }), &instance, out);
+  return Evaluate(ToJson(sample, [](Output& writer, const Instance& item) { WriteJson(writer, item); }), &instance,
+                  out);
 }
 
 bool Filter::Evaluate(std::string_view json, const Instance* with_checks, Output& out) const {

@@ -49,7 +49,8 @@ Page PageOf(const Call& call, const std::string& from, std::string_view separato
 
 Status ListKeys(Call& call) {
   const Request& request = call.request;
-  if (call.options().acl.key_list_policy) RETURN_IF_ERROR(call.Authorize(AccessLevel::kList, Resource::kKey, request.name));
+  if (call.options().acl.key_list_policy)
+    RETURN_IF_ERROR(call.Authorize(AccessLevel::kList, Resource::kKey, request.name));
   std::uint64_t limit = 0;
   RETURN_IF_ERROR(ParseNumberParameter(request, "limit", &limit));
   const bool keys_only = request.Has("keys");
@@ -101,7 +102,7 @@ Status RespondWithSuccessFlag(Call& call, const Outcome& outcome) {
     return outcome.failures[0].declined ? call.SendJson("false") : Error(outcome.failures[0].message);
   if (!outcome.results.empty() && call.request.Has("modify-index")) {
     call.AddHeader("X-Consul-ModifyIndex",
-                std::to_string(Unpack<Entry>(outcome.results[0]).value_or(Entry()).modify_index));
+                   std::to_string(Unpack<Entry>(outcome.results[0]).value_or(Entry()).modify_index));
   }
   return call.SendJson("true");
 }
@@ -128,7 +129,8 @@ Status DeleteKey(Call& call) {
   RETURN_IF_ERROR(CheckExclusiveFlags(request, {"cas", "recurse"}));
   Entry entry{request.name};
   if (request.Has("recurse"))
-    return call.rights().CanWriteTree(entry.key) ? call.Propose({Op(Verb::kDeleteTree, entry)}, RespondWithSuccessFlag) : Denied();
+    return call.rights().CanWriteTree(entry.key) ? call.Propose({Op(Verb::kDeleteTree, entry)}, RespondWithSuccessFlag)
+                                                 : Denied();
   if (entry.key.empty()) return BadRequest("Missing key name");
   RETURN_IF_ERROR(ParseNumberParameter(request, "cas", &entry.modify_index));
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kKey, entry.key));

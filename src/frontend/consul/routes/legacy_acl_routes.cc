@@ -50,7 +50,8 @@ Status DestroyLegacy(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (call.request.name == kAnonymousSecret) return Denied("Cannot delete anonymous token");
   const Token* token = call.api.acl_resolver().TokenOf(call.store(), call.request.name);
-  return token == nullptr ? call.SendJson("true") : call.Write({Op(Verb::kDelete, Token{token->id})}, Call::RespondTrue);
+  return token == nullptr ? call.SendJson("true")
+                          : call.Write({Op(Verb::kDelete, Token{token->id})}, Call::RespondTrue);
 }
 
 Status ListLegacy(Call& call) {

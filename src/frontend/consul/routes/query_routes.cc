@@ -1,9 +1,9 @@
 // /v1/query.
 #include "frontend/consul/call.h"
+#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/coordinates.h"
 #include "frontend/consul/routes/prepared_query.h"
-#include "frontend/consul/format.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -79,7 +79,8 @@ Status DeleteQuery(Call& call) {
 
 Status ListQueries(Call& call) {
   if (call.BlockIfUnchanged(TopicKind::kQueries)) return {};
-  if (!call.rights().CanWrite(Resource::kAcl) && !call.rights().CanReadAny(Resource::kQuery)) return call.SendJson("[]");
+  if (!call.rights().CanWrite(Resource::kAcl) && !call.rights().CanReadAny(Resource::kQuery))
+    return call.SendJson("[]");
   std::vector<const PreparedQuery*> queries;
   for (const PreparedQuery& query : call.store().All<PreparedQuery>()) {
     if (CanList(call.rights(), query)) queries.push_back(&query);
@@ -118,7 +119,8 @@ Status ExecuteQuery(Call& call, const PreparedQuery& query) {
                           datacenter = call.options().datacenter, known_leader = call.api.leaderless_ns() == 0,
                           consistency = call.request.consistency()](Output& out) {
     out.Object().Text("Service", service).Array("Nodes");
-    for (auto instance = found.begin(); instance != found.end() && !out.full(); ++instance) WriteJson(out, *instance, EmptyTags::kNull);
+    for (auto instance = found.begin(); instance != found.end() && !out.full(); ++instance)
+      WriteJson(out, *instance, EmptyTags::kNull);
     out.End().Object("DNS").Text("TTL", ttl).End().Text("Datacenter", datacenter).Number("Failovers", 0);
     WriteQueryMeta(out, known_leader, consistency);
     return Status();
@@ -147,7 +149,9 @@ Status GetQuery(Call& call) {
   const PreparedQuery* query = call.store().Find<PreparedQuery>(Lower(name));
   if (query == nullptr) return Status::NotFound("Query not found");
   if (IsNamed(*query) && !CanList(call.rights(), *query)) return Denied();
-  return call.BlockIfUnchanged(TopicKind::kQueries) ? Status() : call.SendJson(WriteQuery(Output().Array(), call.rights(), *query));
+  return call.BlockIfUnchanged(TopicKind::kQueries)
+             ? Status()
+             : call.SendJson(WriteQuery(Output().Array(), call.rights(), *query));
 }
 
 }  // namespace

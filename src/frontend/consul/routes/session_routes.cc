@@ -1,7 +1,7 @@
 // /v1/session.
 #include "frontend/consul/call.h"
-#include "frontend/consul/parse.h"
 #include "frontend/consul/format.h"
+#include "frontend/consul/parse.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -24,8 +24,8 @@ Status ValidateTtl(const Session& session, std::uint64_t min_ns) {
   const Result<std::int64_t> ttl = ParseGoDuration(session.ttl);
   if (!ttl.ok()) return Error("Session TTL '" + session.ttl + "' invalid: " + ttl.status().message());
   if (*ttl == 0 || (session.ttl_ns >= min_ns && session.ttl_ns <= kSessionTtlMaxNs)) return {};
-  return Error("Invalid Session TTL '" + std::to_string(*ttl) + "', must be between [" + FormatGoDuration(min_ns) + "=" +
-               FormatGoDuration(kSessionTtlMaxNs) + "]");
+  return Error("Invalid Session TTL '" + std::to_string(*ttl) + "', must be between [" + FormatGoDuration(min_ns) +
+               "=" + FormatGoDuration(kSessionTtlMaxNs) + "]");
 }
 
 Status CreateSession(Call& call) {
@@ -76,8 +76,9 @@ Status GetSession(Call& call) {
 
 Status ListSessions(Call& call) {
   const std::string node = Lower(call.request.name);
-  return RespondWithSessions(call, TopicOf(TopicKind::kSessions),
-                      node.empty() ? call.store().All<Session>() : call.store().Lookup<Session>(By::kNode, node));
+  return RespondWithSessions(
+      call, TopicOf(TopicKind::kSessions),
+      node.empty() ? call.store().All<Session>() : call.store().Lookup<Session>(By::kNode, node));
 }
 
 }  // namespace

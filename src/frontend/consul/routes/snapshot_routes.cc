@@ -88,7 +88,8 @@ Status RestoreSnapshot(Call& call) {
     return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
   Result<Operations> records = DecodeImport(archive->state.substr(kStateMagic.size()));
   if (!records.ok()) return records.status();
-  Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive->meta)["Index"].Unsigned() + 1}), Op(Verb::kClear, TopicMark())};
+  Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive->meta)["Index"].Unsigned() + 1}),
+                        Op(Verb::kClear, TopicMark())};
   for (Operation& item : *records) {
     if (std::optional<Entry> entry = Unpack<Entry>(item.record)) {
       entry->modify_index = 0;

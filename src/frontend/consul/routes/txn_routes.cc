@@ -5,8 +5,8 @@
 #include "coord/consul/check_tags.h"
 #include "coord/consul/result_collector.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/parse.h"
 #include "frontend/consul/format.h"
+#include "frontend/consul/parse.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -96,11 +96,13 @@ void WriteResult(Output& out, const Rights& rights, const PackedRecord& result, 
     WriteJson(out.Object().Key("KV"), *entry);
   } else if (const auto node = Unpack<Node>(result); node && rights.CanRead(Resource::kNode, node->name)) {
     WriteJson(out.Object().Key("Node"), *node);
-  } else if (const auto service = Unpack<Service>(result); service && rights.CanRead(Resource::kService, service->name)) {
+  } else if (const auto service = Unpack<Service>(result);
+             service && rights.CanRead(Resource::kService, service->name)) {
     WriteJson(out.Object().Key("Service"), *service, EmptyTags::kNull);
   } else if (const auto check = Unpack<Check>(result); check && rights.CanSeeIgnoringNode(*check)) {
     const auto linked = services.find(NodeScopedKey(check->node, check->service_id));
-    WriteJson(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, EmptyTags::kNull);
+    WriteJson(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second,
+              EmptyTags::kNull);
   } else {
     return;
   }
@@ -111,8 +113,8 @@ Status RespondToTxn(Call& call, Outcome outcome, bool has_writes) {
   const int status = outcome.failures.empty() ? 200 : 409;
   if (!has_writes) call.AddLeaderHeaders();
   LinkedServices services = LinkedServicesOf(call.store(), outcome);
-  auto render = [outcome = std::move(outcome), services = std::move(services), rights = call.shared_rights(), has_writes,
-                 known_leader = call.api.leaderless_ns() == 0](Output& out) {
+  auto render = [outcome = std::move(outcome), services = std::move(services), rights = call.shared_rights(),
+                 has_writes, known_leader = call.api.leaderless_ns() == 0](Output& out) {
     if (outcome.failures.empty()) {
       out.Object().Array("Results");
       for (const PackedRecord& result : outcome.results) {
@@ -179,8 +181,10 @@ Status RunTxn(Call& call) {
   if (!refused.failures.empty()) return RespondToTxn(call, refused, has_writes);
   if (has_writes && !call.ReserveResponse(EstimateBytesRead(call.store(), operations))) return {};
   if (has_writes)
-    return call.Propose(operations, [](Call& resumed, const Outcome& outcome) { return RespondToTxn(resumed, outcome, true); });
-  return !call.request.stale && call.WaitForBarrier() ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
+    return call.Propose(operations,
+                        [](Call& resumed, const Outcome& outcome) { return RespondToTxn(resumed, outcome, true); });
+  return !call.request.stale && call.WaitForBarrier() ? Status()
+                                                      : RespondToTxn(call, Read(call.store(), operations), false);
 }
 
 }  // namespace

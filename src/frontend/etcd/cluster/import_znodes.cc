@@ -49,11 +49,12 @@ void ImportZnodes(Services& services, std::string_view message, const Reply& rep
   }
   step.final_zxid = wire.ends_at();
   const bool wants_digest = coord::IsDigestRequest(step);
-  ProposeThen(services.wiring.backend, std::move(step), reply, [reply, wants_digest](const coord::CommandOutcome& outcome) {
-    v1::ImportZnodesResponse response;
-    if (wants_digest) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
-    reply.Send(response);
-  });
+  ProposeThen(services.wiring.backend, std::move(step), reply,
+              [reply, wants_digest](const coord::CommandOutcome& outcome) {
+                v1::ImportZnodesResponse response;
+                if (wants_digest) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
+                reply.Send(response);
+              });
 }
 
 }  // namespace quorate::frontend::etcd

@@ -47,7 +47,7 @@ void WithCapacityFor(std::uint64_t bytes, const Reply& reply, Start start) {
 
 template <class Answer>
 void ProposeWithCapacity(coord::Backend& backend, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
-                     const Answer& answer) {
+                         const Answer& answer) {
   WithCapacityFor(bytes, reply, [&backend, body = std::move(body), reply, answer]() mutable {
     ProposeThen(backend, std::move(body), reply, answer);
   });
@@ -111,7 +111,8 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
           auto* large = std::get_if<worker::TooLarge<coord::Query>>(&result);
           if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(result));
           WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
-            wiring_.backend.Read(pending->reply.context(), retry_query, [pending](const auto& read) { pending->Done(read); });
+            wiring_.backend.Read(pending->reply.context(), retry_query,
+                                 [pending](const auto& read) { pending->Done(read); });
           });
         });
   }
@@ -147,7 +148,8 @@ void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, cons
     const auto& answer = std::get<coord::RangeAnswer>(read.body);
     if (!answer.next_key.empty()) {
       return client_reply.WhenRoom(size, [this, client_reply, saved_request, serializable] {
-        RangeReader::Takes(*saved_request) ? long_ranges_.Answer(client_reply, *saved_request) : long_ranges_.AnswerWhole(client_reply, *saved_request, serializable);
+        RangeReader::Takes(*saved_request) ? long_ranges_.Answer(client_reply, *saved_request)
+                                           : long_ranges_.AnswerWhole(client_reply, *saved_request, serializable);
       });
     }
     etcdserverpb::ResponseHeader header;

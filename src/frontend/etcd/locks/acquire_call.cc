@@ -92,10 +92,11 @@ void AcquireCall::OnTick() {
   const bool stream_full = call().queued_bytes() > net::kCallQueueCapBytes;
   if (grant_sent_ && (ticks_since_renewal >= kTicksUntilLost || stream_full)) {
     ticket_.reset();  // not released: a client that does not hear this counts on the whole TTL
-    return Finish(
-        coord::errors::TicketEnded(name.lock, stream_full ? "its stream is not read" : "it could not be renewed in time"));
+    return Finish(coord::errors::TicketEnded(
+        name.lock, stream_full ? "its stream is not read" : "it could not be renewed in time"));
   }
-  if (grant_sent_ && ticks_since_renewal == kTicksUntilDoubt) SendState(wiring().backend.cluster().revision, /*in_doubt=*/true);
+  if (grant_sent_ && ticks_since_renewal == kTicksUntilDoubt)
+    SendState(wiring().backend.cluster().revision, /*in_doubt=*/true);
   wiring().backend.Propose(
       ServerContext(), {{}, coord::RenewLock{name}},
       Bind([this, tick = ticks_](const Result<coord::CommandOutcome>& outcome) { OnRenewed(tick, outcome); }));
@@ -113,7 +114,8 @@ void AcquireCall::OnRenewed(std::uint64_t tick, const Result<coord::CommandOutco
 
 void AcquireCall::OnClosed() {
   if (timer_ != 0) wiring().executor.Cancel(std::exchange(timer_, 0));
-  if (!ticket_ || (!streams_while_held_ && ticket_->call != 0)) return;  // a numbered one keeps its place for who asks again
+  if (!ticket_ || (!streams_while_held_ && ticket_->call != 0))
+    return;  // a numbered one keeps its place for who asks again
   wiring().executor.Post(Bind([this] { Withdraw(NameOfTicket(*ticket_), kWithdrawAttemptsMax); }));
 }
 

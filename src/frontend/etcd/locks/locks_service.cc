@@ -63,10 +63,12 @@ class AwaitEndCall final : public TicketCall {
 
 std::unique_ptr<net::CallHandler> LocksService::OpenAcquire(net::ServerCall& call,
                                                             const std::shared_ptr<CallAuth>& auth) {
-  return TicketCall::MakeHandler(std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kUntilGranted));
+  return TicketCall::MakeHandler(
+      std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kUntilGranted));
 }
 std::unique_ptr<net::CallHandler> LocksService::OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth) {
-  return TicketCall::MakeHandler(std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kWhileHeld));
+  return TicketCall::MakeHandler(
+      std::make_shared<AcquireCall>(context_, call, auth, AcquireCall::Lifetime::kWhileHeld));
 }
 std::unique_ptr<net::CallHandler> LocksService::OpenAwaitEnd(net::ServerCall& call,
                                                              const std::shared_ptr<CallAuth>& auth) {

@@ -15,14 +15,16 @@ namespace quorate::frontend::etcd {
 
 class TicketCall : public std::enable_shared_from_this<TicketCall>, private LeaderDependent {
  public:
-  TicketCall(std::weak_ptr<const LocksService::Context> service_context, net::ServerCall& call, std::shared_ptr<CallAuth> auth)
+  TicketCall(std::weak_ptr<const LocksService::Context> service_context, net::ServerCall& call,
+             std::shared_ptr<CallAuth> auth)
       : service_context_(std::move(service_context)), call_(&call), auth_(std::move(auth)) {}
   static std::unique_ptr<net::CallHandler> MakeHandler(std::shared_ptr<TicketCall> call);
 
  protected:
   virtual void OnRequest(std::string_view message) = 0;
-  virtual void OnTicketUpdate(const coord::TicketState& state, Revision revision) = 0;  // of Await, while the call is open
-  virtual void OnClosed() {}                                                      // once, however the call has ended
+  virtual void OnTicketUpdate(const coord::TicketState& state,
+                              Revision revision) = 0;  // of Await, while the call is open
+  virtual void OnClosed() {}                           // once, however the call has ended
 
   // `task` as a callback that keeps this alive, and does nothing once the service is gone.
   template <class Task>
@@ -50,7 +52,7 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   void Close();
 
   const std::weak_ptr<const LocksService::Context> service_context_;
-  net::ServerCall* call_;                // null once it is over
+  net::ServerCall* call_;                 // null once it is over
   const std::shared_ptr<CallAuth> auth_;  // null: nobody
   std::optional<coord::CancelAwaitTicket> awaiting_;
 };

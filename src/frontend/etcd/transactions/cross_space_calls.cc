@@ -15,7 +15,8 @@ namespace {
 constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
 
 // `asked` lacks its last field.
-void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes, const Reply& reply) {
+void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes,
+                const Reply& reply) {
   const auto size = reserved_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
   reply.WhenRoom(size, [&node, method, request = std::move(request), reserved_bytes, reply]() mutable {
     reply.Reserve(reserved_bytes);
@@ -24,8 +25,10 @@ void SendToNode(coord::Backend& node, const char* method, std::string request, s
     out.Put64(reserved_bytes);
     ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
                           [&node, method, request = std::move(request), reply](std::string response, Revision) {
-                            if (!response.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(response));
-                            SendToNode(node, method, request, Reader(std::string_view(response).substr(1)).Get64(), reply);
+                            if (!response.starts_with(kCapacityRequestTag))
+                              return reply.SendEncoded(std::move(response));
+                            SendToNode(node, method, request, Reader(std::string_view(response).substr(1)).Get64(),
+                                       reply);
                           });
   });
 }
@@ -80,9 +83,8 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
-               [&backend, query = coord::cross_space::MakePrecheckQuery(permission_probe, {}), reply, prepare = std::move(prepare)] {
-                 ReadThen<coord::PartReply>(backend, query, reply, prepare);
-               });
+               [&backend, query = coord::cross_space::MakePrecheckQuery(permission_probe, {}), reply,
+                prepare = std::move(prepare)] { ReadThen<coord::PartReply>(backend, query, reply, prepare); });
 }
 
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {

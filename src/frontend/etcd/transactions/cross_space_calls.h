@@ -14,8 +14,8 @@
 namespace quorate::frontend::etcd {
 
 struct CrossSpaceCall {
-  GroupId origin_space;                   // the space in which it was made, and for which its token holds
-  bool confined = false;            // it may reach no other
+  GroupId origin_space;          // the space in which it was made, and for which its token holds
+  bool confined = false;         // it may reach no other
   std::string_view certificate;  // its common name, where that names users
   std::string_view message;
   std::uint64_t reserved_bytes = 0;  // of its connection, for the answer

@@ -16,7 +16,8 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr int kStaleRetriesMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
+constexpr int kStaleRetriesMax =
+    8;  // an identity changes when a store was restored, and when somebody has looked at that
 constexpr std::int64_t kLimitMaxMs = 3'600'000;
 constexpr std::size_t kDatabasesMax = 32;
 constexpr std::int64_t kPageSize = 1'000;
@@ -47,11 +48,13 @@ class LedgerRequest : public net::CallHandler {
 
   // The call's own copy: another may make the service forget it meanwhile.
   const txn::LedgerIdentity& identity() const { return identity_; }
-  virtual bool NeedsFreshIdentity() const { return false; }  // then it is read anew: another reactor may have changed it
+  virtual bool NeedsFreshIdentity() const {
+    return false;
+  }  // then it is read anew: another reactor may have changed it
 
   // Asks the store, as long as `call` has something to ask.
   void RunLedgerCall(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
-           const quorate::v1::DecideRequest* program = nullptr) {
+                     const quorate::v1::DecideRequest* program = nullptr) {
     const txn::StoreTransaction store_txn = call->next_request();
     Txn(dtx::ToTxn(store_txn, program),
         [this, store_txn, call, then = std::move(then), program](const etcdserverpb::TxnResponse& response) {
@@ -66,7 +69,7 @@ class LedgerRequest : public net::CallHandler {
   }
   template <class Response>
   void CallKv(std::string_view path, const google::protobuf::MessageLite& request,
-            std::function<void(const Response&)> then) {
+              std::function<void(const Response&)> then) {
     auto response = std::make_shared<Response>();
     kv_call_ = std::make_unique<LocalCall>(
         service_.executor(), service_.open(), caller_, path,
@@ -192,7 +195,8 @@ class DecidingCall : public LedgerRequest<Request> {
   // The program's operations come last.
   void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* response) {
     const auto& responses = this->last_txn_response_.responses();
-    for (int i = responses.size() - program.success_size(); i < responses.size(); ++i) *response->add_responses() = responses[i];
+    for (int i = responses.size() - program.success_size(); i < responses.size(); ++i)
+      *response->add_responses() = responses[i];
   }
 };
 
@@ -207,11 +211,11 @@ class DecideCall final : public DecidingCall<quorate::v1::DecideRequest> {
   }
   void Run() override {
     RunDecision({.id = request_.id(),
-            .attempt = AttemptOf(request_.attempt()),
-            .requested = txn::Outcome::kCommit,
-            .with_client_txn = true,
-            .digest = dtx::Digest(request_)},
-           &request_);
+                 .attempt = AttemptOf(request_.attempt()),
+                 .requested = txn::Outcome::kCommit,
+                 .with_client_txn = true,
+                 .digest = dtx::Digest(request_)},
+                &request_);
   }
 };
 
@@ -223,10 +227,10 @@ class AbortCall final : public DecidingCall<quorate::v1::AbortRequest> {
   Status Validate() override { return ValidateId(request_.id()); }
   void Run() override {
     RunDecision({.id = request_.id(),
-            .attempt = AttemptOf(request_.attempt()),
-            .requested = txn::Outcome::kAbort,
-            .reason = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
-           nullptr);
+                 .attempt = AttemptOf(request_.attempt()),
+                 .requested = txn::Outcome::kAbort,
+                 .reason = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
+                nullptr);
   }
 };
 
@@ -245,12 +249,13 @@ class ResolveCall final : public DecidingCall<quorate::v1::ResolveRequest> {
   }
   void Run() override {
     if (!request_.accept_restored()) {
-      return RunDecision({.id = request_.id(),
-                     .attempt = AttemptOf(request_.attempt()),
-                     .requested = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
-                     .reason = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
-                     .by_operator = true},
-                    nullptr);
+      return RunDecision(
+          {.id = request_.id(),
+           .attempt = AttemptOf(request_.attempt()),
+           .requested = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+           .reason = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
+           .by_operator = true},
+          nullptr);
     }
     Txn(dtx::ToTxn(txn::AcceptRestored(identity()), nullptr), [this](const etcdserverpb::TxnResponse& response) {
       if (!response.succeeded()) return RetryWithFreshIdentity();
@@ -347,7 +352,8 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
     } else if (more && request_.all() && entries.size() > 1) {
       entries.pop_back();  // the rest of its keys may lie on the next page
     }
-    for (const txn::Entry& entry : entries) *response_.add_transactions() = dtx::ToTransaction(entry, identity().service);
+    for (const txn::Entry& entry : entries)
+      *response_.add_transactions() = dtx::ToTransaction(entry, identity().service);
     response_.set_more(more);
     *response_.mutable_header() = header_;
     reply_.Send(response_);

@@ -21,7 +21,7 @@ class Transactions : public Fixture {
  protected:
   template <class Response>
   Result<Response> CallMethod(const std::string& method, const google::protobuf::MessageLite& request,
-                     const std::string& token = "") {
+                              const std::string& token = "") {
     FakeCall call;
     if (!token.empty()) call.headers["token"] = token;
     const auto handler = this->frontend_.Open("/quorate.v1.Transactions/" + method, call);
@@ -148,9 +148,10 @@ TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   const std::string id = FreshId();
   ASSERT_TRUE(Begin(id).ok());
   // The outcomes would mean nothing.
-  EXPECT_EQ(
-      CallMethod<DecideResponse>("Decide", Program(id, "quorate/dtx/t/" + id + "/01/outcome", "", "abort")).status().code(),
-      StatusCode::kInvalidArgument);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "quorate/dtx/t/" + id + "/01/outcome", "", "abort"))
+                .status()
+                .code(),
+            StatusCode::kInvalidArgument);
   quorate::v1::DecideRequest all = Program(id, "a", "", "1");
   all.add_success()->mutable_request_delete_range()->set_key("a");
   all.mutable_success(2)->mutable_request_delete_range()->set_range_end(std::string(1, '\0'));

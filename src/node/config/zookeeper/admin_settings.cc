@@ -31,7 +31,8 @@ AdminSettings ReadAdminSettings(Properties& properties, const std::vector<env::H
   if (read_only_mode) settings.whitelist.emplace("isro");  // its clients look for a better server by it
 
   const std::string host = listen.empty() ? "127.0.0.1" : listen.front().host;
-  settings.admin_server = ReadHttpAddress(properties, "admin.serverAddress", "admin.serverPort", {host, kAdminServerPort});
+  settings.admin_server =
+      ReadHttpAddress(properties, "admin.serverAddress", "admin.serverPort", {host, kAdminServerPort});
   bool admin_enabled = settings.admin_server.port_is_explicit;
   properties.TakeBool("admin.enableServer", &admin_enabled);
   if (!admin_enabled) settings.admin_server = {};
@@ -43,7 +44,8 @@ AdminSettings ReadAdminSettings(Properties& properties, const std::vector<env::H
   settings.metrics =
       ReadHttpAddress(properties, "metricsProvider.httpHost", "metricsProvider.httpPort", {host, kPrometheusPort});
   const std::optional<std::string> provider = properties.Take("metricsProvider.className");
-  if (provider ? !provider->ends_with("PrometheusMetricsProvider") : !settings.metrics.port_is_explicit) settings.metrics = {};
+  if (provider ? !provider->ends_with("PrometheusMetricsProvider") : !settings.metrics.port_is_explicit)
+    settings.metrics = {};
 
   settings.secure_port = PeekProperty(properties, "secureClientPort", "-1");
   settings.init_limit = PeekProperty(properties, "initLimit", "0");

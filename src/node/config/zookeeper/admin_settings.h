@@ -15,7 +15,7 @@ namespace quorate::server::zookeeper {
 
 struct AdminSettings {
   struct HttpAddress {
-    env::HostPort endpoint;    // port 0: closed
+    env::HostPort endpoint;         // port 0: closed
     bool port_is_explicit = false;  // else it is the default, which another member on this machine may have
   };
 

@@ -24,13 +24,14 @@ void ReadProviders(Properties& properties, frontend::zookeeper::Options* options
   properties.TakeBool("DigestAuthenticationProvider.enabled", &digest);
   if (!digest) std::erase(options->schemes, "digest");
   const std::string hash = net::LowerCase(properties.Take("DigestAuthenticationProvider.digestAlg").value_or("SHA1"));
-  if (hash != "sha1" && hash != "sha-1") properties.Refuse("DigestAuthenticationProvider.digestAlg", "only SHA1 is served");
+  if (hash != "sha1" && hash != "sha-1")
+    properties.Refuse("DigestAuthenticationProvider.digestAlg", "only SHA1 is served");
   for (const auto& [key, value] : properties.all()) {
     if (!key.starts_with("authProvider.")) continue;
     properties.Take(key);
     if (!options->schemes.emplace_back(SchemeOfProvider(value.text)).empty()) continue;
-    properties.Refuse(key,
-                 value.text + " cannot be loaded: there are ZooKeeper's own providers of sasl, x509, digest and ip");
+    properties.Refuse(
+        key, value.text + " cannot be loaded: there are ZooKeeper's own providers of sasl, x509, digest and ip");
   }
 }
 
@@ -54,7 +55,7 @@ void ReadRequiredSchemes(Properties& properties, frontend::zookeeper::Options* o
     options->required_schemes.emplace_back(scheme);
     if (std::ranges::count(options->schemes, scheme) > 0) continue;
     properties.Refuse(only_sasl ? "sessionRequireClientSASLAuth" : "enforce.auth.schemes",
-                 "no authProvider.* gives the scheme " + std::string(scheme));
+                      "no authProvider.* gives the scheme " + std::string(scheme));
   }
   if (options->required_schemes.empty()) properties.Refuse("enforce.auth.enabled", "it needs enforce.auth.schemes");
 }
@@ -92,7 +93,10 @@ std::string RedactSecrets(std::string_view list) {
   properties.SetAll(list, "");
   std::string redacted;
   for (const auto& [key, value] : properties.all()) {
-    redacted.append(redacted.empty() ? "" : ",").append(key).append("=").append(IsSecretKey(key) ? "(hidden)" : value.text);
+    redacted.append(redacted.empty() ? "" : ",")
+        .append(key)
+        .append("=")
+        .append(IsSecretKey(key) ? "(hidden)" : value.text);
   }
   return redacted;
 }

@@ -22,7 +22,7 @@ struct AuthSettings {
   bool port_unification = false;               // the addresses in the clear take TLS too
   std::shared_ptr<env::TlsContext> tls;        // for both; else null
   std::optional<env::TlsOptions> quorum_tls;   // sslQuorum
-  bool verify_member_hosts = false;                  // their certificates, against the member list
+  bool verify_member_hosts = false;            // their certificates, against the member list
 };
 
 // Also sets the schemes and super users of `options`.

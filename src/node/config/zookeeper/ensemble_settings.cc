@@ -39,7 +39,8 @@ constexpr auto kSecurityKeys = std::to_array<SecurityKey>({
 
 const SecurityKey* FindSecurityKey(std::string_view key) {
   for (const SecurityKey& security_key : kSecurityKeys) {
-    if (security_key.key.ends_with('.') ? key.starts_with(security_key.key) : key == security_key.key) return &security_key;
+    if (security_key.key.ends_with('.') ? key.starts_with(security_key.key) : key == security_key.key)
+      return &security_key;
   }
   return nullptr;
 }
@@ -66,7 +67,8 @@ EnsembleSettings ReadEnsemble(Properties& properties) {
     const std::string key = "server." + std::to_string(id);
     if (settings.PeerAddress(line).port == 0) properties.Refuse(key, "with peerPortOffset its port is above 65535");
     if (!line.observer) continue;
-    if (++observers > kObserversMax) properties.Refuse(key, "a cluster has at most 32 observers, or servers of weight 0");
+    if (++observers > kObserversMax)
+      properties.Refuse(key, "a cluster has at most 32 observers, or servers of weight 0");
     if (observers == settings.servers.size()) properties.Refuse(key, "an observer needs servers that vote");
   }
   return settings;

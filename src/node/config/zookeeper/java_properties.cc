@@ -66,7 +66,8 @@ void ParseJavaProperties(std::string_view text, const std::string& name, Propert
     if (line.empty() || line.starts_with('#') || line.starts_with('!')) continue;
     const std::string origin = name + ":" + std::to_string(line_number);
     std::string logical_line;
-    for (; HasContinuation(line); ++line_number, line = TakeLine(&text)) logical_line += line.substr(0, line.size() - 1);
+    for (; HasContinuation(line); ++line_number, line = TakeLine(&text))
+      logical_line += line.substr(0, line.size() - 1);
     std::string_view rest = logical_line.append(line);
     const std::string key = TakeUntil("=: \t\f", &rest);
     SkipBlanks(&rest);

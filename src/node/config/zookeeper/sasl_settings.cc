@@ -50,14 +50,16 @@ Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
     LogWarn(missing_error("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
     return SaslMechanism();
   }
-  if (modules->empty()) return missing_error("section " + settings.section + " (sasl.serverconfig) with a login module");
+  if (modules->empty())
+    return missing_error("section " + settings.section + " (sasl.serverconfig) with a login module");
   PasswordsByUser passwords;
   for (LoginModule& module : *modules) {
     if (module.name.ends_with(".Krb5LoginModule")) {
       KerberosOptions& kerberos = settings.kerberos;
       kerberos.keytab = ParseJaasPath(module.options["keyTab"]);
       kerberos.principal = module.options["principal"];
-      if (kerberos.keytab.empty() || kerberos.principal.empty()) return missing_error("keyTab or no principal for Kerberos");
+      if (kerberos.keytab.empty() || kerberos.principal.empty())
+        return missing_error("keyTab or no principal for Kerberos");
       return MakeKerberosMechanism(kerberos);
     }
     for (const auto& [name, value] : module.options) {

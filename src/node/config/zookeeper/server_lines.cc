@@ -96,14 +96,16 @@ bool IsMajorityQuorum(const std::vector<WeightedVoter>& voters) {
     for (std::size_t i = 0; i < voters.size(); ++i) {
       margin[voters[i].group] += (subset >> i & 1) != 0 ? voters[i].weight : -voters[i].weight;
     }
-    const auto groups_won = std::count_if(margin.begin(), margin.end(), [](const auto& group) { return group.second > 0; });
+    const auto groups_won =
+        std::count_if(margin.begin(), margin.end(), [](const auto& group) { return group.second > 0; });
     if ((groups_won > std::ssize(margin) / 2) != (std::popcount(subset) > std::ssize(voters) / 2)) return false;
   }
   return true;
 }
 
 void ApplyWeights(Properties& properties, ServerLines* lines) {
-  const std::vector<NumberedProperty> groups = TakeNumbered(properties, "group."), weights = TakeNumbered(properties, "weight.");
+  const std::vector<NumberedProperty> groups = TakeNumbered(properties, "group."),
+                                      weights = TakeNumbered(properties, "weight.");
   if (groups.empty() && weights.empty()) return;
   std::map<ServerId, ServerId> group_of;
   for (const NumberedProperty& group : groups) {
@@ -122,14 +124,16 @@ void ApplyWeights(Properties& properties, ServerLines* lines) {
     if (!properties.status().ok()) return;
     line.observer = line.observer || weight == 0;
     if (line.observer) continue;
-    if (!groups.empty() && !group_of.contains(id)) properties.Refuse("server." + std::to_string(id), "it is in no group");
+    if (!groups.empty() && !group_of.contains(id))
+      properties.Refuse("server." + std::to_string(id), "it is in no group");
     if (weight > 1 && groups.size() <= 1) error_key = key;
     voters.push_back({group_of[id], static_cast<std::int64_t>(weight)});
   }
   if (IsMajorityQuorum(voters)) return;
-  properties.Refuse(error_key,
-               "these groups and weights do not amount to a majority of the voters, which is the only quorum here; "
-               "remove them to have that");
+  properties.Refuse(
+      error_key,
+      "these groups and weights do not amount to a majority of the voters, which is the only quorum here; "
+      "remove them to have that");
 }
 
 }  // namespace

@@ -20,9 +20,12 @@ void ReadTimeouts(Properties& properties, Settings* settings) {
   std::uint64_t max_timeout_ms = 20 * settings->tick_ms;
   properties.TakeNumber("minSessionTimeout", 0, kJavaIntMax, &min_timeout_ms);
   properties.TakeNumber("maxSessionTimeout", 0, kJavaIntMax, &max_timeout_ms);
-  if (min_timeout_ms > max_timeout_ms) properties.Refuse("minSessionTimeout", "it is above maxSessionTimeout, " + std::to_string(max_timeout_ms));
-  settings->service.session_timeout_min_ms = std::clamp(min_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
-  settings->service.session_timeout_max_ms = std::clamp(max_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
+  if (min_timeout_ms > max_timeout_ms)
+    properties.Refuse("minSessionTimeout", "it is above maxSessionTimeout, " + std::to_string(max_timeout_ms));
+  settings->service.session_timeout_min_ms =
+      std::clamp(min_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
+  settings->service.session_timeout_max_ms =
+      std::clamp(max_timeout_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs);
 }
 
 void ReadLimits(Properties& properties, frontend::zookeeper::Options* options) {

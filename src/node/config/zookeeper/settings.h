@@ -8,10 +8,10 @@
 
 #include "env/posix/host_port.h"
 #include "frontend/zookeeper/options.h"
+#include "node/config/zookeeper/admin_settings.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/ensemble_settings.h"
 #include "node/config/zookeeper/properties.h"
-#include "node/config/zookeeper/admin_settings.h"
 
 namespace quorate::server::zookeeper {
 

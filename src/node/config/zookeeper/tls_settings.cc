@@ -39,11 +39,13 @@ TlsOptions ReadTlsOptions(Properties& properties, const std::string& prefix) {
   TlsOptions tls;
   tls.certificate_file = properties.Take(prefix + "keyStore.location").value_or("");
   tls.ca_file = properties.Take(prefix + "trustStore.location").value_or("");
-  tls.stores = {TakeStorePassword(properties, prefix + "keyStore."), TakeStorePassword(properties, prefix + "trustStore.")};
+  tls.stores = {TakeStorePassword(properties, prefix + "keyStore."),
+                TakeStorePassword(properties, prefix + "trustStore.")};
   for (const char* key : {"keyStore.type", "trustStore.type", "handshakeDetectionTimeoutMillis"})
     properties.Take(prefix + key);
   for (const char* key : {"crl", "ocsp"}) {
-    if (TakeEnabled(properties, prefix + key)) properties.Refuse(prefix + key, "revocations are not fetched from the network");
+    if (TakeEnabled(properties, prefix + key))
+      properties.Refuse(prefix + key, "revocations are not fetched from the network");
   }
   if (properties.Take(prefix + "context.supplier.class")) {
     properties.Refuse(prefix + "context.supplier.class", "a class cannot be loaded: name a key store");
@@ -87,7 +89,7 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
   const TlsOptions tls = ReadTlsOptions(properties, "ssl.");
   if (port == 0 && !auth->port_unification) return;
   auth->tls = OpenStores(properties, port != 0 ? "secureClientPort" : "client.portUnification", "ssl.", tls,
-                           tls.asks != TlsOptions::Asks::kNever);
+                         tls.asks != TlsOptions::Asks::kNever);
 }
 
 void ReadQuorumTls(Properties& properties, AuthSettings* auth) {
@@ -100,7 +102,8 @@ void ReadQuorumTls(Properties& properties, AuthSettings* auth) {
   properties.TakeBool("ssl.quorum.hostnameVerification", &auth->verify_member_hosts);
   TlsOptions tls = ReadTlsOptions(properties, "ssl.quorum.");
   tls.hosts = TlsOptions::Hosts::kNobody;
-  if (enabled && OpenStores(properties, "sslQuorum", "ssl.quorum.", tls, true) != nullptr) auth->quorum_tls = std::move(tls);
+  if (enabled && OpenStores(properties, "sslQuorum", "ssl.quorum.", tls, true) != nullptr)
+    auth->quorum_tls = std::move(tls);
 }
 
 }  // namespace

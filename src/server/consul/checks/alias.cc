@@ -31,7 +31,7 @@ CheckResult AliasEvaluator::Evaluate(const coord::consul::Check& alias) {
   constexpr std::size_t kQuotedOutputBytesMax = 8 << 10;  // Each alias stores its own copy.
   const state::CheckDefinition& definition = alias.definition;
   const state::Service target{definition.alias_node.empty() ? alias.node : definition.alias_node,
-                                definition.alias_service};
+                              definition.alias_service};
   if (store_.Find<state::Node>(state::Lower(target.node)) == nullptr) {
     return {state::kCritical, "Node " + target.node + " could not be found"};
   }

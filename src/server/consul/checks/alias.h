@@ -19,7 +19,8 @@ inline bool IsAlias(const coord::consul::CheckDefinition& definition) {
 class AliasEvaluator {
  public:
   // `discreet`: who reads the alias may have no right to the words of what it follows.
-  AliasEvaluator(const coord::consul::Store& store, bool redact_output) : store_(store), redact_output_(redact_output) {}
+  AliasEvaluator(const coord::consul::Store& store, bool redact_output)
+      : store_(store), redact_output_(redact_output) {}
   CheckResult Evaluate(const coord::consul::Check& alias);
 
  private:

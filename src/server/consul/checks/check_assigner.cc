@@ -29,7 +29,8 @@ bool CheckAssigner::Refresh(const coord::consul::Store& store) {
   const coord::consul::Strings previous_members = std::exchange(members_, {});
   for (const Note& note : store.All<Note>(kCheckerNotePrefix)) {
     const bool is_own = members_.emplace_back(note.id.substr(kCheckerNotePrefix.size())) == self_;
-    if (is_own && (heartbeat_indexes_.empty() || heartbeat_indexes_.back() != note.modify_index)) heartbeat_indexes_.push_back(note.modify_index);
+    if (is_own && (heartbeat_indexes_.empty() || heartbeat_indexes_.back() != note.modify_index))
+      heartbeat_indexes_.push_back(note.modify_index);
   }
   if (heartbeat_indexes_.size() > kMissedHeartbeatsMax) heartbeat_indexes_.pop_front();
   return members_ != previous_members || warmed_up() != was_warmed_up;
@@ -37,10 +38,12 @@ bool CheckAssigner::Refresh(const coord::consul::Store& store) {
 
 coord::consul::Operations CheckAssigner::MakeHeartbeat(const coord::consul::Store& store) const {
   using coord::consul::Verb;
-  const Note own_note{std::string(kCheckerNotePrefix) + self_, heartbeat_indexes_.empty() ? "" : std::to_string(heartbeat_indexes_.back())};
+  const Note own_note{std::string(kCheckerNotePrefix) + self_,
+                      heartbeat_indexes_.empty() ? "" : std::to_string(heartbeat_indexes_.back())};
   coord::consul::Operations operations{Op(Verb::kSet, own_note)};
   for (const Note& note : store.All<Note>(kCheckerNotePrefix)) {
-    if (warmed_up() && note.id != own_note.id && note.modify_index < heartbeat_indexes_.front()) operations.push_back(Op(Verb::kDelete, note));
+    if (warmed_up() && note.id != own_note.id && note.modify_index < heartbeat_indexes_.front())
+      operations.push_back(Op(Verb::kDelete, note));
   }
   return operations;
 }

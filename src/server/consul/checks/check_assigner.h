@@ -33,10 +33,12 @@ class CheckAssigner {
   Assignment AssignmentOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
 
  private:
-  bool warmed_up() const { return heartbeat_indexes_.size() == kMissedHeartbeatsMax; }  // all who live have had time to say so
+  bool warmed_up() const {
+    return heartbeat_indexes_.size() == kMissedHeartbeatsMax;
+  }  // all who live have had time to say so
 
   const std::string self_;
-  coord::consul::Strings members_;            // their nodes' keys, sorted
+  coord::consul::Strings members_;                      // their nodes' keys, sorted
   std::deque<coord::consul::Index> heartbeat_indexes_;  // its last own
 };
 

@@ -17,7 +17,8 @@ constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = 3'600'000'000
 GrpcHealthCheck::GrpcHealthCheck(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done)
     : done_(std::move(done)),
       done_timer_(executor),
-      channel_(reactor, kHealthChannel, [this](net::ChannelState state, const Status& reason) { OnState(state, reason); }) {
+      channel_(reactor, kHealthChannel,
+               [this](net::ChannelState state, const Status& reason) { OnState(state, reason); }) {
   Writer request;
   request.Put8(kServiceField);
   request.PutBytes(service);
@@ -38,7 +39,8 @@ void GrpcHealthCheck::OnMessage(std::string_view message) {
 }
 
 void GrpcHealthCheck::OnDone(const net::CallEnd& end) {
-  Finish(Status::Unavailable("code " + std::to_string(static_cast<int>(end.status.code())) + ": " + end.status.message()));
+  Finish(
+      Status::Unavailable("code " + std::to_string(static_cast<int>(end.status.code())) + ": " + end.status.message()));
 }
 
 void GrpcHealthCheck::Finish(const Status& status) {

@@ -30,7 +30,7 @@ class GrpcHealthCheck final : private net::ClientCallHandler {
   void Finish(const Status& status);
 
   std::string request_;
-  Done done_;               // empty once it is known what to tell
+  Done done_;                    // empty once it is known what to tell
   env::ScopedTimer done_timer_;  // a channel is not destroyed from its handlers
   net::GrpcChannel channel_;
 };

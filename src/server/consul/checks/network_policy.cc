@@ -18,7 +18,8 @@ const std::vector<net::IpNetwork>& LinkLocalNetworks() {
   return networks;
 }
 
-const net::IpNetwork* FindContainingNetwork(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
+const net::IpNetwork* FindContainingNetwork(const std::vector<net::IpNetwork>& networks,
+                                            const net::IpAddress& address) {
   const auto found = std::ranges::find_if(networks, [&](const auto& network) { return network.Contains(address); });
   return found == networks.end() ? nullptr : &*found;
 }

@@ -51,8 +51,11 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
 };
 
 ProbeScheduler::ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
-                   std::size_t probes_max, ResultCallback on_result)
-    : executor_(executor), prober_(reactor, executor, std::move(networks)), on_result_(std::move(on_result)), free_slots_(probes_max) {}
+                               std::size_t probes_max, ResultCallback on_result)
+    : executor_(executor),
+      prober_(reactor, executor, std::move(networks)),
+      on_result_(std::move(on_result)),
+      free_slots_(probes_max) {}
 
 ProbeScheduler::~ProbeScheduler() = default;
 

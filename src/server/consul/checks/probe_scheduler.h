@@ -26,8 +26,8 @@ class ProbeScheduler {
   // There is a verdict: after every probe that is over its threshold. It does not call Run.
   using ResultCallback = std::function<void(const std::string& key)>;
 
-  ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, std::size_t probes_max,
-           ResultCallback on_result);
+  ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
+                 std::size_t probes_max, ResultCallback on_result);
   ~ProbeScheduler();
 
   // These and no others. One that is defined and was created as before goes on undisturbed.

@@ -58,7 +58,8 @@ class Prober::ProbeImpl final : public Probe {
       return;
     }
     ArmDeadline();
-    resolve_handle_ = prober.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
+    resolve_handle_ =
+        prober.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
   }
   ~ProbeImpl() override {
     if (dial_ != nullptr) dial_->Cancel();
@@ -73,7 +74,8 @@ class Prober::ProbeImpl final : public Probe {
     RETURN_IF_ERROR(target.status());
     target_ = *std::move(target);
     if (!target_.tls) return Status::Ok();
-    const auto tls = prober_.GetTlsContext(definition.tls_skip_verify, target_.protocol == ProbeTarget::Protocol::kGrpc);
+    const auto tls =
+        prober_.GetTlsContext(definition.tls_skip_verify, target_.protocol == ProbeTarget::Protocol::kGrpc);
     const std::string name = frontend::consul::ServerNameOf(definition);
     if (tls.ok()) tls_ = std::make_shared<ServerNameTlsContext>(*tls, name.empty() ? target_.endpoint.host : name);
     return tls.status();
@@ -108,33 +110,37 @@ class Prober::ProbeImpl final : public Probe {
   }
 
   void ProbeTcp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
-    dial_ =
-        env::TcpDial::Start(prober_.reactor_.context(), prober_.executor_, endpoint, connect_ns,
-                            [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
-                              outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : TryNextAddress(error);
-                            });
+    dial_ = env::TcpDial::Start(
+        prober_.reactor_.context(), prober_.executor_, endpoint, connect_ns,
+        [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
+          outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : TryNextAddress(error);
+        });
   }
 
   void ProbeHttp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
     timer_.Cancel();  // the call keeps the time, and then still tells the status of a body that never ends
     net::HttpClient client(prober_.reactor_, prober_.executor_, endpoint, tls_);
-    http_ =
-        client.Send(target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
+    http_ = client.Send(
+        target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
           if (!reply.ok()) return OnError(reply.status());
           FinishWithTitle(HealthFromHttpStatus(reply->status), reply->status_text + " Output: " + reply->body);
         });
   }
 
   void ProbeGrpc(const env::HostPort& endpoint) {
-    grpc_.emplace(prober_.reactor_, prober_.executor_, target_.grpc_service,
-                  [this](const Status& status) { status.ok() ? FinishWithTitle(kPassing, "success") : OnError(status); });
+    grpc_.emplace(prober_.reactor_, prober_.executor_, target_.grpc_service, [this](const Status& status) {
+      status.ok() ? FinishWithTitle(kPassing, "success") : OnError(status);
+    });
     grpc_->Start(endpoint, tls_);
   }
 
   void OnError(const Status& error) {
-    error.code() == StatusCode::kFailedPrecondition ? TryNextAddress(error.message()) : FinishWithTitle(kCritical, error.message());
+    error.code() == StatusCode::kFailedPrecondition ? TryNextAddress(error.message())
+                                                    : FinishWithTitle(kCritical, error.message());
   }
-  void FinishWithTitle(const char* status, const std::string& message) { Finish(status, target_.title + ": " + message); }
+  void FinishWithTitle(const char* status, const std::string& message) {
+    Finish(status, target_.title + ": " + message);
+  }
   void Finish(const char* status, std::string_view output) {
     CheckResult result{status, ""};
     frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &result.output);

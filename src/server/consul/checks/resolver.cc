@@ -81,7 +81,8 @@ std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done 
     }
     shared_->requests.push_back({host, callback});
   } catch (const std::system_error& error) {
-    shared_->PostResult(callback, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
+    shared_->PostResult(callback,
+                        Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
   }
   return callback;
 }

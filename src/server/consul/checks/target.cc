@@ -53,8 +53,8 @@ Result<ProbeTarget> ParseHttpTarget(const coord::consul::CheckDefinition& defini
 
   const std::string title = "HTTP " + request.method + " " + scheme + host + rest;
   if (host.ends_with(']') || host.find(':') == std::string::npos) host += tls ? ":443" : ":80";
-  return WithEndpoint(host,
-                  {.protocol = ProbeTarget::Protocol::kHttp, .title = title, .tls = tls, .request = std::move(request)});
+  return WithEndpoint(
+      host, {.protocol = ProbeTarget::Protocol::kHttp, .title = title, .tls = tls, .request = std::move(request)});
 }
 
 }  // namespace
@@ -64,10 +64,10 @@ Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition
   if (!definition.tcp.empty()) return WithEndpoint(definition.tcp, {.title = "TCP connect " + definition.tcp});
   const std::size_t slash = definition.grpc.find('/');
   return WithEndpoint(definition.grpc.substr(0, slash),
-                  {.protocol = ProbeTarget::Protocol::kGrpc,
-                   .title = "gRPC check " + definition.grpc,
-                   .tls = definition.grpc_tls,
-                   .grpc_service = slash == std::string::npos ? "" : definition.grpc.substr(slash + 1)});
+                      {.protocol = ProbeTarget::Protocol::kGrpc,
+                       .title = "gRPC check " + definition.grpc,
+                       .tls = definition.grpc_tls,
+                       .grpc_service = slash == std::string::npos ? "" : definition.grpc.substr(slash + 1)});
 }
 
 }  // namespace quorate::server::consul

@@ -28,7 +28,7 @@ dns::Host ToDns(const coord::consul::Node& node, bool with_meta = true) {
 
 // `instances` are ordered by node.
 std::vector<dns::Instance> ToDns(const std::vector<coord::consul::Instance>& instances,
-                                  const frontend::consul::Rights& rights) {
+                                 const frontend::consul::Rights& rights) {
   coord::consul::CheckMatcher warning = StatusMatcher(coord::consul::kWarning);
   const coord::consul::Node* previous = nullptr;
   std::vector<dns::Instance> found;
@@ -45,7 +45,8 @@ std::vector<dns::Instance> ToDns(const std::vector<coord::consul::Instance>& ins
 
 }  // namespace
 
-CatalogDirectory::CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options)
+CatalogDirectory::CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority,
+                                   Options options)
     : feed_(feed),
       authority_(authority),
       options_(std::move(options)),
@@ -83,7 +84,8 @@ std::vector<dns::Instance> CatalogDirectory::FindService(std::string_view name, 
   if (!tag.empty()) tags.Require(tag);
   std::vector<coord::consul::Instance> instances = InstancesOf(store(), name);
   std::erase_if(instances, [&](const coord::consul::Instance& instance) {
-    return critical.Matches(instance) || (options_.only_passing && warning.Matches(instance)) || !tags.Matches(*instance.service);
+    return critical.Matches(instance) || (options_.only_passing && warning.Matches(instance)) ||
+           !tags.Matches(*instance.service);
   });
   return ToDns(instances, *inputs_.rights);
 }

@@ -8,8 +8,8 @@
 namespace quorate::server::consul {
 
 class DnsTcpServer::Connection final : public net::StreamEvents,
-                                  public std::enable_shared_from_this<Connection>,
-                                  private net::Timer {
+                                       public std::enable_shared_from_this<Connection>,
+                                       private net::Timer {
  public:
   Connection(DnsTcpServer& server, std::unique_ptr<net::Stream> stream, const net::IpAddress& from)
       : server_(server), stream_(std::move(stream)), from_(from) {}
@@ -89,7 +89,7 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
 };
 
 DnsTcpServer::DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
-                 std::size_t connections_max)
+                           std::size_t connections_max)
     : reactor_(reactor), responder_(responder), pacer_(pacer), connections_max_(connections_max) {
   const auto on_accept = [this](net::Acceptor::Protocol::socket socket) {
     boost::system::error_code error;

@@ -25,7 +25,8 @@ namespace quorate::server::consul {
 
 class DnsTcpServer {
  public:
-  DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer, std::size_t connections_max);
+  DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
+               std::size_t connections_max);
   DnsTcpServer(const DnsTcpServer&) = delete;
   DnsTcpServer& operator=(const DnsTcpServer&) = delete;
   ~DnsTcpServer();

@@ -91,7 +91,8 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
       if (responder_ != nullptr) responder_->AnswerDatagram(query, from, now_ns, &slot.answer);
       slot.iov = {slot.answer.data(), slot.answer.size()};
       ClearInterfaceIndex(messages_[i].msg_hdr);
-      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax) handler_(query, from, MakeReplyCallback(slot, messages_[i].msg_hdr));
+      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax)
+        handler_(query, from, MakeReplyCallback(slot, messages_[i].msg_hdr));
       if (!slot.answer.empty()) messages_[response_count++] = messages_[i];
       if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
     }
@@ -99,7 +100,8 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   Reply MakeReplyCallback(Slot slot, msghdr message) {
-    return [weak = weak_from_this(), token = pending_reply_token_, slot = std::move(slot), message](std::string_view answer) mutable {
+    return [weak = weak_from_this(), token = pending_reply_token_, slot = std::move(slot),
+            message](std::string_view answer) mutable {
       const auto self = weak.lock();
       if (self == nullptr || answer.empty()) return;
       slot.answer = answer;

@@ -42,10 +42,10 @@ void Clients::ScheduleNextStep(std::uint64_t client) {
 void Clients::WriteKey() {
   const std::string key = Numbered("kv/data/", random_.Below(3)), value = Numbered("v", random_.Below(2));
   frontends_.Send(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
-                                                        {"PUT", key + "?cas=0", value},
-                                                        {"PUT", "kv/lock/0", value},
-                                                        {"DELETE", key, ""},
-                                                        {"DELETE", "kv/data/?recurse", ""}}));
+                                                             {"PUT", key + "?cas=0", value},
+                                                             {"PUT", "kv/lock/0", value},
+                                                             {"DELETE", key, ""},
+                                                             {"DELETE", "kv/data/?recurse", ""}}));
 }
 
 void Clients::WriteCatalog() {
@@ -58,8 +58,8 @@ void Clients::WriteCatalog() {
   }
   body += "," + JsonField("Address", random_.Chance(800) ? "192.0.2.1" : "192.0.2.2");
   if (random_.Chance(500)) body += R"(,"Service":{)" + JsonField("Service", service) + "}";
-  body +=
-      R"(,"Check":{)" + JsonField("CheckID", check) + "," + JsonField("Status", random_.Chance(750) ? "passing" : "critical");
+  body += R"(,"Check":{)" + JsonField("CheckID", check) + "," +
+          JsonField("Status", random_.Chance(750) ? "passing" : "critical");
   if (random_.Chance(400)) body += "," + JsonField("ServiceID", service);
   frontends_.Send({"PUT", "catalog/register", body + "}}"});
 }

@@ -7,9 +7,9 @@
 #include <cstdint>
 
 #include "sim/faults/scenario.h"
-#include "sim/workloads/consul/session_clients.h"
 #include "sim/workloads/consul/frontends.h"
 #include "sim/workloads/consul/query_clients.h"
+#include "sim/workloads/consul/session_clients.h"
 
 namespace quorate::sim::consul {
 

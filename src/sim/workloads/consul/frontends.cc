@@ -40,7 +40,7 @@ struct Frontends::Frontend {
 };
 
 void Frontends::Send(const net::HttpRequest& request, const ResponseCallback& on_response,
-                const std::function<void(Member&)>& on_blocked) {
+                     const std::function<void(Member&)>& on_blocked) {
   const std::vector<Member*> members = cluster_.WithStanding(Standing::kMember);
   Member* member = members.empty() ? nullptr : random_.Pick(members);
   if (member == nullptr || !member->running()) return;
@@ -69,7 +69,7 @@ Frontends::Frontend& Frontends::FrontendOf(Member& member) {
   options.session_ttl_min_ns = kSecond;
   const auto instance = std::make_shared<Frontend>(
       std::move(options), frontend::consul::ApiContext{member.backend(), member.machine().consul(), member.executor(),
-                                                         member.clock(), random_});
+                                                       member.clock(), random_});
   frontends_[member.id()] = instance;
   member.Keep(instance);
   return *instance;
@@ -78,7 +78,8 @@ Frontends::Frontend& Frontends::FrontendOf(Member& member) {
 Accounts Frontends::AccountsOf(ReplicaId member) const {
   const std::shared_ptr<Frontend> instance = frontends_.contains(member) ? frontends_.at(member).lock() : nullptr;
   if (instance == nullptr) return {};
-  return {{"blocked queries", instance->api.blocked_count()}, {"requests of Consul's clients", instance->exchanges.size()}};
+  return {{"blocked queries", instance->api.blocked_count()},
+          {"requests of Consul's clients", instance->exchanges.size()}};
 }
 
 }  // namespace quorate::sim::consul

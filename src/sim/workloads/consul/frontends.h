@@ -29,7 +29,7 @@ class Frontends {
 
   // Of any member; the target is what follows /v1/. `blocked` is told when the query begins to wait as it arrives.
   void Send(const net::HttpRequest& request, const ResponseCallback& on_response = {},
-           const std::function<void(Member&)>& on_blocked = {});
+            const std::function<void(Member&)>& on_blocked = {});
   Accounts AccountsOf(ReplicaId member) const;
 
  private:

@@ -26,8 +26,9 @@ std::string FormatResponse(const ModelQuery& model_query, const std::string& bod
       add(item["Service"], "ID");
       for (const Value& check : item["Checks"].Items()) add(check, "Status");
     } else {
-      result += FormatRecord({item["Key"].Text(), item["Value"].Base64(), 0, item["Session"].Text(),
-                       item["LockIndex"].Unsigned(), item["CreateIndex"].Unsigned(), item["ModifyIndex"].Unsigned()});
+      result +=
+          FormatRecord({item["Key"].Text(), item["Value"].Base64(), 0, item["Session"].Text(),
+                        item["LockIndex"].Unsigned(), item["CreateIndex"].Unsigned(), item["ModifyIndex"].Unsigned()});
     }
   }
   return result;
@@ -50,8 +51,8 @@ void QueryClients::Read() {
   query->min_index = stale ? 0 : newest;
   query->wait_index = random_.Chance(600) ? newest : 0;
   query->waits_until_ns = cluster_.scheduler().now() + MinRealNs(wait_ms);
-  const std::string target = query->model_query.target() + Numbered("index=", query->wait_index) + Numbered("&wait=", wait_ms) +
-                             (stale ? "ms&stale" : "ms");
+  const std::string target = query->model_query.target() + Numbered("index=", query->wait_index) +
+                             Numbered("&wait=", wait_ms) + (stale ? "ms&stale" : "ms");
   frontends_.Send(
       {"GET", target, ""},
       [this, query](const net::HttpResponse& response) {
@@ -66,8 +67,8 @@ void QueryClients::CheckResponse(const Query& query, const net::HttpResponse& re
   const std::string* header = net::FindHeader(response.headers, "X-Consul-Index");
   const Index index = header == nullptr ? 0 : std::stoull(*header);
   const auto report = [&](const char* checker, const std::string& detail) {
-    cluster_.monitor().Report(checker,
-                              query.model_query.target() + Numbered(" was answered with index ", index) + ", " + detail);
+    cluster_.monitor().Report(
+        checker, query.model_query.target() + Numbered(" was answered with index ", index) + ", " + detail);
   };
   const ConsulModel::ResultHistory& results = model().ResultsOf(query.model_query);
   if (!results.contains(index)) return report("consul-index", "which did not change it");

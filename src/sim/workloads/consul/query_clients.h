@@ -16,7 +16,8 @@ namespace quorate::sim::consul {
 
 class QueryClients {
  public:
-  QueryClients(Cluster& cluster, Frontends& frontends, SeededRandom& random) : cluster_(cluster), frontends_(frontends), random_(random) {}
+  QueryClients(Cluster& cluster, Frontends& frontends, SeededRandom& random)
+      : cluster_(cluster), frontends_(frontends), random_(random) {}
 
   void Read();
   std::uint64_t responses() const { return responses_; }

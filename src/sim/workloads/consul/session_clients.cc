@@ -39,8 +39,8 @@ void SessionClients::DoRandomAction(std::uint64_t client) {
     frontends_.Send({"PUT", "kv/" + claim.key + "?release=" + claim.session, ""});
   } else if (draw < 30) {
     frontends_.Send({"PUT", "txn",
-                R"([{"KV":{"Verb":"set","Key":"data/0"}},{"KV":{"Verb":"check-session","Key":")" + claim.key +
-                    R"(","Session":")" + claim.session + R"("}}])"});
+                     R"([{"KV":{"Verb":"set","Key":"data/0"}},{"KV":{"Verb":"check-session","Key":")" + claim.key +
+                         R"(","Session":")" + claim.session + R"("}}])"});
   } else if (draw < 55) {
     Renew(claim);
   } else {
@@ -66,7 +66,7 @@ void SessionClients::CreateSession(std::uint64_t client) {
 
 void SessionClients::Renew(Claim& claim) {
   frontends_.Send({"PUT", "session/renew/" + claim.session, ""}, [this, &claim,
-                                                             sent_ns = now()](const net::HttpResponse& response) {
+                                                                  sent_ns = now()](const net::HttpResponse& response) {
     if (response.status == 200) claim.renewed_ns = std::max(claim.renewed_ns, sent_ns);
     if (response.status != 404) return;
     claim.ended = true;
@@ -77,23 +77,25 @@ void SessionClients::Renew(Claim& claim) {
 }
 
 void SessionClients::Acquire(Claim& claim) {
-  frontends_.Send({"PUT", "kv/" + claim.key + "?acquire=" + claim.session, "mine"},
-             [this, &claim, sent_ns = now()](const net::HttpResponse& response) {
-               if (response.body != "true") return;
-               ++grants_;
-               claim.granted = true;
-               claim.acquired_ns = std::max(claim.acquired_ns, sent_ns);
-               for (const auto& other : claims_) {
-                 if (other.get() == &claim || other->key != claim.key || !AssumesLockHeld(claim) || !AssumesLockHeld(*other))
-                   continue;
-                 cluster_.monitor().Report("consul-lock", claim.key + " went to " + claim.session +
-                                                              " within the TTL or the lock delay of " + other->session);
-               }
-             });
+  frontends_.Send(
+      {"PUT", "kv/" + claim.key + "?acquire=" + claim.session, "mine"},
+      [this, &claim, sent_ns = now()](const net::HttpResponse& response) {
+        if (response.body != "true") return;
+        ++grants_;
+        claim.granted = true;
+        claim.acquired_ns = std::max(claim.acquired_ns, sent_ns);
+        for (const auto& other : claims_) {
+          if (other.get() == &claim || other->key != claim.key || !AssumesLockHeld(claim) || !AssumesLockHeld(*other))
+            continue;
+          cluster_.monitor().Report("consul-lock", claim.key + " went to " + claim.session +
+                                                       " within the TTL or the lock delay of " + other->session);
+        }
+      });
 }
 
 bool SessionClients::AssumesLockHeld(const Claim& claim) const {
-  const std::uint64_t valid_until_ns = claim.has_health_check ? claim.acquired_ns : claim.renewed_ns + MinRealNs(2 * kTtlMs);
+  const std::uint64_t valid_until_ns =
+      claim.has_health_check ? claim.acquired_ns : claim.renewed_ns + MinRealNs(2 * kTtlMs);
   return claim.granted && !claim.released &&
          now() < std::min(valid_until_ns, claim.destroyed_ns) + MinRealNs(claim.delay_ms);
 }

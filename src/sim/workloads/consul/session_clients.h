@@ -19,7 +19,8 @@ namespace quorate::sim::consul {
 
 class SessionClients {
  public:
-  SessionClients(Cluster& cluster, Frontends& frontends, SeededRandom& random) : cluster_(cluster), frontends_(frontends), random_(random) {}
+  SessionClients(Cluster& cluster, Frontends& frontends, SeededRandom& random)
+      : cluster_(cluster), frontends_(frontends), random_(random) {}
 
   void DoRandomAction(std::uint64_t client);
   std::uint64_t grants() const { return grants_; }

@@ -48,7 +48,8 @@ bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std
 void Operator::ScheduleNextStep() {
   Member& member = *random_.Pick(cluster_.WithStanding(Standing::kMember));
   if (member.running()) member.executor().Post([this, &member] { DoRandomAction(member.spaces().manager().admin()); });
-  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { ScheduleNextStep(); });
+  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator,
+                             [this] { ScheduleNextStep(); });
 }
 
 bool Operator::IsLost(const SpaceMonitors::MonitoredSpace& space) const {
@@ -68,10 +69,12 @@ bool Operator::LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool co
   };
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
-    const spaces::Replica* replica = member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
+    const spaces::Replica* replica =
+        member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
     if (replica != nullptr && replica->is_voter()) views.push_back(replica->HostUnchecked().group().membership());
   }
-  return std::ranges::any_of(views, [&](const auto& view) { return lacks_majority(view.voters) || lacks_majority(view.outgoing); });
+  return std::ranges::any_of(
+      views, [&](const auto& view) { return lacks_majority(view.voters) || lacks_majority(view.outgoing); });
 }
 
 std::uint32_t Operator::DrawReplicaCount() {
@@ -88,7 +91,8 @@ void Operator::DoRandomAction(spaces::SpaceAdmin& admin) {
     } else {
       stuck_since_ns_.erase(group);
     }
-    if (space.row.phase != coord::Space::Phase::kForceDeleting && IsLost(space)) admin.Delete(space.row.name, true, IgnoreStatus);
+    if (space.row.phase != coord::Space::Phase::kForceDeleting && IsLost(space))
+      admin.Delete(space.row.name, true, IgnoreStatus);
     MoveOffLeavingNodes(admin, space.row);
   }
   if (stopped_) return;

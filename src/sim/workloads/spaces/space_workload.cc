@@ -70,12 +70,12 @@ void SpaceWorkload::Tick() {
 }
 
 bool SpaceWorkload::Await(const char* checker, std::uint64_t timeout_ns,
-                    const std::function<std::string(const MonitoredSpace&)>& problem) {
+                          const std::function<std::string(const MonitoredSpace&)>& problem) {
   const std::uint64_t deadline_ns = cluster_.scheduler().now() + timeout_ns;
   while (cluster_.RunUntil(cluster_.scheduler().now() + kSpacePollIntervalNs)) {
     const auto& all = cluster_.monitor().spaces().all();
-    const auto failing =
-        std::ranges::find_if(all, [&](const auto& entry) { return entry.second.listed && !problem(entry.second).empty(); });
+    const auto failing = std::ranges::find_if(
+        all, [&](const auto& entry) { return entry.second.listed && !problem(entry.second).empty(); });
     if (failing == all.end()) return true;
     if (cluster_.scheduler().now() < deadline_ns) continue;
     failing->second.monitor->Report(checker, problem(failing->second) + DescribeReplicas(failing->second));
@@ -104,8 +104,8 @@ bool SpaceWorkload::AwaitConvergence() {
   const auto placed = [this](const MonitoredSpace& space) { return PlacementProblem(space); };
   const auto quiesced = [this](const MonitoredSpace& space) { return QuiescenceProblem(space); };
   const bool converged = Await("liveness", kSpaceHealTimeoutNs, placed) && AwaitAllNodesServe() &&
-                    Await("sleep", kSpaceHealTimeoutNs, quiesced) &&
-                    cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond);
+                         Await("sleep", kSpaceHealTimeoutNs, quiesced) &&
+                         cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond);
   if (!converged) return false;
   watching_ = false;
   for (const auto& [group, clients] : clients_) clients->EndWatch(cluster_.monitor().spaces().all().at(group).listed);
@@ -143,7 +143,8 @@ void SpaceWorkload::RetryUntilSuccess(GroupId group, ReplicaId member, Operation
     if (operation.fate == OperationFate::kGood) {
       --pending_probes_[group];
     } else if (cluster_.monitor().spaces().all().at(group).listed) {
-      cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator, [=, this] { RetryUntilSuccess(group, member, kind); });
+      cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator,
+                                 [=, this] { RetryUntilSuccess(group, member, kind); });
     }
   });
 }
@@ -159,7 +160,9 @@ bool SpaceWorkload::CheckQuiescedSpacesElect() {
       return coord::ReplicaOnNode(paused_node.id(), {replica->spec().self}) || !replica->is_voter();
     });
     const bool has_quorum = 2 * live_voters.size() > space.monitor->members().voters.size();
-    return !has_quorum || std::ranges::any_of(live_voters, &spaces::Replica::is_leader) ? "" : "nobody notices that its leader is silent";
+    return !has_quorum || std::ranges::any_of(live_voters, &spaces::Replica::is_leader)
+               ? ""
+               : "nobody notices that its leader is silent";
   };
   return Await("sleep", kQuiescedElectionTimeoutNs, election_problem) && cluster_.RunUntil(deadline_ns);
 }
@@ -207,8 +210,8 @@ std::string SpaceWorkload::DescribeReplicas(const MonitoredSpace& space) const {
   for (const spaces::Replica* local_replica : ReplicasOf(space.row.group, cluster_)) {
     const replica::GroupStatus status = local_replica->HostUnchecked().group().status();
     const consensus::Membership& members = local_replica->HostUnchecked().group().membership();
-    out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role " << static_cast<int>(status.leadership.role)
-        << " term " << status.leadership.ballot.number << " leader"
+    out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role "
+        << static_cast<int>(status.leadership.role) << " term " << status.leadership.ballot.number << " leader"
         << ReplicaNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
         << " charter " << local_replica->HostUnchecked().machine().spaces().desired_config().generation
         << (status.asleep ? " asleep" : "") << (status.installing ? " installing" : "") << "; voters"

@@ -21,14 +21,15 @@ class SpaceWorkload {
   SpaceWorkload(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   void Start();
   void Stop(std::vector<ReplicaId> leaving);  // See Operator::Stop.
-  bool AwaitConvergence();                              // false: a violation
+  bool AwaitConvergence();                    // false: a violation
   void CheckAtEnd();
 
  private:
   using MonitoredSpace = SpaceMonitors::MonitoredSpace;
   void Tick();
   // Runs until `lacks` says nothing of any listed space; if it goes on to, that is a violation.
-  bool Await(const char* checker, std::uint64_t timeout_ns, const std::function<std::string(const MonitoredSpace&)>& problem);
+  bool Await(const char* checker, std::uint64_t timeout_ns,
+             const std::function<std::string(const MonitoredSpace&)>& problem);
   std::string PlacementProblem(const MonitoredSpace& space) const;
   std::string QuiescenceProblem(const MonitoredSpace& space) const;
   bool AwaitAllNodesServe();

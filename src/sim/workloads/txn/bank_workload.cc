@@ -50,7 +50,8 @@ void BankWorkload::AddToBalance(const txn::PartResult& audit, std::int64_t amoun
     mod_revision = account.mod_revision;
   }
   if (part->group == coord::kSystemGroup) {  // A decision takes plain compares only.
-    part->request.compares = {{coord::Compare::Result::kEqual, coord::Compare::Target::kMod, name, {}, mod_revision, {}}};
+    part->request.compares = {
+        {coord::Compare::Result::kEqual, coord::Compare::Target::kMod, name, {}, mod_revision, {}}};
   } else if (before.empty() || driver_.random.Chance(500)) {
     part->unchanged = {{name, {}, audit.revision}};
   } else {
@@ -83,8 +84,7 @@ void BankWorkload::BackUp() {
   std::vector<GroupId> groups;
   std::ranges::transform(ReadAllAccounts(), std::back_inserter(groups), &txn::Part::group);
   driver_.AtAnyNode([this, groups](Member& member) {
-    member.spaces().transactions().CloseGate(groups,
-                                             {driver_.random.Below(5'000), driver_.random.Between(100, 2'500)},
+    member.spaces().transactions().CloseGate(groups, {driver_.random.Below(5'000), driver_.random.Between(100, 2'500)},
                                              [this](const Result<spaces::BackupGate>& gate) {
                                                if (gate.ok() && driver_.random.Chance(900)) BackUpSpace(*gate, 0, 0);
                                              });
@@ -106,7 +106,8 @@ void BankWorkload::BackUpSpace(const spaces::BackupGate& gate, std::size_t space
                    [=, this](const Result<coord::Answer>& read) {
                      if (!read.ok()) return;
                      const std::int64_t space_sum = SumOf(std::get<coord::TxnResponse>(read->body).responses);
-                     driver_.AfterRandomDelay(200 * kMillisecond, [=, this] { BackUpSpace(gate, space + 1, sum + space_sum); });
+                     driver_.AfterRandomDelay(200 * kMillisecond,
+                                              [=, this] { BackUpSpace(gate, space + 1, sum + space_sum); });
                    });
     });
   });

@@ -6,8 +6,8 @@
 
 #include "coord/txn/participant.h"
 #include "sim/workloads/spaces/operator.h"
-#include "sim/workloads/txn/list_append_workload.h"
 #include "sim/workloads/txn/bank_workload.h"
+#include "sim/workloads/txn/list_append_workload.h"
 #include "sim/world/space_runtime.h"
 #include "txn/sql/names.h"
 
@@ -102,7 +102,7 @@ class Clients::Impl {
       if (spaces.empty()) return;
       if (space_count_ > BankWorkload::kSpaces && random_.Chance(400)) {
         return member.spaces().manager().admin().Delete(Numbered("s", space_count_), random_.Chance(400),
-                                                      [](const Status&) {});
+                                                        [](const Status&) {});
       }
       // As a leader would whose clock is far ahead.
       const coord::ForgetOutcomes early{static_cast<std::uint64_t>(member.clock().WallNs()) / kMillisecond - 20'000};
@@ -153,19 +153,20 @@ class Clients::Impl {
   }
 
   bool CheckPausedCoordinator(bool classic) {
-    Member& coordinator =
-        *std::ranges::max(Nodes(), {}, [this](const Member* member) { return WritesThatSurviveWithout(*member).size(); });
+    Member& coordinator = *std::ranges::max(
+        Nodes(), {}, [this](const Member* member) { return WritesThatSurviveWithout(*member).size(); });
     const txn::Transaction transaction{.id = {}, .parts = WritesThatSurviveWithout(coordinator), .classic = classic};
     if (transaction.parts.size() < 2) return true;
     coordinator_to_pause_ = &coordinator;
     coordinator.executor().Post(
         [&coordinator, transaction] { coordinator.spaces().transactions().Run(transaction, [](const auto&) {}); });
-    if (!Await("liveness", [this] { return coordinator_to_pause_ == nullptr ? "" : "a healed fleet prepares nothing"; }) ||
+    if (!Await("liveness",
+               [this] { return coordinator_to_pause_ == nullptr ? "" : "a healed fleet prepares nothing"; }) ||
         !RunFor(kCoordinatorPauseNs - kSecond))
       return false;
     if ((observer_.prepared_parts() != 0) != classic) {
-      cluster_.monitor().Report("blocking",
-                                classic ? "the classic way has ended without its coordinator" : observer_.DescribeLeftover());
+      cluster_.monitor().Report(
+          "blocking", classic ? "the classic way has ended without its coordinator" : observer_.DescribeLeftover());
     }
     return RunFor(2 * kSecond);
   }
@@ -205,7 +206,8 @@ class Clients::Impl {
 
   bool HasStoredOutcomes() const {
     for (Member* member : Nodes()) {
-      if (member->spaces().manager().context().system_group.machine().participant().outcomes().oldest_ms() != 0) return true;
+      if (member->spaces().manager().context().system_group.machine().participant().outcomes().oldest_ms() != 0)
+        return true;
       for (const auto& [group, replica] : member->spaces().manager().replicas().all()) {
         if (replica->HostUnchecked().machine().participant().outcomes().oldest_ms() != 0) return true;
       }

@@ -42,7 +42,8 @@ std::size_t ListAppendWorkload::Begin() {
 void ListAppendWorkload::DrawOperations(std::size_t number, bool writes, txn::Part* part) {
   SeededRandom& random = driver_.random;
   const std::uint64_t list_number = appended_[part->group] / kListLength + random.Below(kListsInUse);
-  const std::string list = part->space + Numbered(".", part->group.value % 1'000'000) + Numbered("/", list_number) + "/";
+  const std::string list =
+      part->space + Numbered(".", part->group.value % 1'000'000) + Numbered("/", list_number) + "/";
   lists_[list] = part->group;
   std::vector<coord::RequestOp>& ops = part->request.success;
   if (writes) {
@@ -56,7 +57,8 @@ void ListAppendWorkload::DrawOperations(std::size_t number, bool writes, txn::Pa
 void ListAppendWorkload::AddOtherBranch(Submission* submission) {
   std::vector<txn::Part>& parts = submission->transaction.parts;
   submission->succeeds = driver_.random.Chance(400);
-  parts.front().request.compares.push_back({.key = "never", .end = {}, .number = submission->succeeds ? 0 : 1, .value = {}});
+  parts.front().request.compares.push_back(
+      {.key = "never", .end = {}, .number = submission->succeeds ? 0 : 1, .value = {}});
   for (txn::Part& part : parts) {
     if (const auto* put = std::get_if<coord::PutRequest>(&part.request.success.front()))
       part.request.failure = {ListAppend(put->key, kForbiddenElement)};
@@ -119,7 +121,8 @@ void ListAppendWorkload::OnAnswer(std::size_t number, const txn::TransactionResu
     }
   }
   if (recorded.outcome != ListOutcome::kCommitted) {
-    recorded = {recorded.appends, reads, recorded.called_ns, driver_.cluster.scheduler().now(), ListOutcome::kCommitted};
+    recorded = {recorded.appends, reads, recorded.called_ns, driver_.cluster.scheduler().now(),
+                ListOutcome::kCommitted};
   } else if (reads != recorded.reads) {
     monitor.Report("repeat", "transaction " + answer.id + " has read something else the second time");
   }
@@ -147,10 +150,10 @@ void ListAppendWorkload::ReadUntilAnswered(const txn::Part& part) {
   const std::size_t number = Begin();
   submissions_[number].transaction.parts = {part};
   driver_.RunSingleSpace(part, MakeCallback(number, [this, number, part] {
-                     if (history_[number].outcome != ListOutcome::kCommitted)
-                       return driver_.AfterRandomDelay(kSecond, [this, part] { ReadUntilAnswered(part); });
-                     --pending_reads_;
-                   }));
+                           if (history_[number].outcome != ListOutcome::kCommitted)
+                             return driver_.AfterRandomDelay(kSecond, [this, part] { ReadUntilAnswered(part); });
+                           --pending_reads_;
+                         }));
 }
 
 // With a space that is deleted by force go its lists, and what was promised about its transactions: but for their being

@@ -56,29 +56,33 @@ void TransactionDriver::RunSingleSpace(const txn::Part& part, const AnswerCallba
     if (!coord::IsReadOnly(part.request)) {
       return backend.Propose(context, {{}, part.request}, [on_answer](const Result<coord::CommandOutcome>& outcome) {
         const Status status = outcome.ok() ? outcome->status : outcome.status();
-        status.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(outcome->body), outcome->revision)) : on_answer(status);
+        status.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(outcome->body), outcome->revision))
+                    : on_answer(status);
       });
     }
     backend.ReadBarrier(context, [&backend, context, part, on_answer](const Status& barrier) {
       if (!barrier.ok()) return on_answer(barrier);
       backend.Read(context, coord::TxnQuery{part.request}, [on_answer](const Result<coord::Answer>& read) {
-        read.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(read->body), read->revision)) : on_answer(read.status());
+        read.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(read->body), read->revision))
+                  : on_answer(read.status());
       });
     });
   });
 }
 
 void TransactionDriver::WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest user_request,
-                        const std::function<void(bool)>& done) {
+                                    const std::function<void(bool)>& done) {
   const coord::TxnRequest ledger = spaces::cross_space::ToTxnRequest(ledger_write);
   std::ranges::copy(ledger.compares, std::back_inserter(user_request.compares));
   std::ranges::copy(ledger.success, std::back_inserter(user_request.success));
-  RunSingleSpace({{}, coord::kSystemGroup, std::move(user_request)}, [done](const Result<txn::TransactionResult>& answer) {
-    if (answer.ok()) done(answer->succeeded);
-  });
+  RunSingleSpace({{}, coord::kSystemGroup, std::move(user_request)},
+                 [done](const Result<txn::TransactionResult>& answer) {
+                   if (answer.ok()) done(answer->succeeded);
+                 });
 }
 
-void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default) {
+void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer,
+                                      const coord::TxnRequest& in_default) {
   const txn::LedgerEntryId record{transaction.id};
   std::vector<GroupId> groups;
   std::ranges::transform(transaction.parts, std::back_inserter(groups), &txn::Part::group);
@@ -89,7 +93,8 @@ void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const
     if (random.Chance(30)) return;
     if (random.Chance(300)) AtAnyNode(finish);  // too early
     const bool commit = prepared.ok() && prepared->succeeded;
-    const txn::DecideCall decision({}, {.id = record.id, .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort});
+    const txn::DecideCall decision(
+        {}, {.id = record.id, .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort});
     WriteLedger(decision.next_request(), commit ? in_default : coord::TxnRequest(), [=, this](bool written) {
       written&& commit ? on_answer(prepared) : on_answer(Status(StatusCode::kAborted, "its record is aborted"));
       if (random.Chance(900)) AtAnyNode(finish);
@@ -101,10 +106,11 @@ void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const
           record, {.id = {}, .parts = transaction.parts, .deadline_ns = member.Within(kSecond).deadline_ns}, done);
     });
   };
-  WriteLedger(txn::BeginCall({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next_request(), {}, [=, this](bool) {
-    prepare(decide);
-    if (random.Chance(300)) AfterRandomDelay(20 * kMillisecond, [prepare] { prepare([](const auto&) {}); });
-  });
+  WriteLedger(txn::BeginCall({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next_request(), {},
+              [=, this](bool) {
+                prepare(decide);
+                if (random.Chance(300)) AfterRandomDelay(20 * kMillisecond, [prepare] { prepare([](const auto&) {}); });
+              });
 }
 
 }  // namespace quorate::sim::cross_space

@@ -30,9 +30,10 @@ class TransactionDriver {
   void Run(txn::Transaction transaction, const AnswerCallback& on_answer);
   void RunSingleSpace(const txn::Part& part, const AnswerCallback& on_answer);  // as etcd's clients do
   // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
-  void RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default = {});
+  void RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer,
+                     const coord::TxnRequest& in_default = {});
   void WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest user_request,
-                 const std::function<void(bool written)>& done);
+                   const std::function<void(bool written)>& done);
 
   Cluster& cluster;
   SeededRandom random;

@@ -14,16 +14,16 @@ TransactionObserver::TransactionObserver(Cluster& cluster) : cluster_(cluster) {
   cluster_.monitor().spaces().on_applied = std::bind_front(&TransactionObserver::OnApplied, this);
 }
 
-void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
-                         const coord::CommandOutcome& outcome) {
+void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const consensus::Entry& entry,
+                                    const coord::Machine& machine, const coord::CommandOutcome& outcome) {
   if (entry.kind != consensus::EntryKind::kCommand) return;
   Space& space = spaces_[group];
   const auto* reply = std::get_if<coord::PartReply>(&outcome.body);
   const std::uint32_t digest = ExtendCrc32c(Crc32c(outcome.status.message()), reply == nullptr ? "" : reply->bytes);
   if (const auto [first, inserted] = space.reply_digests.emplace(entry.index, digest); !inserted) {
     if (first->second != digest)
-      cluster_.monitor().spaces().MonitorFor(group).Report("model",
-                                                   Numbered("copies answer differently at entry ", entry.index.value));
+      cluster_.monitor().spaces().MonitorFor(group).Report(
+          "model", Numbered("copies answer differently at entry ", entry.index.value));
     return;
   }
   const Intents& intents = machine.participant().intents();
@@ -31,7 +31,8 @@ void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const cons
     const Stage stage = intents.StateOf(attempt).stage;
     if (state.stage == Stage::kPrepared && stage != Stage::kPrepared) OnReleased(group, state, stage);
   }
-  std::erase_if(space.attempts, [&intents](const auto& entry_pair) { return intents.Find(entry_pair.first) == nullptr; });
+  std::erase_if(space.attempts,
+                [&intents](const auto& entry_pair) { return intents.Find(entry_pair.first) == nullptr; });
   for (const auto& [attempt, intent] : intents.all()) {
     AttemptState& state = space.attempts[attempt];
     if (state.stage != intent.state.stage) state = {intent.spec, intent.state.stage, cluster_.scheduler().now()};
@@ -42,7 +43,8 @@ void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const cons
 
 void TransactionObserver::ReportSteps(const coord::CommandBody& body, Member& observed_at) const {
   std::vector<PartAction> steps;
-  if (const auto* settle = std::get_if<coord::ApplyPartActions>(&body)) steps = *Decode<std::vector<PartAction>>(settle->actions);
+  if (const auto* settle = std::get_if<coord::ApplyPartActions>(&body))
+    steps = *Decode<std::vector<PartAction>>(settle->actions);
   if (const auto* part = std::get_if<coord::PreparePart>(&body))
     steps.push_back({Decode<AttemptSpec>(part->spec)->attempt, {Action::Type::kPrepare}});
   for (const PartAction& step : steps)
@@ -51,7 +53,8 @@ void TransactionObserver::ReportSteps(const coord::CommandBody& body, Member& ob
 
 void TransactionObserver::OnReleased(GroupId group, const AttemptState& part, Stage final_stage) {
   const AttemptSpec& terms = part.terms;
-  if (terms.mode != CommitMode::kByLedger) final_stages_.try_emplace(terms.attempt, FinalStages{terms}).first->second.stages[group] = final_stage;
+  if (terms.mode != CommitMode::kByLedger)
+    final_stages_.try_emplace(terms.attempt, FinalStages{terms}).first->second.stages[group] = final_stage;
   Recorder* recorder = cluster_.scheduler().recorder();
   if (recorder == nullptr) return;
   const auto& all = cluster_.monitor().spaces().all();
@@ -62,11 +65,14 @@ void TransactionObserver::OnReleased(GroupId group, const AttemptState& part, St
     if (all.contains(other)) description << " (" << ProtocolName(all.at(other).row.protocol) << ')';
   }
   description << '\n'
-        << (terms.mode == CommitMode::kByLedger ? "ended as its record says"
-            : IsCommitted(final_stage)        ? "committed"
-                                      : "aborted");
-  const char* protocol = terms.mode == CommitMode::kByLedger ? "with databases" : terms.mode == CommitMode::kClassic ? "classic" : "one round";
-  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), protocol, description.str());
+              << (terms.mode == CommitMode::kByLedger ? "ended as its record says"
+                  : IsCommitted(final_stage)          ? "committed"
+                                                      : "aborted");
+  const char* protocol = terms.mode == CommitMode::kByLedger  ? "with databases"
+                         : terms.mode == CommitMode::kClassic ? "classic"
+                                                              : "one round";
+  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), protocol,
+                   description.str());
 }
 
 std::string TransactionObserver::NameOf(GroupId group) const {

@@ -24,7 +24,7 @@ class TransactionObserver {
   // A step has become durable; `at` is the first node to know. Called from that one's task.
   std::function<void(Action::Type, Member& coordinator, Member& observed_at)> on_step;
 
-  std::size_t prepared_parts() const;      // parts, in spaces that are there
+  std::size_t prepared_parts() const;    // parts, in spaces that are there
   std::string DescribeLeftover() const;  // of attempts, in words; empty: all are forgotten
   bool WasForceDeleted(GroupId group) const;
   void CheckAtEnd();
@@ -44,7 +44,7 @@ class TransactionObserver {
     std::map<GroupId, Stage> stages = {};
   };
   void OnApplied(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
-                  const coord::CommandOutcome& outcome);
+                 const coord::CommandOutcome& outcome);
   std::string NameOf(GroupId group) const;
   void ReportSteps(const coord::CommandBody& body, Member& observed_at) const;
   void OnReleased(GroupId group, const AttemptState& part, Stage final_stage);

@@ -41,7 +41,8 @@ void Client::DoRandomAction() {
     state_ = State::kClosing;
     return;
   }
-  for (auto left = random_.Between(1, 4); left > 0 && session_->unanswered() < kUnansweredMax; --left) Send(DrawRequest());
+  for (auto left = random_.Between(1, 4); left > 0 && session_->unanswered() < kUnansweredMax; --left)
+    Send(DrawRequest());
   if (random_.Chance(25)) Connect();
   if (random_.Chance(5)) silent_until_ns_ = now() + random_.Between(timeout_ns_ / 2, timeout_ns_ * 3 / 2);
 }
@@ -56,7 +57,7 @@ void Client::Connect() {
   if (running.empty()) return;
   member_ = random_.Pick(running)->id();
   socket_ = frontends_.Connect(cluster_.member(member_),
-                           {[this](std::string_view frame) { OnFrame(frame); }, [this] { Disconnect(); }});
+                               {[this](std::string_view frame) { OnFrame(frame); }, [this] { Disconnect(); }});
   state_ = State::kHandshaking;
   last_received_ns_ = now();
   timeout_ns_ = random_.Between(2'000, 5'000) * kMillisecond;
@@ -91,7 +92,8 @@ void Client::Send(Request request) {
   request.xid = request.op == Op::kPing ? frontend::zookeeper::kPingXid : ++xid_;
   std::string frame;
   JuteWriter(&frame).Int(request.xid).Int(request.op);
-  frame += request.op == Op::kSetWatches2 ? session_->watches().EncodeSetWatches(session_->last_zxid()) : EncodeBody(request);
+  frame += request.op == Op::kSetWatches2 ? session_->watches().EncodeSetWatches(session_->last_zxid())
+                                          : EncodeBody(request);
   socket_->Send(frame);
   session_->OnSent(std::move(request));
 }

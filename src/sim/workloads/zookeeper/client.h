@@ -17,7 +17,8 @@ namespace quorate::sim::zookeeper {
 
 class Client {
  public:
-  Client(std::uint64_t seed, Cluster& cluster, Frontends& frontends) : cluster_(cluster), frontends_(frontends), random_(seed) {}
+  Client(std::uint64_t seed, Cluster& cluster, Frontends& frontends)
+      : cluster_(cluster), frontends_(frontends), random_(seed) {}
 
   void Start();
   void Stop() { stopping_ = true; }  // it goes on until it has closed a session in good order

@@ -60,14 +60,15 @@ void Socket::ToServer(std::function<void(Connection&)> deliver) {
 
 void Socket::ToClient(std::string frames, bool last) {
   if (frames.empty() && !last) return;
-  scheduler_.At(NextArrivalNs(&client_arrival_ns_), kSimulator, [self = shared_from_this(), frames = std::move(frames), last] {
-    for (frontend::zookeeper::JuteReader in(frames); !in.rest().empty() && !self->closed_;) {
-      const std::string_view frame = in.String();
-      CHECK(in.ok()) << "a connection's output ends inside a frame";
-      self->listener_.on_frame(frame);
-    }
-    if (last && !self->closed_) self->listener_.on_closed();
-  });
+  scheduler_.At(NextArrivalNs(&client_arrival_ns_), kSimulator,
+                [self = shared_from_this(), frames = std::move(frames), last] {
+                  for (frontend::zookeeper::JuteReader in(frames); !in.rest().empty() && !self->closed_;) {
+                    const std::string_view frame = in.String();
+                    CHECK(in.ok()) << "a connection's output ends inside a frame";
+                    self->listener_.on_frame(frame);
+                  }
+                  if (last && !self->closed_) self->listener_.on_closed();
+                });
 }
 
 std::uint64_t Socket::NextArrivalNs(std::uint64_t* last_ns) {
@@ -89,7 +90,7 @@ Service& Frontends::ServiceOf(Member& member) {
   options.ttl_nodes = true;
   if (random_.Chance(300)) options.inflight_write_bytes_max = random_.Between(1 << 10, 8 << 10);  // so that writes wait
   const Service::Context context{member.backend(), member.machine().znodes(), member.executor(), member.clock(),
-                                     random_};
+                                 random_};
   const auto service = std::make_shared<Service>(std::move(options), frontend::zookeeper::Hooks(), context);
   services_[member.id()] = service;
   member.Keep(service);

@@ -38,7 +38,7 @@ class SessionChecker {
   Verdict CheckRenewed(std::uint64_t now_ns);
   Verdict CheckUnanswered();
   const ZnodeModel::Write* TakeAppliedWrite(const Request& write);  // null: it is not the next of the log
-  std::uint64_t Deadline() const;                               // 0: it has ended
+  std::uint64_t Deadline() const;                                   // 0: it has ended
 
   const Model& model_;
   WatchChecker watches_;
@@ -47,7 +47,7 @@ class SessionChecker {
   bool ended_before_connect_ = false;
   Revision last_zxid_ = 0;
   std::deque<Request> unanswered_;
-  std::size_t matched_writes_ = 0;                         // of the model's writes, those that are matched with requests
+  std::size_t matched_writes_ = 0;                   // of the model's writes, those that are matched with requests
   std::uint64_t answered_ns_ = 0, deadline_ns_ = 0;  // of the last answer, and as it was then
   std::uint64_t served_ns_ = 0;                      // since the deadline last moved
 };

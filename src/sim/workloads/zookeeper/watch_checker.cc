@@ -85,8 +85,8 @@ std::vector<Event> WatchChecker::FireMissed(Revision last_zxid, Revision zxid) {
 Verdict WatchChecker::Expect(const std::vector<Event>& expected, Revision last_zxid, Revision zxid) {
   const std::vector<Event> received = std::exchange(received_, {});
   if (received == expected) return std::nullopt;
-  return Violation{"zk-watch", "from zxid " + std::to_string(last_zxid) + " to " + std::to_string(zxid) + " it was told" +
-                                   FormatEvents(received) + "; right:" + FormatEvents(expected)};
+  return Violation{"zk-watch", "from zxid " + std::to_string(last_zxid) + " to " + std::to_string(zxid) +
+                                   " it was told" + FormatEvents(received) + "; right:" + FormatEvents(expected)};
 }
 
 }  // namespace quorate::sim::zookeeper

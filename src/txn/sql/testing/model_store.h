@@ -23,7 +23,7 @@ class ModelStore {
     StoreResponse response;
     response.cluster = cluster;
     const bool conditions_hold = std::all_of(transaction.conditions.begin(), transaction.conditions.end(),
-                                     [this](const Condition& condition) { return Holds(condition); });
+                                             [this](const Condition& condition) { return Holds(condition); });
     if (conditions_hold && (!transaction.with_client_txn || compares_hold)) {
       response.executed = StoreResponse::Executed::kWrites;
       Apply(transaction.writes);
