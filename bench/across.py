@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What transactions across spaces cost, beside a put and beside classic two-phase commit; writes their tables of docs/transactions.md.
+"""What transactions across spaces cost, beside a put and beside classic two-phase commit; writes their tables of docs/guide/transactions.md.
 
     bench/across.py [--seconds S] [--rounds N] [--no-write]
 
@@ -87,7 +87,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--seconds", type=float, default=1, help="of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/transactions.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/guide/transactions.md alone")
     arguments = parser.parse_args()
     with (tempfile.TemporaryDirectory(prefix="bench-across-", dir=servers.ROOT / "build") as folder,
           servers.Cluster("Quorate", 3, pathlib.Path(folder) / "quorate", servers.quorate_command) as cluster):
@@ -99,7 +99,7 @@ def main() -> int:
             *tables(cluster, arguments.seconds, arguments.rounds)])
     print(text)
     if not arguments.no_write:
-        servers.PAGE = servers.ROOT / "docs/transactions.md"
+        servers.PAGE = servers.ROOT / "docs/guide/transactions.md"
         servers.write_section("<!-- across: written by bench/across.py -->", "<!-- end of across -->", text)
     return 0
 

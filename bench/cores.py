@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How Quorate and etcd grow with the number of cores; writes that section of docs/PERFORMANCE.md and its plot.
+"""How Quorate and etcd grow with the number of cores; writes that section of docs/reference/performance.md and its plot.
 
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
@@ -25,7 +25,7 @@ import slices  # noqa: E402
 
 servers: Any = importlib.import_module("servers")  # which has no types
 REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # what a server chooses on so many cores
-PLOT = servers.ROOT / "docs/cores.svg"
+PLOT = servers.ROOT / "docs/reference/cores.svg"
 Table = list[list[str]]
 
 

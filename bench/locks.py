@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Quorate's locks beside etcd's v3lock and ZooKeeper's recipe; writes their tables of docs/PERFORMANCE.md.
+"""Quorate's locks beside etcd's v3lock and ZooKeeper's recipe; writes their tables of docs/reference/performance.md.
 
     bench/locks.py [--seconds S] [--rounds N] [--nodes 1,3] [--no-write]
 
@@ -135,7 +135,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=1, help="of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/PERFORMANCE.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/reference/performance.md alone")
     arguments = parser.parse_args()
     if not JAR.exists():
         print(f"locks.py: {JAR} is not there: tools/install-packages zookeeper", file=sys.stderr)

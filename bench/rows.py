@@ -1,4 +1,4 @@
-"""The parts of docs/PERFORMANCE.md's table: each measures Quorate and the etcds in turn and yields its rows. For tools/run-bench."""
+"""The parts of docs/reference/performance.md's table: each measures Quorate and the etcds in turn and yields its rows. For tools/run-bench."""
 import contextlib
 import dataclasses
 import json

@@ -15,7 +15,7 @@ import urllib.request
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/quorate"))
 ETCD = ROOT / "build/peers/usr/bin/etcd"
-PAGE = ROOT / "docs/PERFORMANCE.md"
+PAGE = ROOT / "docs/reference/performance.md"
 PATIENCE_SECONDS = 60
 
 
@@ -241,6 +241,6 @@ def sync_microseconds(directory):
 
 
 def write_section(begin, end, text):
-    """Puts `text` between two marks of docs/PERFORMANCE.md."""
+    """Puts `text` between two marks of docs/reference/performance.md."""
     before, rest = PAGE.read_text().split(begin, 1)
     PAGE.write_text(f"{before}{begin}\n\n{text}\n\n{end}{rest.split(end, 1)[1]}")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What spaces cost, idle and busy; writes that section of docs/PERFORMANCE.md.
+"""What spaces cost, idle and busy; writes that section of docs/reference/performance.md.
 
     bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Transfers between a PostgreSQL and a MariaDB with Quorate deciding, beside the same two phases without a coordinator; writes their table of
-docs/PERFORMANCE.md. Needs what `make test` needs.
+docs/reference/performance.md. Needs what `make test` needs.
 
     bench/transactions.py [--seconds S] [--rounds N] [--clients 1,32] [--no-write]
 
@@ -59,7 +59,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=3, help="of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 32])
-    parser.add_argument("--no-write", action="store_true", help="print the table, leave docs/PERFORMANCE.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the table, leave docs/reference/performance.md alone")
     arguments = parser.parse_args()
     if databases.missing() or not os.access(PROGRAM, os.X_OK):
         print(f"transactions.py: {databases.missing() or PROGRAM} is not there: ninja -C build/release transactions_bench", file=sys.stderr)

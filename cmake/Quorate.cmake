@@ -1,6 +1,6 @@
 # What every folder's CMakeLists.txt uses:
 #   quorate_library(NAME DEPS target...)   the folder's *.cc (and those of its subfolders without a CMakeLists.txt of their own)
-#                                          but *_test.cc, as target quorate_NAME; DEPS repeat the arrows of docs/ARCHITECTURE.md
+#                                          but *_test.cc, as target quorate_NAME; DEPS repeat the arrows of docs/dev/architecture.md
 #   quorate_tests(NAME DEPS target...)     the folder's *_test.cc as one executable NAME_test, registered with ctest; OPTIMIZED before DEPS
 #                                          for those that compute longer than they compile
 # Test executables are one per folder: linking is what a small machine spends its time on.

@@ -1,4 +1,4 @@
-# What outlasts `kubectl delete -k`, beside the members' volumes. docs/kubernetes.md is the manual.
+# What outlasts `kubectl delete -k`, beside the members' volumes. docs/guide/kubernetes.md is the manual.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -145,7 +145,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "thread {{ $labels.reactor }} of {{ $labels.instance }} is at its limit"
-          description: "See Cores in docs/operate.md. `quorate doctor` says how the cluster is."
+          description: "See Cores in docs/guide/operate.md. `quorate doctor` says how the cluster is."
       - alert: QuorateTransactionInDoubt
         expr: |-
           max by (job) (quorate_transactions_oldest_in_doubt_seconds{job=~".*quorate.*"}) > 60
@@ -153,7 +153,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a database holds the locks of an old transaction of {{ $labels.job }}"
-          description: "See docs/transactions.md, and: quorate dtx ls. `quorate doctor` says how the cluster is."
+          description: "See docs/guide/transactions.md, and: quorate dtx ls. `quorate doctor` says how the cluster is."
       - alert: QuorateDriversFailing
         expr: |-
           quorate_transactions_drivers_failing{job=~".*quorate.*"} == 1

@@ -1,4 +1,4 @@
-// Quorate's C++ client: keys of several spaces change together, or not at all. docs/transactions.md has what is
+// Quorate's C++ client: keys of several spaces change together, or not at all. docs/guide/transactions.md has what is
 // promised.
 //
 //   quorate::Transact(client, [](quorate::Draft& draft) {

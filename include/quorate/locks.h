@@ -1,4 +1,4 @@
-// Quorate's C++ client: locks whose fencing the store enforces. docs/locks.md has what they promise.
+// Quorate's C++ client: locks whose fencing the store enforces. docs/guide/locks.md has what they promise.
 //
 //   const quorate::Grant grant = quorate::Mutex(client, "billing").Lock().value();
 //   client.Do(quorate::Put{"billing/total", "12"}, grant.fenced()).value();  // refused once the lock is lost

@@ -1,5 +1,5 @@
 // Quorate's C++ client: rows in databases and keys in the store change together, or not at all, whatever dies at
-// whatever moment. docs/transactions.md has what is promised.
+// whatever moment. docs/guide/transactions.md has what is promised.
 //
 //   quorate::PostgreSql orders(pg);  // quorate/postgresql.h, over the program's own PGconn*
 //   quorate::MariaDb stock(my);      // quorate/mariadb.h, over the program's own MYSQL*

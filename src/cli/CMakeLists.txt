@@ -23,7 +23,7 @@ quorate_tests(cli)
 
 add_executable(quorate main.cc)
 target_link_libraries(quorate PRIVATE quorate_cli)
-# docs/design/004-cost-of-a-request.md. Sanitizers bring an allocator of their own.
+# docs/dev/design/004-cost-of-a-request.md. Sanitizers bring an allocator of their own.
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})

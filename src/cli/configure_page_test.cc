@@ -1,4 +1,4 @@
-// docs/configure.md is made from the flags: this test says when it is outdated, and writes it anew where
+// docs/reference/configure.md is made from the flags: this test says when it is outdated, and writes it anew where
 // QUORATE_WRITE_DOCS is set. Runs in the root of the tree.
 #include <gtest/gtest.h>
 
@@ -14,7 +14,7 @@
 namespace quorate::cli {
 namespace {
 
-constexpr const char* kConfigurePagePath = "docs/configure.md";
+constexpr const char* kConfigurePagePath = "docs/reference/configure.md";
 constexpr std::string_view kBeginMarker = "<!-- flags: made by cli_test -->\n";
 constexpr std::string_view kEndMarker = "<!-- end of flags -->\n";
 

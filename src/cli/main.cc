@@ -111,7 +111,7 @@ int Main(int argc, char** argv) {
 }  // namespace quorate::cli
 
 // Read by jemalloc, where it is linked in: few arenas, since one thread allocates most (edges make their own), and what
-// was freed goes back to the system within seconds (docs/design/004-cost-of-a-request.md).
+// was freed goes back to the system within seconds (docs/dev/design/004-cost-of-a-request.md).
 extern "C" {
 extern const char* malloc_conf;
 const char* malloc_conf = "narenas:2,lg_extent_max_active_fit:12,dirty_decay_ms:3000,muzzy_decay_ms:0";

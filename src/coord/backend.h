@@ -45,7 +45,7 @@ struct ClusterView {
 };
 
 enum class SnapshotFormat : std::uint8_t {
-  kOurs = 1,  // docs/disk-format.md
+  kOurs = 1,  // docs/reference/disk-format.md
   kEtcd = 2,  // etcd's database, which its tools read
 };
 

@@ -1,5 +1,5 @@
 // The two files that people write for transactions: which databases there are, and the steps of one
-// transaction. Both are TOML; docs/transactions.md has examples.
+// transaction. Both are TOML; docs/guide/transactions.md has examples.
 //
 // Pure but for reading the files. INVALID_ARGUMENT names file and line, and what to write instead.
 #pragma once

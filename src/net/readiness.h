@@ -3,7 +3,7 @@
 //
 // Boost.Asio pays one epoll_ctl for every wait on a socket; here a socket is registered once, edge-triggered, and a
 // turn of the loop tells all that became ready. What several have to say is read with one system call, before they are
-// told (docs/design/004-cost-of-a-request.md has the figures).
+// told (docs/dev/design/004-cost-of-a-request.md has the figures).
 //
 // Owned by Reactor, used by TcpStream. Thread rule: the reactor's thread. Invariants:
 //  1. A socket hears nothing after Remove, also when it is removed from inside another's event.

@@ -1,7 +1,7 @@
 // SocketBatch: sends or receives on many sockets with one system call, by way of io_uring.
 //
 // A kernel without io_uring, or a container that forbids it, gets a system call for each socket, and so does a batch
-// too small to gain from it (docs/design/004-cost-of-a-request.md has the figures). Used by Reactor and Readiness.
+// too small to gain from it (docs/dev/design/004-cost-of-a-request.md has the figures). Used by Reactor and Readiness.
 // Thread rule: one thread at a time. Invariants:
 //  1. Never waits for a socket, and keeps nothing after Run.
 //  2. The ring is made by the first batch that needs it: when it ends, the kernel interrupts system calls (EINTR) of

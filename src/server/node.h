@@ -1,5 +1,5 @@
-// Node: one member, wired. With server/ports/client_endpoints.h it names the concrete parts; see docs/ARCHITECTURE.md
-// for the picture.
+// Node: one member, wired. With server/ports/client_endpoints.h it names the concrete parts; see
+// docs/dev/architecture.md for the picture.
 //
 // Called by cli/. Thread rule: RunNode owns the calling thread, which becomes the home reactor; the log and the edges
 // have threads of their own.

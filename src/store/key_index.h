@@ -5,7 +5,7 @@
 // the kKv table.
 //
 // Memory: a key costs its KeyHistory (56 bytes and the key's own), and its places in the two structures (about 30); an
-// older record 16 bytes. docs/PERFORMANCE.md has the measured numbers.
+// older record 16 bytes. docs/reference/performance.md has the measured numbers.
 //
 // Invariants, per key: the points rise in (revision, sub); none is missing between the oldest and the newest; there is
 // at least one. Above the engine's rows only background compaction makes a difference: it takes points away first.

@@ -2,7 +2,7 @@
 // in memory are their indexes, the recent past and hot values; records are in the engine's tables kKv and kValue.
 //
 // Called by coord/. Thread rule: the owner's thread. There is one stream, and not one for each model, because new
-// records then lie beyond all older ones, whoever writes them (docs/design/003-storage.md).
+// records then lie beyond all older ones, whoever writes them (docs/dev/design/003-storage.md).
 //
 // Invariants:
 //  1. revision() is 1 when empty and rises by one per committed transaction that made a record, of any model, and by

@@ -1,5 +1,5 @@
-// What the log's files look like, byte for byte. docs/disk-format.md has the tables and the reasons; a change here is a
-// change there, and raises kFormatVersion.
+// What the log's files look like, byte for byte. docs/reference/disk-format.md has the tables and the reasons; a change
+// here is a change there, and raises kFormatVersion.
 //
 //   identity            who the directory belongs to and its incarnation
 //   NNNNNNNNNN.segment  header, then writes one after another, then zeros

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Two programs outside this tree, one for each way of getting the C++ client library, built as docs/clients.md says and run against three members.
+"""Two programs outside this tree, one for each way of getting the C++ client library, built as docs/guide/clients.md says and run against three members.
 
 The program of the page takes what `cmake --install` has put in place. The other one clones the project from a git URL, and loses the
 member that it speaks to. Both are built from nothing at the same place each time, so that ccache remembers.
@@ -26,7 +26,7 @@ BUILD_SECONDS = 1800  # on a busy machine
 
 def page(language):
     """The examples of the page in that language, in order."""
-    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/clients.md").read_text(), re.MULTILINE | re.DOTALL)
+    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/clients.md").read_text(), re.MULTILINE | re.DOTALL)
 
 
 def done(*command, **how):

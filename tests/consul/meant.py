@@ -1,4 +1,4 @@
-"""Where Quorate's answers differ from those of Consul 1.8.7 on purpose, as docs/compat/consul.md says."""
+"""Where Quorate's answers differ from those of Consul 1.8.7 on purpose, as docs/reference/consul.md says."""
 import re
 
 # Of these texts the beginning is the same. The rest names Go's types, a limit, an index or a manual.

@@ -2,7 +2,7 @@
 """The manual (README.md and docs/) against the product: its links lead somewhere, its commands work and print what it says, the messages
 that it explains exist.
 
-Usage: pages_test.py [case...]; QUORATE_PAGES=README.md,docs/operate.md runs the commands of these pages alone.
+Usage: pages_test.py [case...]; QUORATE_PAGES=README.md,docs/guide/operate.md runs the commands of these pages alone.
 
 What the marks of a block mean, in every page:
 
@@ -12,7 +12,7 @@ What the marks of a block mean, in every page:
                  PID-OF-n1 is that member's process. Standard output and error are taken together, runs of blanks count as one.
     ```sh        is not run (it needs root, other machines or Ctrl-C), but each flag of `quorate` and each target of make exists.
 
-In the first column of docs/troubleshoot.md stand messages as people see them, `...` for what varies: each stands so in the sources.
+In the first column of docs/guide/troubleshoot.md stand messages as people see them, `...` for what varies: each stands so in the sources.
 """
 import contextlib
 import functools
@@ -28,7 +28,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
 from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run  # noqa: E402
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|alarm list)\b|curl |grep ")
 
 
@@ -105,12 +105,12 @@ def pages_that_sources_name_are_there():
 
 
 def the_map_draws_the_arrows_that_are_checked():
-    """docs/ARCHITECTURE.md's table of folders says of each what tools/check_layers lets it include."""
-    checked = re.findall(r'^    "(\w+)": (set\(\)|None|\{.*?\})', (ROOT / "tools/check_layers").read_text(), re.MULTILINE)
-    drawn = dict(re.findall(r"^\| `src/(\w+)` \| .* \| ([^|]*) \|$", (ROOT / "docs/ARCHITECTURE.md").read_text(), re.MULTILINE))
+    """docs/dev/architecture.md's table of folders says of each what tools/check_layers lets it include."""
+    checked = re.findall(r'^    "(\w+)": (set\(\)|\{[^}]*\})', (ROOT / "tools/check_layers").read_text(), re.MULTILINE)
+    drawn = dict(re.findall(r"^\| `src/(\w+)` \| .* \| ([^|]*) \|$", (ROOT / "docs/dev/architecture.md").read_text(), re.MULTILINE))
     folders = {folder for folder, _ in checked}
     for folder, names in checked:
-        may = {"None": "everything", "set()": "nothing"}.get(names) or " ".join(n for n in re.findall(r"\w+", names) if n in folders)
+        may = "nothing" if names == "set()" else " ".join(n for n in re.findall(r"\w+", names) if n in folders)
         assert set(drawn.get(folder, "").partition(",")[0].split()) == set(may.split()), f"src/{folder}: {drawn.get(folder)}, checked is {may}"
 
 
@@ -277,7 +277,7 @@ def texts_of_the_sources():
 
 def every_message_that_is_explained_exists():
     texts, wrong, count = texts_of_the_sources(), [], 0
-    for line in (ROOT / "docs/troubleshoot.md").read_text().splitlines():
+    for line in (ROOT / "docs/guide/troubleshoot.md").read_text().splitlines():
         if not line.startswith("| `"):
             continue
         for message in re.findall(r"`([^`]+)`", line.split(" | ")[0]):

@@ -152,7 +152,7 @@ def varint(data, at):
 
 
 def rows(snapshot):
-    """{(table, key): value} of a snapshot file's bytes (docs/disk-format.md); the program itself checks sums and digest."""
+    """{(table, key): value} of a snapshot file's bytes (docs/reference/disk-format.md); the program itself checks sums and digest."""
     assert snapshot[:4] == b"QSNP", snapshot[:4]
     found, at = {}, struct.unpack_from("<I", snapshot, 8)[0]
     while snapshot[at + 3] == 1:

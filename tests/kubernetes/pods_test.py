@@ -321,7 +321,7 @@ def the_tls_overlay_takes_over_scales_and_backs_up_with_auth():
 
 
 def type_section(site, title):
-    section = (ROOT / "docs/kubernetes.md").read_text().split(f"\n## {title}\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/guide/kubernetes.md").read_text().split(f"\n## {title}\n")[1].split("\n## ")[0]
     for line in "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)).replace("\\\n", "").splitlines():
         if inside := re.fullmatch(r"kubectl exec (\S+) -- quorate (.*)", line):
             assert site.pods()[inside[1]].execute(*inside[2].split()).returncode == 0, line

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate locks`, --fence, the C++ library's locks and the programs of docs/locks.md, against real members."""
+"""`quorate locks`, --fence, the C++ library's locks and the programs of docs/guide/locks.md, against real members."""
 import contextlib
 import json
 import os
@@ -234,7 +234,7 @@ def the_load_generator_notices_two_holders():
 
 def the_programs_of_the_page_print_what_it_says():
     def blocks(language):
-        return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/locks.md").read_text(), re.MULTILINE | re.DOTALL)
+        return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/locks.md").read_text(), re.MULTILINE | re.DOTALL)
 
     with desk_at() as desk:
         (desk.folder / "fenced.py").write_text(blocks("python")[0])

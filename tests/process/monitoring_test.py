@@ -84,7 +84,7 @@ def rules_and_dashboard_are_what_their_source_makes():
         for name in ("rules.yml", "dashboard.json"):
             assert (SHIPPED / name).read_text() == (pathlib.Path(folder) / name).read_text(), "run deploy/monitoring/generate"
     call(PROGRAMS / "promtool", "check", "config", SHIPPED / "prometheus.yml")
-    assert set(re.findall(r"`Quorate([A-Z]\w+)`", (ROOT / "docs/monitor.md").read_text())) == set(SEVERITIES)
+    assert set(re.findall(r"`Quorate([A-Z]\w+)`", (ROOT / "docs/guide/monitor.md").read_text())) == set(SEVERITIES)
 
 
 def a_normal_day_is_quiet_and_a_bad_one_is_not():

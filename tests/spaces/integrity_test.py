@@ -182,7 +182,7 @@ def the_finding_ends_when_the_differing_replica_is_removed():
 
 
 def with_another_state_hash(snapshot):
-    """The same file with valid checksums, but with a state hash that its rows do not have (docs/disk-format.md)."""
+    """The same file with valid checksums, but with a state hash that its rows do not have (docs/reference/disk-format.md)."""
     data = bytearray(snapshot)
     end = struct.unpack_from("<I", data, 8)[0] - 4
     data[end - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The programs of docs/transactions.md as they stand there, in C++, JavaScript and Python: all or nothing, also when they are killed.
+"""The programs of docs/guide/transactions.md as they stand there, in C++, JavaScript and Python: all or nothing, also when they are killed.
 
 Usage: examples_test.py [case...]    exit status 77: the databases are not installed here
 """
@@ -23,7 +23,7 @@ ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/transactions" / pathlib.Path(sys.argv[0]).stem  # suites run side by side
 COMPILE_SECONDS = 600  # on a busy machine
-PAGE = (ROOT / "docs/transactions.md").read_text()
+PAGE = (ROOT / "docs/guide/transactions.md").read_text()
 
 sys.path.insert(0, str(HERE.parent / "compat/npm"))
 import npm_test  # noqa: E402

@@ -15,7 +15,7 @@ images:
     newName: quorate  # where you have pushed it
     newTag: 0.6.1
 configMapGenerator:
-  - name: quorate-settings  # variables of docs/configure.md; a change restarts the pods in turn
+  - name: quorate-settings  # variables of docs/reference/configure.md; a change restarts the pods in turn
     literals:
       - QUORATE_PROTOCOL=raft
       - QUORATE_MEMORY=512MiB

@@ -1,5 +1,6 @@
 // The file of spaces: one part for each, which is its snapshot, perhaps the entries of its log behind that, and a
-// footer that says what the space was (docs/disk-format.md). Parts are made apart and put one behind the other.
+// footer that says what the space was (docs/reference/disk-format.md). Parts are made apart and put one behind the
+// other.
 //
 // Written by server/spaces/backup, read within restore/ and by cli/. Plain functions; those with a path block.
 #pragma once

@@ -1,5 +1,5 @@
-// `quorate agent` (docs/discovery.md): a host's own port with Consul's API, its checks and its heartbeat. The servers
-// have the state; the agent has no copy of it.
+// `quorate agent` (docs/guide/discovery.md): a host's own port with Consul's API, its checks and its heartbeat. The
+// servers have the state; the agent has no copy of it.
 //
 // Called by commands.cc. Thread rule: one thread. Invariant: its end deregisters nothing, so one that is back within
 // its TTL has cost no session.

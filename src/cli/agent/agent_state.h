@@ -1,5 +1,5 @@
 // Memory: what an agent knows and the servers do not tell it: how its checks are run and with whose token, and what
-// it has registered from files. It is in DIR/agent.json (docs/disk-format.md), which only its owner may read.
+// it has registered from files. It is in DIR/agent.json (docs/reference/disk-format.md), which only its owner may read.
 //
 // Owned by the agent. Thread rule: its thread, which Save blocks. Invariant: the file is replaced whole or not at all.
 #pragma once

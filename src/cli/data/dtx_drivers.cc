@@ -116,7 +116,7 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
   run->add_option("--commit", arguments->commit_protocol,
                   "of spaces alone: one-round, or classic two-phase commit to compare")
       ->check(CLI::IsMember({"one-round", "classic"}));
-  run->add_option("FILE", arguments->steps_file, "the steps, as docs/transactions.md has them")->required();
+  run->add_option("FILE", arguments->steps_file, "the steps, as docs/guide/transactions.md has them")->required();
   run->add_option("--id", arguments->id, "of your own: with the same one it never happens twice");
   run->add_option("--limit", arguments->time_limit, "seconds that it may take (30)");
   run->add_flag("--dry-run", arguments->dry_run, "only say what would be done");

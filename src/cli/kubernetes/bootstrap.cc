@@ -76,7 +76,7 @@ Status RequestMembership(const Pod& pod, const ClusterRecord& record, ReplicaId 
   if (!record.cluster) return Status::Unavailable("waits for " + pod.names.Name(0) + " to found the cluster");
   return Status::Unavailable(
       "has no data, and waits for the leader of cluster " + Hex(record.cluster.value) +
-      " to take it in. If most volumes are lost there is no leader: restore a backup (docs/kubernetes.md)");
+      " to take it in. If most volumes are lost there is no leader: restore a backup (docs/guide/kubernetes.md)");
 }
 
 Status JoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId id) {

@@ -1,4 +1,5 @@
-// `quorate kubernetes`: the commands of the pods in deploy/kubernetes (docs/kubernetes.md). Called by cli/commands.cc.
+// `quorate kubernetes`: the commands of the pods in deploy/kubernetes (docs/guide/kubernetes.md). Called by
+// cli/commands.cc.
 #pragma once
 
 #include "cli/common/action.h"

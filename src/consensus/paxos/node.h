@@ -1,6 +1,6 @@
 // Node: one Multi-Paxos replica behind consensus::Core. References are to Lamport, "Paxos Made Simple" (PMS), van
 // Renesse and Altinbuken, "Paxos Made Moderately Complex" (PMMC), and Howard, Malkhi and Spiegelman, "Flexible Paxos".
-// docs/protocols/paxos.md has the whole, with what differs from the papers and why.
+// docs/dev/protocols/paxos.md has the whole, with what differs from the papers and why.
 //
 // Called by replica::Driver through Core; one thread. A replica is a proposer, an acceptor and a learner (proposer.h,
 // acceptor.h, learner.h); Node is what makes them durable, carries their messages, and decides who proposes. Its parts:

@@ -1,6 +1,6 @@
 // Leases under clocks that do not agree. node_read.cc has the argument: a lease is counted from when its round was sent
 // and is a quarter shorter than what acceptors lend, so it holds while no clock is a third faster than another. What it
-// cannot hold against is a process that stands still; docs/protocols/paxos.md says so.
+// cannot hold against is a process that stands still; docs/dev/protocols/paxos.md says so.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // The papers, rule by rule: one replica (1) under test, everybody else played by hand. Lamport, "Paxos Made Simple"
 // (PMS); van Renesse and Altinbuken, "Paxos Made Moderately Complex" (PMMC); Howard, Malkhi and Spiegelman, "Flexible
-// Paxos"; and what core.h and docs/protocols/paxos.md add.
+// Paxos"; and what core.h and docs/dev/protocols/paxos.md add.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -4,7 +4,7 @@
 // node_election.cc finds a leader (election.h is the part without time), node_discovery.cc is phase 1 and
 // node_synchronization.cc phase 2 of the leader, node_follower.cc is phases 1 to 3 of the follower, node_broadcast.cc
 // phase 3 of the leader, node_membership.cc reconfiguration, node_snapshot.cc the log's start, node_read.cc the read
-// barrier, zab_invariants.cc what must hold after every event. docs/protocols/zab.md draws the flows.
+// barrier, zab_invariants.cc what must hold after every event. docs/dev/protocols/zab.md draws the flows.
 //
 // An entry's zxid is (ballot.number, index): the epoch and a counter that goes on through epochs without gaps. Entries
 // with the same zxid are the same, and so is all before them; that makes a common point provable.

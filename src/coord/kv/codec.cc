@@ -1,4 +1,5 @@
-// The encoding of what has flags or nests: puts, deletions, ranges and transactions. On disk: docs/disk-format.md.
+// The encoding of what has flags or nests: puts, deletions, ranges and transactions. On disk:
+// docs/reference/disk-format.md.
 #include <cstddef>
 #include <memory>
 #include <variant>

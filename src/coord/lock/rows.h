@@ -1,5 +1,5 @@
-// The rows of table kLock (docs/disk-format.md). A key's first byte says what the row is; a value is a format version
-// and fields, as coord/fields.h writes them.
+// The rows of table kLock (docs/reference/disk-format.md). A key's first byte says what the row is; a value is a format
+// version and fields, as coord/fields.h writes them.
 //
 // For coord/lock/, and for restores. Thread rule: that of the tables. These bytes are on disk.
 #pragma once

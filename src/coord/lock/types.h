@@ -1,4 +1,4 @@
-// Commands, questions and answers about locks, free of any wire format. docs/locks.md has what they promise.
+// Commands, questions and answers about locks, free of any wire format. docs/guide/locks.md has what they promise.
 //
 // A ticket is one acquire, from its place in the queue to its release. It belongs to a session (a lease or a native
 // one) and ends with it. Plain values, no thread rule.

@@ -1,4 +1,4 @@
-// The rows of table kZnode (docs/disk-format.md). A key's first byte says what the row is.
+// The rows of table kZnode (docs/reference/disk-format.md). A key's first byte says what the row is.
 //
 // For coord/znode/, and for backups. Plain values, any thread. These bytes are on disk.
 #pragma once

@@ -2,7 +2,7 @@
 // rules are ZnodeTransaction's.
 //
 // Owned by State; frontend/zookeeper reads it. Thread rule: the owner's thread. A view of table kZnode, whole in
-// memory, so that no read ever waits (docs/design/007-znodes.md).
+// memory, so that no read ever waits (docs/dev/design/007-znodes.md).
 //
 // Invariants:
 //  1. It is empty, or has the built-in znodes and the parent of every other.

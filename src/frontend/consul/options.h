@@ -1,4 +1,4 @@
-// Options: how Consul's API behaves on this member. docs/compat/consul.md has them by Consul's names.
+// Options: how Consul's API behaves on this member. docs/reference/consul.md has them by Consul's names.
 //
 // Filled by server/consul. Plain values, no thread rule.
 #pragma once

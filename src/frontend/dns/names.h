@@ -1,4 +1,4 @@
-// What a name asks for: the grammar of Consul's domain and of reverse names (docs/discovery.md).
+// What a name asks for: the grammar of Consul's domain and of reverse names (docs/guide/discovery.md).
 //
 // Called by zone.cc. Thread rule: plain functions.
 #pragma once

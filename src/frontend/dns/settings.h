@@ -1,4 +1,4 @@
-// What `--dns KEY=VALUE` sets (docs/discovery.md). Read by server/consul. Thread rule: plain values.
+// What `--dns KEY=VALUE` sets (docs/guide/discovery.md). Read by server/consul. Thread rule: plain values.
 #pragma once
 
 #include <cstdint>

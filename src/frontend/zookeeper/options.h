@@ -1,4 +1,4 @@
-// Options: the settings of ZooKeeper's port (docs/compat/zookeeper.md has their names), and Hooks: what it leaves to
+// Options: the settings of ZooKeeper's port (docs/reference/zookeeper.md has their names), and Hooks: what it leaves to
 // the server around it.
 //
 // Filled by server/zookeeper, tests and the simulator. Hooks are called on the port's thread; each may be empty.

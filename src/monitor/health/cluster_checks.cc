@@ -75,13 +75,13 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
 
 void CheckTransactions(const HealthReport& best, Findings* out) {
   if (best.in_doubt_seconds <= kInDoubtSeconds) return;
-  out->push_back(
-      {Severity::kWarning,
-       Check::kTransactions,
-       "",
-       Concat("a database still holds the locks of a transaction that was begun ", FormatSeconds(best.in_doubt_seconds),
-              " ago"),
-       {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
+  out->push_back({Severity::kWarning,
+                  Check::kTransactions,
+                  "",
+                  Concat("a database still holds the locks of a transaction that was begun ",
+                         FormatSeconds(best.in_doubt_seconds), " ago"),
+                  {{"The status page names the database; docs/guide/transactions.md says what a person may end",
+                    "quorate dtx ls"}}});
 }
 
 void CheckRecovery(const ClusterHealth& cluster, Findings* out) {

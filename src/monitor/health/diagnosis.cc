@@ -73,13 +73,13 @@ Remedy ReplaceRemedy(const std::string& condition, const std::string& name) {
 }
 
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir) {
-  return {
-      Concat(condition, " and begin a new cluster from what it has; the newest writes may be missing (docs/drills.md)"),
-      Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
+  return {Concat(condition,
+                 " and begin a new cluster from what it has; the newest writes may be missing (docs/guide/drills.md)"),
+          Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
 }
 
 Remedy BackupRemedy(const std::string& folder) {
-  return {"Keep this running on another machine than the members' (docs/operate.md)",
+  return {"Keep this running on another machine than the members' (docs/guide/operate.md)",
           Concat("quorate snapshot save --to ", ShellQuote(folder, "FOLDER"), " --every 1h --keep 24")};
 }
 

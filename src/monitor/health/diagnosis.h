@@ -1,6 +1,6 @@
 // Diagnosis: what the vitals of a cluster's members say is wrong. The status page and `quorate doctor` share it.
 //
-// Thread rule: pure; the time is that of the vitals. docs/monitor.md lists the checks with their limits, and
+// Thread rule: pure; the time is that of the vitals. docs/guide/monitor.md lists the checks with their limits, and
 // deploy/monitoring has alerts with the same. Invariant: nothing that may lose writes is advised while a majority is
 // known to run.
 #pragma once

@@ -33,7 +33,7 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
                       Concat("the replica of ", DescribeSpace(divergence), " on ", member.name,
                              " has diverged and serves no client: ", divergence.description),
                       {RebuildRemedy("If the majority has the right data", member),
-                       {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
+                       {"Otherwise see \"Diverged replicas\" in docs/guide/operate.md"}}});
     }
   }
   for (const HealthReport& member : cluster.reports()) {
@@ -47,7 +47,7 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
                   member.name, " reports that ", divergence.description),
            {{"Start all members on one build. A majority of the voters then quarantines the replica that "
              "differs from it"},
-            {"If there is no such majority, see \"Diverged replicas\" in docs/operate.md"}}});
+            {"If there is no such majority, see \"Diverged replicas\" in docs/guide/operate.md"}}});
     }
   }
 }

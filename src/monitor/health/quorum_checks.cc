@@ -32,7 +32,7 @@ std::string FormatUrlAndProblem(const MemberStatus& peer) {
 }
 
 Remedy RenewRemedy() {
-  return {"Mend the members' certificates (docs/troubleshoot.md); new files are taken up without a restart"};
+  return {"Mend the members' certificates (docs/guide/troubleshoot.md); new files are taken up without a restart"};
 }
 
 Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& peer) {
@@ -101,7 +101,7 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
                        : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
   if (!has_leader)
     finding.fixes.push_back(
-        {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/drills.md)"});
+        {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/guide/drills.md)"});
   out->push_back(std::move(finding));
 }
 

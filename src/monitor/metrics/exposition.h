@@ -1,4 +1,4 @@
-// Exposition: Prometheus's text format 0.0.4, written by hand: docs/design/000-decisions.md says why.
+// Exposition: Prometheus's text format 0.0.4, written by hand: docs/dev/design/000-decisions.md says why.
 //
 // Used by metrics.cc and etcd_metrics.cc. Thread rule: the owner's.
 #pragma once

@@ -141,11 +141,11 @@ enum class FlagKind {
   kSwitch,  // true or false; true when it stands alone
 };
 
-// The parts in which people look for a flag, in the order of help, the example file and docs/configure.md.
+// The parts in which people look for a flag, in the order of help, the example file and docs/reference/configure.md.
 enum class FlagGroup { kMember, kCluster, kClients, kTls, kStorage, kLimits, kLog, kHidden };
 std::string_view FlagGroupTitle(FlagGroup group);  // empty: nobody is shown its flags
 
-// The one list of the flags: command line, environment, file, help and docs/configure.md are made from it.
+// The one list of the flags: command line, environment, file, help and docs/reference/configure.md are made from it.
 struct FlagSpec {
   std::string_view name;  // without the dashes
   std::string ServeFlags::*field;

@@ -86,7 +86,7 @@ Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress
   settings.advertise_address = properties.Take("advertise_addr").value_or("");
   TakeOptions(properties, &settings.api);
   for (const auto& [key, value] : properties.all()) {
-    if (!value.consumed) properties.Refuse(key, "no such setting; docs/compat/consul.md lists them");
+    if (!value.consumed) properties.Refuse(key, "no such setting; docs/reference/consul.md lists them");
   }
   RETURN_IF_ERROR(properties.status());
   return settings;

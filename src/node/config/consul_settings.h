@@ -1,4 +1,4 @@
-// Settings: what Consul's port was asked for, checked. docs/compat/consul.md lists the keys.
+// Settings: what Consul's port was asked for, checked. docs/reference/consul.md lists the keys.
 //
 // Made by server::Validate, also where no such port is open. Plain values, no thread rule.
 #pragma once

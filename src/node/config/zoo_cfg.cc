@@ -125,7 +125,8 @@ Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
     return Status::FailedPrecondition(
         directory->second.text +
         "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To take it over, start with "
-        "--zookeeper awaitImport=true and --listen-etcd, and run quorate import zookeeper (docs/from-zookeeper.md). "
+        "--zookeeper awaitImport=true and --listen-etcd, and run quorate import zookeeper "
+        "(docs/guide/from-zookeeper.md). "
         "To begin without it, start with --zookeeper awaitImport=false");
   }
   return Status::Ok();

@@ -1,5 +1,5 @@
 // Opening: when the addresses of ZooKeeper's port are bound. At once; or, with awaitImport, when an import has ended
-// and the server that had the address has let go of it (docs/from-zookeeper.md).
+// and the server that had the address has let go of it (docs/guide/from-zookeeper.md).
 //
 // Owned by Port. Thread rule: the home reactor's thread.
 #pragma once

@@ -5,7 +5,7 @@ namespace quorate::sim {
 
 std::vector<SeededBug> TransactionBugs() {
   const std::vector<std::string> halves{"serializability", "bank", "backup", "atomicity", "repeat"};
-  const std::string rules = "docs/design/009-transactions.md: ";
+  const std::string rules = "docs/dev/design/009-transactions.md: ";
   return {
       {"across_late_prepare", "a Prepare that comes after recovery has refused it votes yes",
        "coord/txn/participant_state.h: a stage never falls", halves},

@@ -82,7 +82,7 @@ void ExpectExhausted(const Scope& scope) {
   std::printf("%s\n", Summary(exploration).c_str());
 }
 
-// The explored scopes of docs/TESTING.md: these in every test run, the larger ones by tools/explore_scopes.
+// The explored scopes of docs/dev/testing.md: these in every test run, the larger ones by tools/explore_scopes.
 struct Case {
   std::uint64_t elections;
   std::uint64_t proposals;
@@ -148,7 +148,7 @@ TEST(ExploreZab, HoldsWhileTheMembersChange) {
 
 #else
 
-// Each in the smallest scope that shows it; docs/TESTING.md names those that need more than an exploration holds.
+// Each in the smallest scope that shows it; docs/dev/testing.md names those that need more than an exploration holds.
 struct BugCase {
   const char* bug;
   Scope scope;

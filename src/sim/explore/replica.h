@@ -4,7 +4,7 @@
 //
 // Used by explore::StateSpace. A plain value (Clone copies all of it). Thread rule: one thread.
 //
-// What is modelled, and what is not (docs/TESTING.md has the list with the reasons):
+// What is modelled, and what is not (docs/dev/testing.md has the list with the reasons):
 //  - Ready is taken until there is none right after each event, as the Driver's pump does when one event arrives in a
 //    turn of its loop.
 //  - A batch is pending until Persist, which makes the next batch that syncs durable, with those before it that do not;

@@ -1,6 +1,6 @@
 // Scenario: a file of TOML that says what a run is made of: the cluster, its network, disks and clocks, what clients
 // ask for, and which faults strike how often. What it does not say is drawn from the seed as ever; the built-in
-// scenario "drawn" says nothing at all. docs/TESTING.md has the keys.
+// scenario "drawn" says nothing at all. docs/dev/testing.md has the keys.
 //
 // Those of tests/scenarios are compiled in. Read by sim/draw and sim_command. Plain values, no thread rule.
 #pragma once

@@ -2,8 +2,8 @@
 // does both, so the two cannot disagree.
 //
 // Plain values, no thread rule. Reading is total: what Get accepts, a backend or a frontend can take. Nodes of
-// different builds exchange these bytes (docs/disk-format.md): a type's form never changes, and variants grow at their
-// end.
+// different builds exchange these bytes (docs/reference/disk-format.md): a type's form never changes, and variants grow
+// at their end.
 #pragma once
 
 #include <cstdint>

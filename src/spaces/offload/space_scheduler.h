@@ -1,6 +1,6 @@
 // Lender: lends busy spaces to the node's other reactors, copy and backend together (spaces/offload/offload_policy.h
 // says which). There they propose, replicate, apply, read and feed watches. All else happens at home, and who needs a
-// space for it recalls it. Why so: docs/design/008-spaces.md.
+// space for it recalls it. Why so: docs/dev/design/008-spaces.md.
 //
 // Owned by Backends, which ticks it. Thread rule: the home thread. No reactor runs a task of it once it is gone.
 // Invariant: a space is lent only while it is steady: nothing is to be steered, routed, resolved or waited for.

@@ -1,5 +1,5 @@
 // Transactions: all that a node does for transactions across spaces. It runs those that it is asked for, and where it
-// leads a space it ends what others have left there. Why so: docs/design/009-transactions.md.
+// leads a space it ends what others have left there. Why so: docs/dev/design/009-transactions.md.
 //
 // Made by the server and the simulator, on every node; it has its own timer. Thread rule: the home thread. It is
 // destroyed before the fleet and the spaces; until then every call is answered once, and never from inside.

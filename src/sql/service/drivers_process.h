@@ -1,5 +1,5 @@
 // DriversProcess: the program quorate-drivers beside this one, which ends what programs have left prepared in databases
-// (docs/transactions.md). It is started again when it has ended, and what it says goes to this process's log.
+// (docs/guide/transactions.md). It is started again when it has ended, and what it says goes to this process's log.
 //
 // Made by Drivers in a server, and by `quorate dtx serve`. Thread rule: the reactor's thread. Nothing of this process
 // is open in it but standard error, and it does not outlive this process.

@@ -1,5 +1,5 @@
-// The rows of RocksDB by which a group's tables are found (docs/disk-format.md): its prefix, the incarnation in use,
-// and what index it covers.
+// The rows of RocksDB by which a group's tables are found (docs/reference/disk-format.md): its prefix, the incarnation
+// in use, and what index it covers.
 //
 // Used by RocksEngine and RocksFiles. Thread rule: any thread; FindGroup blocks.
 #pragma once

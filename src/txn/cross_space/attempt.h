@@ -1,6 +1,6 @@
 // Attempt: brings one attempt of a transaction across spaces to its end: for the node that was asked, from the Prepares
 // on, or for a resolver, from wherever it stands. Any number of them may run at once, and each may stop at any moment.
-// The spaces' half is coord/txn/participant_state.h; the reasons are in docs/design/009-transactions.md.
+// The spaces' half is coord/txn/participant_state.h; the reasons are in docs/dev/design/009-transactions.md.
 //
 // Driven by fleet/txn, and through all its states by attempt_test.cc. Pure: answers in, requests out. A space is its
 // place among the transaction's. Every request but kForget is to be answered once.

@@ -50,7 +50,7 @@ std::vector<Remedy> TlsRemedies(const ProbeResult& probe) {
     return {{"Put renewed files in the place of that member's --cert-file and --key-file; no restart is needed"},
             use_admin_port};
   }
-  return {{"Name the CA, and a valid certificate if members ask for one (docs/troubleshoot.md)",
+  return {{"Name the CA, and a valid certificate if members ask for one (docs/guide/troubleshoot.md)",
            Concat("quorate doctor --endpoints ", ShellQuote("https" + probe.url.substr(probe.url.find(':'))),
                   " --cacert FILE --cert FILE --key FILE")},
           use_admin_port};
@@ -163,7 +163,7 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
     case LocalMember::State::kDamaged:
       return make_finding(
           Concat(report.data_dir, " is damaged: ", local.error),
-          {replace, {"Else restore a backup (docs/operate.md); try it first", "quorate snapshot verify FILE"}});
+          {replace, {"Else restore a backup (docs/guide/operate.md); try it first", "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
       return make_finding(Concat(report.data_dir, " was an older copy of the member's disk, and is set aside"),
                           {{Concat(local.running ? "Leave it running" : "Start it",
@@ -193,7 +193,7 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
   return make_finding(
       Concat(report.name, " does not run: no process uses ", report.data_dir),
       {{"Start it as before; as a service", "systemctl start quorate"},
-       {"If it ends again, its last lines say why (docs/troubleshoot.md)", "journalctl -u quorate -n 20"}});
+       {"If it ends again, its last lines say why (docs/guide/troubleshoot.md)", "journalctl -u quorate -n 20"}});
 }
 
 void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {

@@ -153,7 +153,8 @@ void AddDoctor(CLI::App& app, Action* action) {
   command->footer(
       "One endpoint is enough, a client or an admin port: the other members are found. Told of no member, it reads\n"
       "/etc/quorate/quorate.toml if that is there. It changes nothing.\n"
-      "Exit status: 0 well, 1 a warning, 2 critical or nobody could be asked. The checks are in docs/monitor.md.\n"
+      "Exit status: 0 well, 1 a warning, 2 critical or nobody could be asked. The checks are in "
+      "docs/guide/monitor.md.\n"
       "Examples:\n"
       "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
       "  quorate doctor --data-dir /var/lib/quorate");

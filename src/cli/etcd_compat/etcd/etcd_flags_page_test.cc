@@ -1,4 +1,4 @@
-// docs/compat/etcd-flags.md is made from the options: this test says when it is outdated, and writes it anew where
+// docs/reference/etcd-flags.md is made from the options: this test says when it is outdated, and writes it anew where
 // QUORATE_WRITE_DOCS is set. Runs in the root of the tree.
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@
 namespace quorate::cli {
 namespace {
 
-constexpr const char* kEtcdFlagsPage = "docs/compat/etcd-flags.md";
+constexpr const char* kEtcdFlagsPage = "docs/reference/etcd-flags.md";
 
 TEST(EtcdFlagsPageTest, PageMatchesCurrentEtcdFlags) {
   if (std::getenv("QUORATE_WRITE_DOCS") != nullptr) std::ofstream(kEtcdFlagsPage) << EtcdFlagsPage();

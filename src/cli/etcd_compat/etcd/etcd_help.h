@@ -1,6 +1,6 @@
 // EtcdHelp: what `etcd` says of itself, made from its options.
 //
-// Used by EtcdMain; the table is docs/compat/etcd-flags.md, which a test compares. Thread rule: pure.
+// Used by EtcdMain; the table is docs/reference/etcd-flags.md, which a test compares. Thread rule: pure.
 #pragma once
 
 #include <string>

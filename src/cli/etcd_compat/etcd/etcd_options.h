@@ -1,7 +1,7 @@
 // EtcdOptions: every flag that the servers of etcd 3.4, 3.5 and 3.6 know, and what it does here.
 //
-// The one list: the command line, the environment, the configuration file, --help and docs/compat/etcd-flags.md are all
-// read from it. Thread rule: plain values.
+// The one list: the command line, the environment, the configuration file, --help and docs/reference/etcd-flags.md are
+// all read from it. Thread rule: plain values.
 #pragma once
 
 #include <string>

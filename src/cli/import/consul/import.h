@@ -1,5 +1,5 @@
-// `quorate import consul` (docs/from-consul.md): copies a live Consul, follows it, and at the switch makes sure that
-// the copy is equal to a source which has come to rest.
+// `quorate import consul` (docs/guide/from-consul.md): copies a live Consul, follows it, and at the switch makes sure
+// that the copy is equal to a source which has come to rest.
 //
 // Called by commands.cc. Thread rule: one thread. Invariant: the source is only read, so it can be run again.
 #pragma once

@@ -1,5 +1,5 @@
-// `quorate import zookeeper` (docs/from-zookeeper.md): follows the live ensemble, if there is one, and at the switch
-// makes the copy equal to what its stopped servers have on disk.
+// `quorate import zookeeper` (docs/guide/from-zookeeper.md): follows the live ensemble, if there is one, and at the
+// switch makes the copy equal to what its stopped servers have on disk.
 //
 // Called by commands.cc. Thread rule: one thread. Invariant: until its last step the old ensemble is the only one that
 // has served, and the command can be run again.

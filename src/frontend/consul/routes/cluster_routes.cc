@@ -250,7 +250,7 @@ Status GetAutopilotConfiguration(Call& call) {
 }
 
 Status UnsupportedRoute(Call&) {
-  return Unsupported("this part of Consul is not here; docs/compat/consul.md says what to use");
+  return Unsupported("this part of Consul is not here; docs/reference/consul.md says what to use");
 }
 
 }  // namespace

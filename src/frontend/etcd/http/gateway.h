@@ -2,7 +2,7 @@
 // that answer gRPC, so what they check is checked here too.
 //
 // Used by EtcdFrontend. Thread rule: the reactor's thread. Paths, the JSON of messages, the shape of errors and the
-// HTTP status of each code are those of etcd 3.4 and 3.5 (docs/compat/etcd.md). A streaming answer is one line
+// HTTP status of each code are those of etcd 3.4 and 3.5 (docs/reference/etcd.md). A streaming answer is one line
 // {"result":{...}} for each message, fed as its client takes it; a client that goes away ends the call. A websocket on
 // such a path is the same request, whose body the client writes line by line.
 #pragma once

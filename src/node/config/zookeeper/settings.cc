@@ -64,7 +64,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   settings.auth = ReadAuthSettings(properties, &settings.service);
   IgnoreUnusedKeys(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
-    if (!value.consumed) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
+    if (!value.consumed) properties.Refuse(key, "no such setting; docs/reference/zookeeper.md lists them");
   }
   RETURN_IF_ERROR(properties.status());
   return settings;

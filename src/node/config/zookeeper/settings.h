@@ -1,4 +1,4 @@
-// Settings: what ZooKeeper's port was asked for, checked. docs/compat/zookeeper.md lists the keys.
+// Settings: what ZooKeeper's port was asked for, checked. docs/reference/zookeeper.md lists the keys.
 //
 // Made by server::Validate. Plain values, no thread rule.
 #pragma once
