@@ -52,7 +52,7 @@ using TransactionKinds =
                          .auth_rule = AuthRule::kAuthenticated,
                          .level = kTransactionsLevel,
                          .blocked_by_corrupt_alarm = true}>,
-          SettlingKind<ApplyPartActions, 71>, SettlingKind<ForgetOutcomes, 72>, SettlingKind<SetPrepareGate, 73>>;
+          InternalKind<ApplyPartActions, 71>, InternalKind<ForgetOutcomes, 72>, InternalKind<SetPrepareGate, 73>>;
 
 template <>
 inline constexpr auto kFields<UnchangedRange> =

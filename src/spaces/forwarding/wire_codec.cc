@@ -282,37 +282,37 @@ struct AnswerTypeOf;
 template <class Body>
 using TypeTag = std::type_identity<Body>;
 // clang-format off
-template <> struct AnswerTypeOf<coord::RangeQuery> : Is<coord::RangeAnswer> {};
-template <> struct AnswerTypeOf<coord::TxnQuery> : Is<coord::TxnResponse> {};
-template <> struct AnswerTypeOf<coord::SizeQuery> : Is<std::uint64_t> {};
-template <> struct AnswerTypeOf<coord::HashQuery> : Is<coord::HashKv> {};
-template <> struct AnswerTypeOf<coord::LeaseQuery> : Is<std::optional<coord::LeaseInfo>> {};
-template <> struct AnswerTypeOf<coord::LeasesQuery> : Is<coord::LeaseIds> {};
-template <> struct AnswerTypeOf<coord::MembersQuery> : Is<std::vector<coord::MemberInfo>> {};
-template <> struct AnswerTypeOf<coord::StatusQuery> : Is<coord::StatusInfo> {};
-template <> struct AnswerTypeOf<coord::AuthQuery> : Is<coord::AuthState> {};
-template <> struct AnswerTypeOf<coord::UserQuery> : Is<coord::UserRecord> {};
-template <> struct AnswerTypeOf<coord::RoleQuery> : Is<coord::RoleRecord> {};
-template <> struct AnswerTypeOf<coord::NamesQuery> : Is<coord::Names> {};
-template <> struct AnswerTypeOf<coord::PasswordQuery> : Is<coord::PasswordInfo> {};
-template <> struct AnswerTypeOf<coord::MayReadQuery> : Is<std::monostate> {};
-template <> struct AnswerTypeOf<coord::TokenQuery> : Is<coord::TokenInfo> {};
-template <> struct AnswerTypeOf<coord::LocksQuery> : Is<coord::LockList> {};
-template <> struct AnswerTypeOf<coord::AwaitTicket> : Is<coord::TicketState> {};
-template <> struct AnswerTypeOf<coord::CancelAwaitTicket> : Is<std::monostate> {};
-template <> struct AnswerTypeOf<coord::NodeCall> : Is<std::string> {};
-template <> struct AnswerTypeOf<coord::PartQuery> : Is<coord::PartReply> {};
+template <> struct AnswerTypeOf<coord::RangeQuery> : TypeTag<coord::RangeAnswer> {};
+template <> struct AnswerTypeOf<coord::TxnQuery> : TypeTag<coord::TxnResponse> {};
+template <> struct AnswerTypeOf<coord::SizeQuery> : TypeTag<std::uint64_t> {};
+template <> struct AnswerTypeOf<coord::HashQuery> : TypeTag<coord::HashKv> {};
+template <> struct AnswerTypeOf<coord::LeaseQuery> : TypeTag<std::optional<coord::LeaseInfo>> {};
+template <> struct AnswerTypeOf<coord::LeasesQuery> : TypeTag<coord::LeaseIds> {};
+template <> struct AnswerTypeOf<coord::MembersQuery> : TypeTag<std::vector<coord::MemberInfo>> {};
+template <> struct AnswerTypeOf<coord::StatusQuery> : TypeTag<coord::StatusInfo> {};
+template <> struct AnswerTypeOf<coord::AuthQuery> : TypeTag<coord::AuthState> {};
+template <> struct AnswerTypeOf<coord::UserQuery> : TypeTag<coord::UserRecord> {};
+template <> struct AnswerTypeOf<coord::RoleQuery> : TypeTag<coord::RoleRecord> {};
+template <> struct AnswerTypeOf<coord::NamesQuery> : TypeTag<coord::Names> {};
+template <> struct AnswerTypeOf<coord::PasswordQuery> : TypeTag<coord::PasswordInfo> {};
+template <> struct AnswerTypeOf<coord::MayReadQuery> : TypeTag<std::monostate> {};
+template <> struct AnswerTypeOf<coord::TokenQuery> : TypeTag<coord::TokenInfo> {};
+template <> struct AnswerTypeOf<coord::LocksQuery> : TypeTag<coord::LockList> {};
+template <> struct AnswerTypeOf<coord::AwaitTicket> : TypeTag<coord::TicketState> {};
+template <> struct AnswerTypeOf<coord::CancelAwaitTicket> : TypeTag<std::monostate> {};
+template <> struct AnswerTypeOf<coord::NodeCall> : TypeTag<std::string> {};
+template <> struct AnswerTypeOf<coord::PartQuery> : TypeTag<coord::PartReply> {};
 // clang-format on
 
 template <class... Each>
-constexpr auto EmptyAnswerFactories(Is<std::variant<Each...>>) {
+constexpr auto EmptyAnswerFactories(TypeTag<std::variant<Each...>>) {
   return std::array{+[] { return coord::AnswerBody(std::in_place_type<typename AnswerTypeOf<Each>::type>); }...};
 }
 
 }  // namespace
 
 coord::Answer EmptyAnswerFor(std::size_t query_index) {
-  static constexpr auto kFactories = EmptyAnswerFactories(Is<coord::Query>());
+  static constexpr auto kFactories = EmptyAnswerFactories(TypeTag<coord::Query>());
   return {0, kFactories.at(query_index)()};
 }
 
