@@ -68,7 +68,7 @@ std::string EtcdFlagsPage() {
       "the message says what to do instead. What Quorate has and etcd has not is set by variables: `QUORATE_PROTOCOL`, "
       "`QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, `QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, "
       "`QUORATE_LOG_RETENTION`, "
-      "`QUORATE_SNAPSHOT_RATE` ([configure](../configure.md)).\n";
+      "`QUORATE_SNAPSHOT_RATE` ([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | here |\n|---|---|---|\n";
     for (const EtcdOption& option : group.options) {
