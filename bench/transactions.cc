@@ -1,10 +1,11 @@
-// Transfers between a PostgreSQL and a MariaDB, with the store deciding and without anybody: what two-phase commit
-// costs beside the databases' own part of it. Started by bench/transactions.py; built on request only.
+// Measures the overhead of coordinating two-phase commit through the store. It runs transfers between PostgreSQL and
+// MariaDB, with and without a coordinator. bench/transactions.py starts it. It is not built by default.
 //
 //   transactions_bench STORE POSTGRESQL MARIADB_PORT CLIENTS SECONDS ROUNDS
 //
-// Each client has a connection to either database and an account of its own there. Rounds alternate. One line for each:
-// "alone|session|transaction|put OPERATIONS_PER_SECOND MEDIAN_MS"; the middle two are decided, with such Timeouts.
+// Each client has its own connection to each database, and its own account in each. Every round runs all modes, and
+// prints one line per mode: "alone|session|transaction|put OPERATIONS_PER_SECOND MEDIAN_MS". "alone" has no
+// coordinator. "session" and "transaction" use the store, with the corresponding quorate::Timeouts.
 #include <quorate/mariadb.h>
 #include <quorate/postgresql.h>
 
@@ -43,7 +44,7 @@ class Account {
     mysql_close(my_);
   }
 
-  // A round begins with sessions as the databases make them: the floor pays for no timeout.
+  // Restores the default session timeouts before each round, so that the baseline does not pay for them.
   void Reset(quorate::Timeouts timeouts) {
     ExecuteOnBoth(
         "RESET ALL",
@@ -59,7 +60,7 @@ class Account {
     Expect(ended.committed(), ended.why);
   }
 
-  // The same without a coordinator, in as few round trips as the databases allow.
+  // The baseline: the same transfer without a coordinator, in as few round trips as the databases allow.
   void UncoordinatedTransfer() {
     const std::string name = "'alone-" + number_ + "'";
     ExecuteOnBoth("BEGIN", "XA START " + name);
@@ -75,7 +76,7 @@ class Account {
     ExecuteOnBoth("UPDATE account SET amount = amount - 1 WHERE id = " + number_,
                   "UPDATE account SET amount = amount + 1 WHERE id = " + number_);
   }
-  // Side by side.
+  // Runs the two statements in parallel.
   void ExecuteOnBoth(const std::string& postgresql, const std::string& mariadb) {
     Expect(PQsendQuery(pg_, postgresql.c_str()) == 1, PQerrorMessage(pg_));
     Expect(mysql_real_query(my_, mariadb.data(), mariadb.size()) == 0, mysql_error(my_));

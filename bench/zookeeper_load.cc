@@ -1,10 +1,11 @@
-// Load for a ZooKeeper port that costs less than the server does: one thread, requests encoded once, one read and one
-// write for each turn of a connection. Each connection has a session and a node of its own; values have 100 bytes.
+// A ZooKeeper load generator that uses less CPU than the server. It has one thread, encodes each request once, and
+// makes one read and one write each time a connection is ready. Each connection has its own session and znode. Values
+// are 100 bytes long.
 //
 //   zookeeper_load setData|getData|create CONNECTIONS IN-FLIGHT WARMUP-SECONDS SECONDS IP:PORT...
 //
-// Prints an empty line when the measured time begins, then the replies in it. Ends with 1 on any error or reply out of
-// turn. Built and run by zookeeper.py.
+// Prints an empty line when the measurement starts, and the number of replies when it ends. Exits with 1 on any error
+// or out-of-order reply. zookeeper.py builds and runs it.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -64,7 +65,7 @@ std::string EncodeRequest(std::string_view operation, const std::string& path) {
   return EncodeCreate(path + "/n", kSequence);
 }
 
-// The socket blocks: it is read when epoll says so, and what is in flight fits its buffer.
+// A blocking socket is enough: it is read only when epoll reports data, and the in-flight requests fit in its buffer.
 struct Client {
   int socket = ::socket(AF_INET, SOCK_STREAM, 0);
   std::string request;

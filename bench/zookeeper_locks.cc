@@ -1,10 +1,11 @@
-// The load of `quorate bench locks` for ZooKeeper, by the lock recipe of its manual: create a sequential ephemeral
-// node, list its siblings, watch the one before it, list again. Like that command: one thread, a connection for each
-// client.
+// The ZooKeeper equivalent of `quorate bench locks`. It uses the lock recipe from ZooKeeper's manual: create a
+// sequential ephemeral znode, list its siblings, watch the predecessor, and list again. Like that command, it uses one
+// thread, and one connection per client.
 //
 //   zookeeper_locks CLIENTS LOCKS WARMUP-SECONDS SECONDS HOST:PORT...
 //
-// Prints an empty line when the measured time begins, then the acquisitions in it. Built and run by locks.py.
+// Prints an empty line when the measurement starts, and the number of acquisitions when it ends. locks.py builds and
+// runs it.
 #include <poll.h>
 #include <unistd.h>
 #include <zookeeper/zookeeper.h>
@@ -17,7 +18,8 @@
 
 namespace {
 
-const std::string prefix = "/" + std::to_string(getpid()) + "-";  // a run that failed leaves its locks held
+// Unique per run, because a failed run leaves its locks held.
+const std::string prefix = "/" + std::to_string(getpid()) + "-";
 int locks = 0;
 int created_locks = 0;
 long grants = 0;
@@ -94,7 +96,7 @@ void AcquireLock(Client& client) {
 void Run(std::vector<Client>& clients, double seconds) {
   const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
   std::vector<pollfd> sockets(clients.size(), {-1, 0, 0});
-  bool quiet = true;  // then all get their turn, to connect or to ping
+  bool quiet = true;  // After an idle poll, service every client so that it can connect or ping.
   while (std::chrono::steady_clock::now() < end) {
     for (std::size_t i = 0; i < clients.size(); ++i) {
       pollfd& socket = sockets[i];
@@ -138,7 +140,7 @@ int main(int argc, char** argv) {
   grants = 0;
   Run(clients, std::stod(argv[4]));
   std::printf("%ld\n", grants);
-  stopping = true;  // nothing stays in a queue for the next run
+  stopping = true;  // Drain the lock queues for the next run.
   while (idle_clients < clients.size()) Run(clients, 0.01);
   for (Client& client : clients) zookeeper_close(client.handle);
 }

@@ -1,5 +1,5 @@
-// Quorate's C++ client: keys of several spaces change together, or not at all. docs/guide/transactions.md has what is
-// promised.
+// Cross-space transactions for Quorate's C++ client. A cross-space transaction changes keys in several spaces
+// atomically. See docs/guide/transactions.md for the guarantees and limits.
 //
 //   quorate::Transact(client, [](quorate::Draft& draft) {
 //     const quorate::Found job = draft.Get("queue", "next");
@@ -8,12 +8,13 @@
 //     draft.Put("workers", "ann", job.first()->value);
 //   }).value();
 //
-// Transact makes that of the request Across, which can also be sent as it is. A Draft is used by one thread.
-// A client whose options name a space reaches that one only.
-// Invariants:
-//  1. All that one Draft has read was so at one moment, also if it is never committed.
-//  2. A commit whose answer is lost is sent again, to any member, and happens once. When the time is over before one
-//     answers, the error says may_have_happened.
+// Transact builds on the request Across, which you can also send directly. If ClientOptions::space is set, the client
+// can reach only that space.
+//
+// Guarantees:
+// 1. All reads of one Draft see the same point in time, even if the draft is never committed.
+// 2. If the response to a commit is lost, the client resends the commit to any member, and it is applied at most once.
+//    If the timeout expires before a member responds, the error has may_have_happened set.
 #pragma once
 
 #include <quorate/client.h>
@@ -29,87 +30,104 @@ namespace quorate {
 
 // ---- Requests, for Client::Do, Async and Start
 
-// A condition: none of these keys has changed, come or gone after a revision of their space.
+// A condition that holds if no key in `keys` was modified, created or deleted after the revision `since` of its space.
+// The condition fails if the space has been compacted past that revision.
 struct Unchanged {
   Keys keys;
   std::int64_t since = 0;
 };
 
+// The part of a cross-space transaction that runs in one space.
 struct SpacePart {
   std::string space;
   Txn txn = {};
-  std::vector<FencingToken> fences = {};  // of locks of that space
+  std::vector<FencingToken> fences = {};  // Tokens of locks in this space. A stale token rejects the whole transaction.
   std::vector<Unchanged> unchanged = {};
-  std::uint64_t space_id = 0;  // of a former answer: refused if the name is another space's by now
+  // The id from an earlier CommittedInSpace. If it is not zero, the request fails with kFailedPrecondition when the
+  // name has since been given to another space.
+  std::uint64_t space_id = 0;
 };
 
-// `succeeded` is of its own conditions. `revision` is what it saw, if the transaction only reads; else see `revisions`.
+// The result of one SpacePart. `succeeded` refers to the conditions of this part only, and may be false if they were
+// skipped because another part failed. In a read-only transaction, `revision` is the revision that was read. Otherwise
+// it is the space's revision after the write, and may be zero unless Across::revisions is set.
 struct CommittedInSpace : Committed {
   std::string space = {};
   std::uint64_t space_id = 0;
-  bool results_lost = false;  // they were too large to be kept for a repeat, or for one answer
+  bool results_lost = false;  // `results` was dropped: too large for one response, or to be stored for a retry.
 };
 
 struct CommittedAcross {
   std::string id = {};
-  bool succeeded = false;                    // all conditions held: all took their Then; else all their Else
-  bool repeated = false;                     // it had run before, and this is what it gave then
-  std::vector<CommittedInSpace> parts = {};  // in the order of the request
+  bool succeeded = false;  // True: all conditions held and every part ran Then. False: every part ran Else.
+  bool repeated = false;   // True if this id had already run. The result is that of the first run.
+  std::vector<CommittedInSpace> parts = {};  // In the order of Across::parts.
 };
 
+// Runs one Txn in each of several spaces, atomically. If the conditions of all parts hold, every part runs its Then
+// steps. Otherwise every part runs its Else steps.
 struct QUORATE_API Across {
   using Result = CommittedAcross;
-  std::vector<SpacePart> parts;  // one for a space
-  // With the same one it happens once, also from another process, for an hour after it was made. Empty: a new one.
+  std::vector<SpacePart> parts;  // At most one part per space.
+  // Requests with the same id are applied at most once, even if different processes send them. An id is valid for an
+  // hour after its creation. If the id is empty, the client generates one.
   std::string id = {};
-  bool revisions = false;  // wait until all spaces have written, and tell their new revisions
-  bool classic = false;    // textbook two-phase commit, for comparison
+  bool revisions = false;  // Wait until all spaces have applied the writes, and return their new revisions.
+  bool classic = false;    // Use textbook two-phase commit instead of the one-round protocol, for comparison.
+  // Returns a new, unique value for `id`.
   static std::string NewId();
-  void Begin(Client::Core& core, Callback<Result> then, CallOptions call) const;
+  void Begin(Client::Core& core, Callback<Result> then, CallOptions call) const;  // For use by Client only.
 };
 
-// Who this client is, from now on, in the parts for `space`. ClientOptions::user holds for the client's own space only.
+// Authenticates a user in `space`. The client then uses these credentials for every SpacePart of that space, and renews
+// the token when it expires. ClientOptions::user applies only to the client's own space.
 struct QUORATE_API SignInTo {
   using Result = Done;
   std::string space;
   std::string user;
   std::string password;
-  void Begin(Client::Core& core, Callback<Result> then, CallOptions call) const;
+  void Begin(Client::Core& core, Callback<Result> then, CallOptions call) const;  // For use by Client only.
 };
 
-// ---- Reading, thinking, writing
+// ---- Interactive transactions
 
 struct SpaceKeys {
   std::string space;
   Keys keys;
 };
 
-// One try of a transaction. Reads go to the cluster and hold nothing; writes stay here until the commit.
+// Draft is one attempt of an interactive transaction; see Transact. Reads go to the cluster and leave no key locked.
+// Writes are buffered in the draft until the commit. Not thread-safe.
 class QUORATE_API Draft {
  public:
-  // With this draft's own writes, whose revisions and versions are 0. When what was read before has changed, or the
-  // read fails, it leaves the body by an exception that Transact catches.
-  virtual std::vector<Found> Get(const std::vector<SpaceKeys>& wanted) = 0;  // in one request
+  // Reads all of `wanted` in one request, and returns one Found for each. The results include this draft's buffered
+  // writes, whose revisions and versions are zero. If a key that was read earlier has changed, or if the read fails,
+  // Get throws an internal exception that Transact catches.
+  virtual std::vector<Found> Get(const std::vector<SpaceKeys>& wanted) = 0;
   Found Get(const std::string& space, const Keys& keys) { return Get({SpaceKeys{space, keys}}).front(); }
 
   virtual void Put(const std::string& space, const std::string& key, std::string value, std::int64_t lease = 0) = 0;
   virtual void Delete(const std::string& space, const Keys& keys) = 0;
-  virtual void Fence(const std::string& space, FencingToken token) = 0;  // refused unless it still holds its lock
+  // Makes the commit fail unless `token` still holds its lock in `space`. A draft without writes does not check it.
+  virtual void Fence(const std::string& space, FencingToken token) = 0;
 
  protected:
   ~Draft() = default;
 };
 
 struct TransactOptions {
-  std::chrono::nanoseconds timeout = std::chrono::seconds(30);  // of all tries
-  std::stop_token stop = {};
-  bool revisions = false;  // as in Across
-  bool classic = false;
+  std::chrono::nanoseconds timeout = std::chrono::seconds(30);  // Covers all attempts together.
+  std::stop_token stop = {};                                    // Cancels the transaction with kCancelled.
+  bool revisions = false;                                       // See Across::revisions.
+  bool classic = false;                                         // See Across::classic.
 };
 
-// Runs `body`, and commits its writes if nothing that it has read has changed, come or gone. Else it runs it again,
-// after a pause that grows: so the body should do nothing but this. What it throws passes through, and nothing is
-// written. kAborted: others came first until the time was over. Without writes the answer has no parts.
+// Runs `body` and commits its writes, provided that no key it read has since been modified, created or deleted. On a
+// conflict, Transact backs off and runs `body` again with a new Draft, so `body` should have no other side effects. If
+// `body` throws, the exception propagates to the caller and nothing is written.
+//
+// Blocks until the transaction ends. Returns kAborted if conflicts used up the timeout. If `body` wrote nothing, the
+// result has no parts.
 QUORATE_API Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)>& body,
                                             const TransactOptions& options = {});
 

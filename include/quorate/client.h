@@ -1,17 +1,22 @@
-// Quorate's C++ client, for Quorate and for etcd 3.4 and later:
+// Quorate's C++ client. It works with Quorate and with etcd 3.4 or later.
 //
 //   quorate::Client client("10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379");
 //   client.Put("greeting", "hello").value();
 //   std::cout << client.Get("greeting").value().first()->value;
 //
-// Each request of quorate/values.h can be sent in three ways: Do waits, Async gives a std::future, Start calls back.
+// You can send each request of quorate/values.h in three ways: Do blocks, Async returns a std::future, and Start takes
+// a callback.
 //
-// Thread rule: a Client and what it gave out may be used by any number of threads at once. It has one thread of its
-// own, where all callbacks run: they must not throw, nor wait for a request (that is refused with kFailedPrecondition).
-// Invariants:
-//  1. A write is sent again only if no member can have seen it. Otherwise its error says may_have_happened.
-//  2. A request ends within its timeout, connecting and going to another member included.
-//  3. A child process that was forked must make a client of its own; the parent's refuses there.
+// Any number of threads may use a Client, and the objects it returns, at the same time. Each Client has one background
+// thread, which runs the callbacks. A callback must not throw or wait for a request; a blocking call such as Do fails
+// there with kFailedPrecondition.
+//
+// Guarantees:
+// 1. The client resends a Put, Delete or Txn only if no member can have executed it. Otherwise it returns an error with
+//    may_have_happened set.
+// 2. A request ends within its timeout, which includes the time to connect and to fail over to another member.
+// 3. After fork(), the child must create its own Client. In the child, requests on the parent's Client fail with
+//    kFailedPrecondition.
 #pragma once
 
 #include <quorate/values.h>
@@ -29,38 +34,47 @@
 namespace quorate {
 
 struct ClientTls {
-  bool on = false;                    // for endpoints without http:// or https://; a file below says the same
-  std::string ca_file = {};           // PEM; empty: whom the system trusts
-  std::string certificate_file = {};  // PEM: what this end shows, if the server asks
-  std::string key_file = {};
-  bool skip_verify = false;
+  // Use TLS for endpoints that start with neither http:// nor https://. Setting ca_file or certificate_file, or listing
+  // an https:// endpoint, has the same effect.
+  bool on = false;
+  std::string ca_file = {};           // PEM. If empty, the system's trusted CAs are used.
+  std::string certificate_file = {};  // PEM. The client certificate, sent if the server requests one.
+  std::string key_file = {};          // PEM. The private key of certificate_file.
+  bool skip_verify = false;           // Do not verify the server's certificate.
 };
 
 struct ClientOptions {
-  std::string user = {};
+  std::string user = {};  // If empty, the client does not authenticate.
   std::string password = {};
   ClientTls tls = {};
-  std::chrono::nanoseconds timeout = std::chrono::seconds(5);          // of a request, unless it says otherwise
-  std::chrono::nanoseconds connect_timeout = std::chrono::seconds(2);  // to one member; then another is tried
-  std::string space = {};                                              // empty: the one that the endpoints lead to
+  // The default timeout of a request. CallOptions::timeout overrides it.
+  std::chrono::nanoseconds timeout = std::chrono::seconds(5);
+  // How long the client waits for one member to accept a connection or answer a probe before it tries the next member.
+  std::chrono::nanoseconds connect_timeout = std::chrono::seconds(2);
+  // The space to use. If empty, the client uses the space that the endpoints serve.
+  std::string space = {};
 };
 
 inline constexpr std::chrono::nanoseconds kNoTimeout = std::chrono::nanoseconds::max();
 
-// What the holder of a lock shows to what the lock protects (quorate/locks.h).
+// Identifies one grant of a lock (see quorate/locks.h). The holder passes the token to the protected resource, which
+// can then reject writes from earlier holders.
 struct FencingToken {
   std::string lock;
   std::int64_t number = 0;
 };
 
 struct CallOptions {
-  std::chrono::nanoseconds timeout{0};  // 0: the client's; for Acquire: none
-  std::stop_token stop = {};            // ends the request with kCancelled
-  // Of Put, Delete, Txn and RevokeLease: it is refused unless each of these still holds its lock.
+  // Zero selects ClientOptions::timeout. For requests that wait for other clients, such as Acquire, zero means no
+  // timeout.
+  std::chrono::nanoseconds timeout{0};
+  std::stop_token stop = {};  // A stop request cancels the call with kCancelled.
+  // Put, Delete, Txn and RevokeLease are rejected unless each of these tokens still holds its lock.
   std::vector<FencingToken> fences = {};
 };
 
-// A lease that the client renews until it is released. When it goes away it is released. Movable.
+// Lease is a lease that the client renews in the background. Create one with the request KeepLease. The destructor
+// calls Release. Movable.
 class QUORATE_API Lease {
  public:
   Lease(Lease&&) noexcept;
@@ -68,31 +82,35 @@ class QUORATE_API Lease {
   ~Lease();
 
   std::int64_t id() const;
-  // Is asked to stop when the lease has run out or must be taken to have: no member could be reached for as long as it
-  // lives. Then its keys are gone, and what they protected is somebody else's.
+  // Returns a token that is stopped when the lease is lost: it expired, no renewal succeeded within its TTL, or the
+  // Client was destroyed. From then on, assume that the lease's keys are deleted and that another client owns whatever
+  // they protected.
   std::stop_token lost() const;
-  // Ends it now, with its keys; waits for the cluster's word as long as any request would.
+  // Stops the renewals and revokes the lease, which deletes its keys. Blocks for up to ClientOptions::timeout; in a
+  // callback it returns without waiting. If the request fails, the lease expires after its TTL. Does nothing if the
+  // lease is already lost or released.
   Reply<Done> Release();
 
   class Impl;
-  explicit Lease(std::shared_ptr<Impl> impl);  // for Client
+  explicit Lease(std::shared_ptr<Impl> impl);  // For use by Client only.
 
  private:
   std::shared_ptr<Impl> impl_;
 };
 
-// A place that one client has at a time: a lock, or the leadership of an election. It is free again when this is
-// released or goes away, or its lease runs out. Movable.
+// Held represents ownership of an etcd-style lock, or leadership of an etcd-style election; see Acquire. Ownership ends
+// when you call Release, when the object is destroyed, or when its lease expires. Movable.
 class QUORATE_API Held {
  public:
-  Held(Lease lease, std::string key, std::int64_t revision)  // for Client
+  Held(Lease lease, std::string key, std::int64_t revision)  // For use by Client only.
       : lease_(std::move(lease)), key_(std::move(key)), revision_(revision) {}
   const std::string& key() const { return key_; }
-  // Rises with every holder: what is protected can refuse one who comes too late.
+  // Returns the create revision of key(). It increases with each holder, so a protected resource can use it to reject a
+  // stale holder.
   std::int64_t revision() const { return revision_; }
-  std::stop_token lost() const { return lease_.lost(); }
+  std::stop_token lost() const { return lease_.lost(); }  // See Lease::lost.
   Reply<Done> Release() { return lease_.Release(); }
-  // For an action that must only happen while this is held: `Txn().If(held.StillHeld()).Then(...)`.
+  // Returns a condition that is true only while this holder owns the lock: `Txn().If(held.StillHeld()).Then(...)`.
   Condition StillHeld() const { return CreateRevision(key_) == revision_; }
 
  private:
@@ -101,35 +119,41 @@ class QUORATE_API Held {
   std::int64_t revision_;
 };
 
+// Grants a lease and renews it automatically until the resulting Lease is released.
 struct KeepLease {
   using Result = Lease;
   std::chrono::seconds ttl;
 };
 
-// Waits in line for `name`, as `etcdctl lock` and `etcdctl elect` do, and with them. `value` is for others to read: who
-// leads is `client.Do(LeaderOf("name"))`.
+// Waits in the queue of the lock or election `name` until this client owns it. It uses the same keys as `etcdctl lock`
+// and `etcdctl elect`, and interoperates with them. Other clients can read the holder's `value` with
+// `client.Do(LeaderOf("name"))`.
 struct Acquire {
   using Result = Held;
   std::string name;
   std::string value = {};
-  std::chrono::seconds ttl = std::chrono::seconds(60);  // how long it stays taken after its holder has died
+  std::chrono::seconds ttl = std::chrono::seconds(60);  // How long the lock stays held after its holder dies.
 };
+// Returns a request that reads the key and value of the current holder of `name`. It finds no item if there is no
+// holder.
 QUORATE_API Get LeaderOf(const std::string& name);
 
-// A running watch. It goes on at another member when one is lost, and misses no event. When this goes away it ends, and
-// its callback runs no more. Movable.
+// Watcher is a running watch. If its member fails, the watch resumes on another member without missing an event. The
+// destructor cancels the watch, after which its callback is not called again. Movable.
 class QUORATE_API Watcher {
  public:
   Watcher(Watcher&&) noexcept;
   Watcher& operator=(Watcher&&) noexcept;
   ~Watcher();
 
-  // Of a watch without a callback: the next changes, in order. kDeadlineExceeded: none came in time, ask again. Every
-  // other error is the end: kOutOfRange with compacted_revision when the history it needs is gone.
+  // Blocks until the next changes arrive, and returns them in revision order. Use it only on a watch without a
+  // callback. kDeadlineExceeded means that nothing changed within `timeout`, and you may call Next again. An error that
+  // ends the watch is returned by every later call; for example, kOutOfRange with compacted_revision set means that the
+  // required history was compacted.
   Reply<Changes> Next(std::chrono::nanoseconds timeout = kNoTimeout);
 
   class Impl;
-  explicit Watcher(std::shared_ptr<Impl> impl);  // for Client
+  explicit Watcher(std::shared_ptr<Impl> impl);  // For use by Client only.
 
  private:
   std::shared_ptr<Impl> impl_;
@@ -140,19 +164,22 @@ using Callback = std::function<void(Reply<T>)>;
 
 class QUORATE_API Client {
  public:
-  // "host:port,https://host:port,unix:///path": several members of one cluster. Connects with the first request. What
-  // is wrong with the arguments is the error of every request.
+  // `endpoints` lists members of one cluster, such as "host:port,https://host:port,unix:///path". The client connects
+  // when it sends the first request. If the endpoints or options are invalid, every request fails with an error that
+  // says why.
   explicit Client(const std::string& endpoints, ClientOptions options = {});
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
-  ~Client();  // ends open requests with kCancelled, and watches
+  ~Client();  // Cancels open requests with kCancelled, and ends all watches.
 
+  // Sends a request and blocks until it ends. Fails with kFailedPrecondition if called from a callback.
   template <class Request>
   Reply<typename Request::Result> Do(Request request, CallOptions options = {}) {
     if (const Error* wrong = CannotWait()) return *wrong;
     return Async(std::move(request), std::move(options)).get();
   }
 
+  // Sends a request and returns a future for its reply. Do not wait for the future in a callback.
   template <class Request>
   std::future<Reply<typename Request::Result>> Async(Request request, CallOptions options = {}) {
     const auto promise = std::make_shared<std::promise<Reply<typename Request::Result>>>();
@@ -163,6 +190,8 @@ class QUORATE_API Client {
     return future;
   }
 
+  // Sends a request and calls `then` exactly once, on the client's thread. If the client is unusable (invalid options,
+  // a forked child, or shutting down), `then` runs on the calling thread before Start returns.
   void Start(const quorate::Get& request, Callback<Found> then, CallOptions options = {});
   void Start(const quorate::Put& request, Callback<Written> then, CallOptions options = {});
   void Start(const quorate::Delete& request, Callback<Deleted> then, CallOptions options = {});
@@ -174,12 +203,12 @@ class QUORATE_API Client {
   void Start(LookUpLease request, Callback<LeaseLife> then, CallOptions options = {});
   void Start(KeepLease request, Callback<Lease> then, CallOptions options = {});
   void Start(Acquire request, Callback<Held> then, CallOptions options = {});
-  template <class Request, class = decltype(&Request::Begin)>  // those of quorate/locks.h and across.h
+  template <class Request, class = decltype(&Request::Begin)>  // The requests of quorate/locks.h and quorate/across.h.
   void Start(const Request& request, Callback<typename Request::Result> then, CallOptions options = {}) {
     request.Begin(*core_, std::move(then), std::move(options));
   }
 
-  // The requests that programs make all the time, by name.
+  // Blocking shortcuts for the most common requests.
   Reply<Found> Get(Keys keys) { return Do(quorate::Get{std::move(keys)}); }
   Reply<Written> Put(std::string key, std::string value, std::int64_t lease = 0) {
     return Do(quorate::Put{std::move(key), std::move(value), lease});
@@ -187,7 +216,9 @@ class QUORATE_API Client {
   Reply<Deleted> Delete(Keys keys) { return Do(quorate::Delete{std::move(keys)}); }
   Reply<Held> Lock(std::string name) { return Do(Acquire{std::move(name)}); }
 
-  // To be asked for the changes, or told of them by a callback, which gets an error once, if it ends by itself.
+  // Starts a watch. Without a callback, read the changes with Watcher::Next; they are buffered without limit until you
+  // do. With a callback, `on_changes` runs on the client's thread for each batch of changes. If the watch fails, the
+  // callback receives the error once and is not called again.
   Watcher Watch(quorate::Watch what);
   Watcher Watch(quorate::Watch what, Callback<Changes> on_changes);
 

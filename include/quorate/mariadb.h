@@ -1,12 +1,18 @@
-// MariaDB in a Transaction (quorate/transaction.h), over the program's own connection of libmariadb.
+// MariaDb lets a MariaDB database take part in a Transaction (quorate/transaction.h), over your own libmariadb
+// connection. Not thread-safe.
 //
-// Header-only, so that the library itself needs no libmariadb: `pkg-config --cflags --libs libmariadb`. Between Begin
-// and Commit the connection is the program's, which runs its statements there and neither BEGIN nor COMMIT. After SET
-// TRANSACTION READ ONLY, just before Begin, it only reads, and has no second phase. Invariants:
-//  1. Nothing waits longer than the transaction's limit. A connection without an answer is shut down, and of no more
-//  use.
-//  2. While a branch is prepared the server keeps its connection for no longer than that: as long as it lives, nobody
-//     else can end the branch. Afterwards the session's timeouts are what they were, unless Timeouts says otherwise.
+// This file is header-only, so that the client library does not depend on libmariadb. Build with `pkg-config --cflags
+// --libs libmariadb`.
+//
+// Between Transaction::Begin and Commit, run your statements on the connection, but do not run BEGIN or COMMIT. If you
+// run SET TRANSACTION READ ONLY just before Begin, the branch is read-only and skips the second phase.
+//
+// Guarantees:
+// 1. No call waits for a response longer than the transaction's limit. After such a timeout, the connection is shut
+//    down and cannot be used again.
+// 2. The server closes a connection that stays idle in the transaction for longer than the limit. This matters because
+//    recovery cannot end a prepared branch while its connection is open.
+// 3. The session's own timeouts are restored when the transaction ends, unless you pass Timeouts::kOfSession.
 #pragma once
 
 #include <mysql.h>
@@ -40,7 +46,8 @@ class MariaDb final : public Database {
     }
     const Session session{mysql_thread_id(connection_), limit_};
     if (session == set_) return Ask(start);
-    // These end no connection that rests between transactions. The one for writers would come first.
+    // Unlike wait_timeout, these timeouts do not close a connection that is idle between transactions.
+    // idle_write_transaction_timeout is cleared because it would take precedence.
     return [this, session,
             begun = Ask("SET SESSION idle_write_transaction_timeout = 0, " + TimeoutsWith("idle_transaction_timeout") +
                         "; " + start)] {
@@ -52,7 +59,7 @@ class MariaDb final : public Database {
   Answer Prepare() override {
     if ((connection_->server_status & SERVER_STATUS_IN_TRANS_READONLY) == 0)
       return Ask("XA END " + name_ + "; XA PREPARE " + name_);
-    return [ended = CommitAlone()] {  // nothing can hang on it: the server lets such a one write nothing
+    return [ended = CommitAlone()] {  // The server rejects writes in a read-only transaction, so it can commit at once.
       DatabaseAnswer answer = ended();
       if (answer.word == Word::kYes) answer.word = Word::kOnlyRead;
       return answer;
@@ -62,7 +69,7 @@ class MariaDb final : public Database {
   Answer RollBack() override {
     DiscardUnreadResults();
     const bool warned = mysql_errno(connection_) == kDeadlock && WarnedOfPartialRollback();
-    // From whatever state it is in.
+    // The handler ignores errors, so that the rollback works in every XA state.
     return [this, warned,
             ended = Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
                         "; XA ROLLBACK " + name_)] {
@@ -86,14 +93,14 @@ class MariaDb final : public Database {
     return warned;
   }
 
-  // As XA's statements take it; any bytes may stand in the first two.
+  // Formats an XID for XA statements. `global` and `qualifier` may contain any bytes.
   static std::string XaName(std::string_view global, std::string_view qualifier, std::int64_t format) {
     return Hex(global) + "," + Hex(qualifier) + "," + std::to_string(format);
   }
 
  private:
   using Word = DatabaseAnswer::Word;
-  using Session = std::pair<unsigned long, std::chrono::milliseconds>;  // the server's number for it, and a limit
+  using Session = std::pair<unsigned long, std::chrono::milliseconds>;  // The server's connection id, and the limit.
 
   static constexpr unsigned kDeadlock = 1213;  // the server has rolled the transaction back
   static constexpr std::string_view kIncompleteRollback = "1196";
@@ -106,10 +113,10 @@ class MariaDb final : public Database {
              mysql_next_result(connection_) == 0);
   }
 
-  // `idle`: the variable by which the server ends a connection that says nothing.
+  // `idle` names the server variable that closes an idle connection.
   std::string TimeoutsWith(const std::string& idle) const {
     const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(limit_).count());
-    // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
+    // Neither database can detect a deadlock that spans both, so lock waits time out after half the limit.
     const std::string patience = std::to_string((seconds + 1) / 2);
     return "SESSION " + idle + " = " + std::to_string(seconds) + ", SESSION lock_wait_timeout = " + patience +
            ", SESSION innodb_lock_wait_timeout = " + patience;
@@ -120,9 +127,9 @@ class MariaDb final : public Database {
            "SESSION innodb_lock_wait_timeout = @quorate_row; ";
   }
 
-  // One statement, or several in one go, until one fails. Sends at once.
+  // Sends the statements immediately, in one round trip. The server stops at the first statement that fails.
   Answer Ask(const std::string& statements) {
-    const bool several = statements.find(';') != std::string::npos;  // names are hexadecimal
+    const bool several = statements.find(';') != std::string::npos;  // XIDs are hexadecimal, so they contain no ';'.
     const std::string text = several ? "BEGIN NOT ATOMIC " + statements + "; END" : statements;
     if (mysql_send_query(connection_, text.data(), text.size()) != 0) return Now(Failure());
     return [this, until = std::chrono::steady_clock::now() + limit_]() -> DatabaseAnswer {
@@ -136,7 +143,7 @@ class MariaDb final : public Database {
 
   DatabaseAnswer Failure() const {
     const unsigned code = mysql_errno(connection_);
-    const bool of_connection = code >= 2000 && code < 3000;  // the client library's own numbers
+    const bool of_connection = code >= 2000 && code < 3000;  // Error codes of the client library.
     return {of_connection ? Word::kUnknown : Word::kNo, mysql_error(connection_)};
   }
 
@@ -152,7 +159,7 @@ class MariaDb final : public Database {
 
   MYSQL* const connection_;
   const Timeouts timeouts_;
-  Session set_;  // whose timeouts are set, and for what
+  Session set_;  // With kOfSession: the session and limit for which the timeouts are already set.
   std::string name_;
   std::chrono::milliseconds limit_{0};
 };

@@ -1,11 +1,16 @@
-// PostgreSQL in a Transaction (quorate/transaction.h), over the program's own connection of libpq.
+// PostgreSql lets a PostgreSQL database take part in a Transaction (quorate/transaction.h), over your own libpq
+// connection. Not thread-safe.
 //
-// Header-only, so that the library itself needs no libpq: `pkg-config --cflags --libs libpq`. The server needs
-// max_prepared_transactions above 0. Between Begin and Commit the connection is the program's, which runs its
-// statements there and neither BEGIN nor COMMIT. Invariants:
-//  1. Only the answer "PREPARE TRANSACTION" is a yes: a transaction that failed is rolled back without an error.
-//  2. Nothing waits longer than the transaction's limit. A connection without an answer is shut down, and of no more
-//  use.
+// This file is header-only, so that the client library does not depend on libpq. Build with `pkg-config --cflags --libs
+// libpq`. The server needs max_prepared_transactions above 0.
+//
+// Between Transaction::Begin and Commit, run your statements on the connection, but do not run BEGIN or COMMIT.
+//
+// Guarantees:
+// 1. A branch counts as prepared only if the server responds with the tag "PREPARE TRANSACTION". For a failed
+//    transaction, PostgreSQL turns that statement into a rollback and reports no error.
+// 2. No call waits for a response longer than the transaction's limit. After such a timeout, the connection is shut
+//    down and cannot be used again.
 #pragma once
 
 #include <libpq-events.h>
@@ -26,7 +31,7 @@ class PostgreSql final : public Database {
  public:
   explicit PostgreSql(PGconn* connection, Timeouts timeouts = Timeouts::kOfTransaction)
       : connection_(connection), timeouts_(timeouts) {
-    PQregisterEventProc(connection_, NoteWrites, "quorate", nullptr);  // refused where it is there already
+    PQregisterEventProc(connection_, NoteWrites, "quorate", nullptr);  // Fails harmlessly if already registered.
   }
 
   Answer Start(const Branch& branch) override {
@@ -57,7 +62,7 @@ class PostgreSql final : public Database {
                           "PREPARE TRANSACTION");
     return [this, prepared = std::move(prepared)] {
       DatabaseAnswer answer = prepared();
-      // What only read has nothing to wait for.
+      // A read-only branch does not need to wait for the decision.
       if (answer.word == Word::kYes && !wrote_ && Commit()().word == Word::kYes) answer.word = Word::kOnlyRead;
       return answer;
     };
@@ -66,8 +71,9 @@ class PostgreSql final : public Database {
   Answer Commit() override { return Ask("COMMIT PREPARED " + Name()); }
   Answer RollBack() override {
     if (prepared_) return Ask("ROLLBACK PREPARED " + Name());
-    if (!std::exchange(started_, false) || PQstatus(connection_) != CONNECTION_OK) return Now({});  // gone by itself
-    if (PQtransactionStatus(connection_) == PQTRANS_ACTIVE) (void)Receive();  // what the program did not wait for
+    if (!std::exchange(started_, false) || PQstatus(connection_) != CONNECTION_OK) return Now({});  // Nothing to undo.
+    // Discard results that the program left unread.
+    if (PQtransactionStatus(connection_) == PQTRANS_ACTIVE) (void)Receive();
     const bool over = PQstatus(connection_) != CONNECTION_OK || PQtransactionStatus(connection_) == PQTRANS_IDLE;
     return over ? Now({}) : Ask("ROLLBACK");
   }
@@ -79,10 +85,11 @@ class PostgreSql final : public Database {
     void operator()(PGresult* rows) const { PQclear(rows); }
   };
   using Rows = std::unique_ptr<PGresult, FreeRows>;
-  using Session = std::pair<int, std::chrono::milliseconds>;  // the server's process, and a limit
+  using Session = std::pair<int, std::chrono::milliseconds>;  // The backend's process id, and the limit.
 
-  // Sees the answers to the program's statements, and marks the connection when one tells of changed rows: then the
-  // server need not be asked whether the branch only read. It knows no object, since it stays with the connection.
+  // A libpq event handler that marks the connection when a statement reports changed rows. Prepare then does not have
+  // to query whether the branch is read-only. The handler is static because it stays registered on the connection after
+  // this object is destroyed.
   static int NoteWrites(PGEventId event, void* about, void* /*given*/) {
     if (event != PGEVT_RESULTCREATE) return 1;
     const auto& [connection, answer] = *static_cast<PGEventResultCreate*>(about);
@@ -92,7 +99,7 @@ class PostgreSql final : public Database {
     return 1;
   }
 
-  // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
+  // Neither database can detect a deadlock that spans both, so lock waits time out after half the limit.
   std::string SetTimeouts(const std::string& scope) const {
     const std::string set = "; SET " + scope;
     const std::string limit = std::to_string(branch_.limit.count());
@@ -102,7 +109,7 @@ class PostgreSql final : public Database {
 
   bool InTransaction() const { return PQtransactionStatus(connection_) == PQTRANS_INTRANS; }
 
-  // Sends at once; the last answer must be `tag`, if there is one.
+  // Sends `text` immediately. If `tag` is not null, the last result must have that command tag.
   Answer Ask(const std::string& text, const char* tag = nullptr) {
     if (!Send(text)) return Now({Word::kUnknown, Why()});
     return [this, tag]() -> DatabaseAnswer {
@@ -125,7 +132,8 @@ class PostgreSql final : public Database {
     return PQsendQuery(connection_, text.c_str()) == 1;
   }
 
-  // The last answer to what was sent; null: there is none.
+  // Reads all pending results and returns the last one. Returns null if there is none, or if the connection fails or
+  // times out.
   Rows Receive() {
     Rows last;
     while (WaitForAnswer()) {
@@ -163,7 +171,7 @@ class PostgreSql final : public Database {
         return {Word::kNo, "the program has ended the transaction by itself"};
       case PQTRANS_ACTIVE:
         return {Word::kNo, "the program has not read the answer to its last statement"};
-      default:  // a statement has failed, or the connection
+      default:  // A statement or the connection failed.
         return {Word::kNo, Why()};
     }
   }
@@ -171,14 +179,14 @@ class PostgreSql final : public Database {
     const std::string why = PQerrorMessage(connection_);
     return why.empty() ? "it did not answer" : why.substr(0, why.find('\n'));
   }
-  std::string Name() const { return "'" + branch_.postgresql_name + "'"; }  // letters, digits, '_', '+', '/', '='
+  std::string Name() const { return "'" + branch_.postgresql_name + "'"; }  // The name needs no escaping.
 
   PGconn* const connection_;
   const Timeouts timeouts_;
-  Session set_;  // whose timeouts are set, and for what
+  Session set_;  // With kOfSession: the session and limit for which the timeouts are already set.
   Branch branch_;
   bool started_ = false;
-  bool prepared_ = false;  // or perhaps
+  bool prepared_ = false;  // PREPARE TRANSACTION was sent and may have succeeded.
   bool wrote_ = false;
   std::chrono::steady_clock::time_point until_;
 };

@@ -1,5 +1,6 @@
-// Quorate's C++ client: rows in databases and keys in the store change together, or not at all, whatever dies at
-// whatever moment. docs/guide/transactions.md has what is promised.
+// Transactions over SQL databases for Quorate's C++ client. A Transaction changes rows in the databases and keys in the
+// store atomically, even if a process crashes at any point. It uses two-phase commit and records the decision in the
+// store. See docs/guide/transactions.md for the guarantees, and for how to run recovery.
 //
 //   quorate::PostgreSql orders(pg);  // quorate/postgresql.h, over the program's own PGconn*
 //   quorate::MariaDb stock(my);      // quorate/mariadb.h, over the program's own MYSQL*
@@ -7,10 +8,14 @@
 //   ...                              // the program's statements, over pg and my
 //   if (sale.Commit(Txn().If(Value("left") == "3").Then(Put{"left", "2"})).committed()) ...
 //
-// A Transaction is used by one thread at a time; its Client and its databases outlive it. Invariants:
-//  1. An outcome that was told is true, and final. An answer of the store that is lost is asked for again.
-//  2. An outcome that nobody can tell is kUnknown, never a guess; OutcomeOf can tell it later.
-//  3. What a Transaction that goes away has not committed is rolled back.
+// Use a Transaction from one thread at a time, and not from a Client callback. The Client and the databases must
+// outlive it.
+//
+// Guarantees:
+// 1. A reported commit or abort is final. If the store's response to the decision is lost, the client requests it
+//    again.
+// 2. If the client cannot learn the outcome, it reports kUnknown and does not guess. Call OutcomeOf later to find out.
+// 3. Destroying a Transaction without calling Commit rolls it back.
 #pragma once
 
 #include <quorate/client.h>
@@ -25,88 +30,102 @@
 
 namespace quorate {
 
-// How a database is to call its part of a transaction.
+// Identifies a branch, which is one database's part of a transaction.
 struct Branch {
   std::int32_t xa_format = 0;  // XA START 'xa_global','xa_qualifier',xa_format
   std::string xa_global = {};
   std::string xa_qualifier = {};
   std::string postgresql_name = {};      // PREPARE TRANSACTION 'postgresql_name'
-  std::chrono::milliseconds limit = {};  // no statement and no lock is worth waiting longer
+  std::chrono::milliseconds limit = {};  // The longest time to wait for a statement or a lock.
 };
 
+// The result of one Database operation.
 struct DatabaseAnswer {
   enum class Word {
-    kYes,
-    kNo,        // it did not happen, nor will it
-    kOnlyRead,  // of Prepare: it has ended, and there is nothing to commit
-    kUnknown,   // no answer: it may have happened
+    kYes,       // The operation succeeded.
+    kNo,        // The operation failed and will not take effect.
+    kOnlyRead,  // From Prepare only: the branch was read-only and has already ended.
+    kUnknown,   // No response arrived. The operation may have taken effect.
   };
   Word word = Word::kYes;
-  std::string why = {};  // the database's own words, for people
+  std::string why = {};  // The database's error message.
 };
 
-// A database that takes part. quorate/postgresql.h and quorate/mariadb.h have two; others can be written.
+// Database is the interface of a transaction participant. quorate/postgresql.h and quorate/mariadb.h implement it, and
+// you can add your own implementation.
 //
-// Each of these begins something and gives what waits for its end, so that databases work side by side. Nothing may
-// wait much longer than the branch's limit.
+// Each method starts an operation and returns a function that waits for its result, so that all databases work in
+// parallel. No operation may block much longer than Branch::limit.
 class Database {
  public:
-  using Answer = std::function<DatabaseAnswer()>;  // called once
+  using Answer = std::function<DatabaseAnswer()>;  // Called exactly once.
   virtual ~Database() = default;
-  virtual Answer Start(const Branch& branch) = 0;  // what the program does next on its connection belongs to the branch
-  virtual Answer Prepare() = 0;  // from the yes on it can be committed, even if this program and that database die
-  virtual Answer Commit() = 0;   // what is prepared
-  // Whatever there is of it, prepared or not. With kYes, `why` describes any changes that could not be undone.
+  // Starts the branch. The statements that the program then runs on the connection belong to the branch.
+  virtual Answer Start(const Branch& branch) = 0;
+  // Prepares the branch. After kYes, it must be possible to commit the branch even if the program or the database
+  // crashes.
+  virtual Answer Prepare() = 0;
+  // Commits the prepared branch.
+  virtual Answer Commit() = 0;
+  // Rolls the branch back, whether or not it is prepared. With kYes, `why` describes any changes that could not be
+  // undone.
   virtual Answer RollBack() = 0;
-  virtual Answer CommitAlone() = 0;  // instead of Prepare: nobody else takes part
+  // Commits in one phase, without Prepare. Used when this database is the only participant.
+  virtual Answer CommitAlone() = 0;
 
-  // For what is known at once.
+  // Wraps a result that is already known.
   static Answer Now(DatabaseAnswer answer) {
     return [answer = std::move(answer)] { return answer; };
   }
 };
 
-// How long the timeouts stay that a branch needs on the program's connection (quorate/postgresql.h, quorate/mariadb.h).
+// PostgreSql and MariaDb set lock and idle timeouts on your connection. Timeouts selects how long those settings last.
 enum class Timeouts {
-  kOfTransaction,  // set for each one; afterwards the session's are what they were
-  // Set once and left so, which spares the database work. They hold for whatever else runs on that connection, and the
-  // program neither changes nor resets them.
+  kOfTransaction,  // Set the timeouts for each transaction, and restore the session's values afterwards.
+  // Set the timeouts once and leave them, which saves the database work. They then apply to everything else on the
+  // connection, and your program must not change or reset them.
   kOfSession,
 };
 
 struct Participant {
-  std::string name;  // as the file has it that names the databases for `quorate dtx recover`
+  std::string name;  // Must match the database's name in the configuration file of recovery (--databases).
   std::reference_wrapper<Database> database;
 };
 
 struct TransactionOptions {
-  // Of the program's own, so that it happens once however often it is begun: milliseconds since 1970, a dash, 1 to 22
-  // letters or digits. Empty: a new one.
+  // An id of your choice. Transactions with the same id commit at most once, however often they are begun. The format
+  // is milliseconds since 1970, a dash, and 1 to 22 letters or digits. The time must be at most 23 hours in the past
+  // and at most one hour in the future. If the id is empty, the client generates one.
   std::string id = {};
-  // Until then it is the program's. Later anybody may abort what is not decided.
+  // How long the transaction may take, at most one hour. After the limit, recovery may abort the transaction if it is
+  // still undecided.
   std::chrono::milliseconds limit = std::chrono::seconds(30);
-  // Of one database and no keys: a plain commit, without the store. An answer that is lost then stays unknown.
+  // Commit directly in the database, without the store. Requires exactly one database and no keys. If the database's
+  // response is lost, the outcome stays unknown.
   bool one_phase = false;
 };
 
 enum class Outcome { kCommitted, kAborted, kUnknown };
 
+// The result of Transaction::Commit or RollBack.
 struct Ended {
   bool committed() const { return outcome == Outcome::kCommitted; }
 
   Outcome outcome = Outcome::kUnknown;
-  // Why it was not committed, for people. It also names each database that could not roll back all changes.
+  // A message that explains why the transaction did not commit. It also names each database that could not roll back
+  // all changes.
   std::string why = {};
-  bool conditions_failed = false;   // those on keys: they can be read again, and all of it repeated
-  std::vector<StepResult> results;  // of the steps on keys; none where their answer was lost
-  // Databases that did not say that they have done as decided. `quorate dtx recover` sees to it.
+  bool conditions_failed = false;   // A condition on keys failed. You can reread the keys and retry.
+  std::vector<StepResult> results;  // One for each step on keys. Empty if the store's response was lost.
+  // Databases that did not confirm the commit or rollback. Recovery (`quorate dtx recover`) ends their branches.
   std::vector<std::string> pending;
 };
 
 class QUORATE_API Transaction {
  public:
-  // Every database has begun its branch. kAlreadyExists: a transaction with this id was committed before. The same
-  // database twice is one branch; with none this is a plain transaction of the store.
+  // Starts a branch in every database, and blocks until all have started. Returns kAlreadyExists if a transaction with
+  // this id has already committed. A participant that is listed twice gets one branch. With no databases, Commit runs
+  // an ordinary transaction on the store.
   static Reply<Transaction> Begin(Client& client, const std::vector<Participant>& databases,
                                   TransactionOptions options = {});
   Transaction(Transaction&&) noexcept;
@@ -114,11 +133,15 @@ class QUORATE_API Transaction {
   ~Transaction();
 
   const std::string& id() const;
-  // Prepares every database, and commits them with `keys`, if the conditions of that hold; it has no Else.
+  // Prepares every database. If all prepare and the conditions of `keys` hold, commits the databases together with the
+  // Then steps of `keys`. Otherwise aborts. `keys` must have no Else steps. Once the transaction has ended, Commit and
+  // RollBack return the same result again.
   Ended Commit(const Txn& keys = {});
+  // Aborts the transaction. `why` is recorded as the reason, and returned in Ended::why.
   Ended RollBack(std::string why = "its program said so");
 
-  // What became of an id, until a day later; kUnknown: it is not decided, or not known any more.
+  // Returns the outcome of the transaction `id`. The store keeps outcomes for a day. Outcome::kUnknown means that the
+  // transaction is undecided, or that the store has no record of it.
   static Reply<Outcome> OutcomeOf(Client& client, const std::string& id);
 
   class Impl;

@@ -1,7 +1,8 @@
-// Quorate's C++ client: the values that go to the cluster and come back. quorate/client.h sends them.
+// The requests, results and errors of Quorate's C++ client. Send the requests with the Client of quorate/client.h.
 //
-// What can be asked for is a struct with the members that may be left out (`Put{"key", "value"}`), and names what comes
-// back as its Result. Plain values: any thread, and they outlive the client.
+// Each request is a struct whose trailing members are optional, as in `Put{"key", "value"}`. Its Result type names the
+// value that a successful reply holds. All types here are plain values: you may pass them between threads, and they may
+// outlive the Client.
 #pragma once
 
 #include <chrono>
@@ -22,34 +23,35 @@
 
 namespace quorate {
 
-enum class ErrorCode : int {  // the numbers are gRPC's
+enum class ErrorCode : int {  // The values are gRPC's status codes.
   kCancelled = 1,
   kUnknown = 2,
-  kInvalidArgument = 3,  // also: an endpoint or a TLS file of the client's own options
+  kInvalidArgument = 3,  // Also reports an invalid endpoint or TLS file in the client's options.
   kDeadlineExceeded = 4,
-  kNotFound = 5,  // a lease, not a key: reading a key that is absent succeeds
+  kNotFound = 5,  // For example, an unknown lease. Reading a missing key is not an error.
   kAlreadyExists = 6,
   kPermissionDenied = 7,
-  kResourceExhausted = 8,  // the store's quota, or too many requests
+  kResourceExhausted = 8,  // The store's quota is exceeded, or there are too many requests.
   kFailedPrecondition = 9,
   kAborted = 10,
-  kOutOfRange = 11,  // a revision that is compacted, or not there yet
+  kOutOfRange = 11,  // The revision is compacted or does not exist yet.
   kUnimplemented = 12,
   kInternal = 13,
-  kUnavailable = 14,  // no member could be reached, or those that were have no leader
+  kUnavailable = 14,  // No member is reachable, or the reachable members have no leader.
   kDataLoss = 15,
   kUnauthenticated = 16,
 };
 
 struct Error {
   ErrorCode code = ErrorCode::kUnknown;
-  std::string text = {};  // for people; the server's own words where it answered
-  // Of a write: whether it may have taken effect all the same. Then only a read can tell; the client never repeats it.
+  std::string text = {};  // A readable message. If the server responded, this is the server's text.
+  // True if a write may have taken effect despite the error. The client does not retry such a write; read the keys to
+  // find out what happened.
   bool may_have_happened = false;
-  std::int64_t compacted_revision = 0;  // of a watch that asked for history that is compacted up to here
+  std::int64_t compacted_revision = 0;  // If a watch failed because its history is compacted: the compaction revision.
 };
 
-// What Reply::value() throws when there is no value.
+// Reply::value() throws Failure if the reply holds an error.
 class QUORATE_API Failure : public std::runtime_error {
  public:
   explicit Failure(Error why) : std::runtime_error(why.text), error_(std::move(why)) {}
@@ -59,7 +61,7 @@ class QUORATE_API Failure : public std::runtime_error {
   Error error_;
 };
 
-// A value, or the error that came instead.
+// Reply holds either the result of a request or an Error.
 template <class T>
 class [[nodiscard]] Reply {
  public:
@@ -70,8 +72,8 @@ class [[nodiscard]] Reply {
   explicit operator bool() const { return ok(); }
   const Error& error() const { return std::get<1>(state_); }  // REQUIRES !ok()
 
-  // These throw Failure when there is no value. Of a reply that nothing else holds the value comes out whole, so that
-  // `for (const Event& event : watcher.Next().value().events)` is right.
+  // These accessors throw Failure if !ok(). On a temporary Reply they return the result by value, so `for (const Event&
+  // event : watcher.Next().value().events)` is safe.
   const T& value() const& { return *Checked(); }
   T& value() & { return const_cast<T&>(*Checked()); }
   T value() && { return std::move(const_cast<T&>(*Checked())); }
@@ -80,7 +82,7 @@ class [[nodiscard]] Reply {
   T operator*() && { return std::move(*this).value(); }
   const T* operator->() const& { return Checked(); }
   T* operator->() & { return &value(); }
-  const T* operator->() const&& = delete;  // it would point at what is gone after the line
+  const T* operator->() const&& = delete;  // The pointer would dangle.
 
  private:
   const T* Checked() const {
@@ -90,26 +92,26 @@ class [[nodiscard]] Reply {
   std::variant<T, Error> state_;
 };
 
-// One key, or every key of a range. Keys and values are bytes: any of them.
+// Keys selects one key or a range of keys. Keys and values may contain any bytes.
 struct QUORATE_API Keys {
   Keys(std::string key) : first(std::move(key)) {}  // NOLINT(google-explicit-constructor): `Get{"key"}`
   Keys(const char* key) : first(key) {}             // NOLINT(google-explicit-constructor)
   static Keys Prefix(std::string prefix);
-  static Keys Range(std::string first, std::string end);  // `end` is not among them
-  static Keys From(std::string first);                    // to the last one
+  static Keys Range(std::string first, std::string end);  // The half-open range [first, end).
+  static Keys From(std::string first);                    // All keys greater than or equal to `first`.
   static Keys All();
 
   std::string first;
-  std::string end = {};  // as etcd has it: empty is `first` alone, "\0" is to the last one
+  std::string end = {};  // As etcd's range_end: empty selects only `first`, and "\0" means no upper bound.
 };
 
 struct KeyValue {
   std::string key = {};
   std::string value = {};
-  std::int64_t create_revision = 0;  // of this life of the key
+  std::int64_t create_revision = 0;  // The revision at which the key was last created.
   std::int64_t mod_revision = 0;
-  std::int64_t version = 0;  // writes in this life
-  std::int64_t lease = 0;    // 0: none
+  std::int64_t version = 0;  // The number of writes since the key was last created.
+  std::int64_t lease = 0;    // Zero means no lease.
 };
 
 // ---- Reading and writing
@@ -117,25 +119,26 @@ struct KeyValue {
 enum class SortBy { kKey, kVersion, kCreateRevision, kModRevision, kValue };
 
 struct Found {
+  // Returns the first item, or null if there is none.
   const KeyValue* first() const { return items.empty() ? nullptr : &items.front(); }
 
   std::vector<KeyValue> items = {};
-  std::int64_t count = 0;     // keys in the range, whatever the limit
-  bool more = false;          // the limit cut the items
-  std::int64_t revision = 0;  // of the store
+  std::int64_t count = 0;     // The number of keys in the range, regardless of the limit.
+  bool more = false;          // True if the limit truncated `items`.
+  std::int64_t revision = 0;  // The store's revision at the time of the read.
 };
 
 struct Get {
   using Result = Found;
   Keys keys;
-  std::int64_t limit = 0;     // 0: none
-  std::int64_t revision = 0;  // 0: the newest
+  std::int64_t limit = 0;     // The maximum number of items. Zero means no limit.
+  std::int64_t revision = 0;  // The revision to read at. Zero means the latest.
   SortBy sort = SortBy::kKey;
   bool descending = false;
   bool keys_only = false;
   bool count_only = false;
-  bool serializable = false;  // the connected member's own state, which may lag; needs no leader
-  // Only keys whose revisions lie between these; 0: any.
+  bool serializable = false;  // Read the connected member's local state. This needs no leader, but may be stale.
+  // Return only keys whose revisions are within these inclusive bounds. Zero means no bound.
   std::int64_t min_mod_revision = 0;
   std::int64_t max_mod_revision = 0;
   std::int64_t min_create_revision = 0;
@@ -144,17 +147,17 @@ struct Get {
 
 struct Written {
   std::int64_t revision = 0;
-  std::optional<KeyValue> previous = {};  // if it was asked for and there was one
+  std::optional<KeyValue> previous = {};  // Set if Put::previous was true and the key existed.
 };
 
 struct Put {
   using Result = Written;
   std::string key;
   std::string value = {};
-  std::int64_t lease = 0;  // the key goes with this lease; 0: it stays
-  bool previous = false;   // also answer what was there
-  bool keep_value = false;
-  bool keep_lease = false;
+  std::int64_t lease = 0;   // The key is deleted when this lease ends. Zero means no lease.
+  bool previous = false;    // Also return the key's previous state.
+  bool keep_value = false;  // Keep the key's current value.
+  bool keep_lease = false;  // Keep the key's current lease.
 };
 
 struct Deleted {
@@ -166,18 +169,18 @@ struct Deleted {
 struct Delete {
   using Result = Deleted;
   Keys keys;
-  bool previous = false;
+  bool previous = false;  // Also return the deleted keys and their values.
 };
 
 struct Done {
   std::int64_t revision = 0;
 };
 
-// Forgets the history before `revision`.
+// Discards the history before `revision`.
 struct Compact {
   using Result = Done;
   std::int64_t revision = 0;
-  bool physical = false;  // answered only when the disk is free of it
+  bool physical = false;  // Respond only after the old revisions have been removed from storage.
 };
 
 // ---- Transactions
@@ -185,14 +188,14 @@ struct Compact {
 struct Condition {
   enum class Target { kVersion, kCreateRevision, kModRevision, kValue, kLease };
   enum class Relation { kEqual, kGreater, kLess, kNotEqual };
-  Keys keys;  // a range: it must hold for each of its keys
+  Keys keys;  // For a range, the condition must hold for every key in it.
   Target target = Target::kVersion;
   Relation relation = Relation::kEqual;
-  std::int64_t number = 0;
-  std::string value = {};  // of kValue
+  std::int64_t number = 0;  // The operand for every target except kValue.
+  std::string value = {};   // The operand for kValue.
 };
 
-// One side of a condition: `Value("color") == "red"`, `Version("lock") == 0`.
+// The left side of a Condition, as in `Value("color") == "red"` or `Version("lock") == 0`.
 template <class Operand>
 struct Compared {
   Keys keys;
@@ -236,14 +239,14 @@ struct Step;
 struct StepResult;
 
 struct Committed {
-  // What the step of this number answered, from 0. It throws std::out_of_range or std::bad_variant_access if there is
-  // none, or another kind.
+  // Returns the result of the step with this zero-based index. Throws std::out_of_range if there is no such step, and
+  // std::bad_variant_access if its result is not a T.
   template <class T>
   const T& at(std::size_t step) const;
 
-  bool succeeded = false;  // all conditions held: the steps of Then were taken; else those of Else
+  bool succeeded = false;  // True: all conditions held and the Then steps ran. False: the Else steps ran.
   std::int64_t revision = 0;
-  std::vector<StepResult> results;  // one for each step taken
+  std::vector<StepResult> results;  // One for each step that ran.
 };
 
 struct StepResult {
@@ -255,9 +258,9 @@ const T& Committed::at(std::size_t step) const {
   return std::get<T>(results.at(step).answer);
 }
 
-// All or nothing, in one revision:
+// Txn is an atomic transaction. All of its writes get the same revision.
 //   Txn().If(Value("color") == "red").Then(Put{"color", "blue"}).Else(Get{"color"})
-// Steps are Get, Put, Delete and further transactions.
+// A step is a Get, a Put, a Delete or a nested Txn.
 struct Txn {
   using Result = Committed;
   template <class... Conditions>
@@ -292,51 +295,54 @@ Txn Txn::Else(Steps... steps) && {
   return std::move(*this);
 }
 
-// ---- Leases by hand. Client::KeepLease has one that renews itself.
+// ---- Manual leases. For a lease that is renewed automatically, see KeepLease in quorate/client.h.
 
 struct LeaseLife {
   std::int64_t lease = 0;
-  std::chrono::seconds left{0};
-  std::chrono::seconds granted{0};
-  std::vector<std::string> keys = {};
+  std::chrono::seconds left{0};        // The remaining TTL.
+  std::chrono::seconds granted{0};     // The TTL that the lease was granted with. Set by LookUpLease only.
+  std::vector<std::string> keys = {};  // The attached keys, if LookUpLease::keys was true.
 };
 
 struct GrantLease {
   using Result = LeaseLife;
   std::chrono::seconds ttl;
-  std::int64_t lease = 0;  // 0: the server chooses
+  std::int64_t lease = 0;  // The lease id. Zero lets the server choose.
 };
-struct RenewLease {  // kNotFound: it has run out
+// Renews a lease once. If the lease has expired or does not exist, the request succeeds and LeaseLife::left is zero.
+struct RenewLease {
   using Result = LeaseLife;
   std::int64_t lease;
 };
-struct RevokeLease {  // with all its keys
+// Revokes a lease and deletes all keys that are attached to it.
+struct RevokeLease {
   using Result = Done;
   std::int64_t lease;
 };
-struct LookUpLease {  // kNotFound: it has run out
+// Returns a lease's TTL. If the lease has expired or does not exist, the request succeeds and LeaseLife::left is -1 s.
+struct LookUpLease {
   using Result = LeaseLife;
   std::int64_t lease;
-  bool keys = false;  // also name its keys
+  bool keys = false;  // Also return the attached keys.
 };
 
 // ---- Watching
 
 struct Event {
   bool deleted = false;
-  KeyValue item = {};  // of a deletion: key and mod_revision
-  std::optional<KeyValue> previous = {};
+  KeyValue item = {};                     // For a deletion, only key and mod_revision are set.
+  std::optional<KeyValue> previous = {};  // Set if Watch::previous was true and the key existed.
 };
 
 struct Changes {
-  std::vector<Event> events = {};  // in the order of their revisions
-  std::int64_t revision = 0;       // of the store
+  std::vector<Event> events = {};  // In revision order.
+  std::int64_t revision = 0;       // The store's revision when the events were sent.
 };
 
 struct Watch {
   Keys keys;
-  std::int64_t from_revision = 0;  // 0: from now on
-  bool previous = false;           // events tell what was there before
+  std::int64_t from_revision = 0;  // The first revision to report. Zero means only future changes.
+  bool previous = false;           // Include each key's previous state in its event.
   bool without_puts = false;
   bool without_deletes = false;
 };

@@ -1,5 +1,6 @@
-// Accounts: what is held for somebody who waits, by name: bytes, places, handles. With nobody waiting every one is
-// zero; the simulator holds each member to that after each seed. Plain values, no thread rule.
+// Accounts is a set of named counters of the resources, such as bytes, slots and handles, that a component holds for
+// pending requests. With no request pending, every counter must be zero. The simulator checks this at the end of each
+// run to find leaks.
 #pragma once
 
 #include <cstdint>

@@ -8,10 +8,10 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kCharsPerTypo = 3;  // a name may have a mistake for each of so many letters
+constexpr std::size_t kCharsPerTypo = 3;  // One typo is allowed per this many characters.
 constexpr std::size_t kInputLengthMax = 64;
 
-// Damerau's and Levenshtein's, by rows: `before` is the one above, `older` the one above that.
+// Computes the Damerau-Levenshtein distance row by row, keeping only the last two rows.
 std::size_t EditDistance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> older_row;
   std::vector<std::size_t> previous_row(b.size() + 1);

@@ -1,4 +1,4 @@
-// What somebody meant who mistyped a name: a flag, a key of a file, a command. Thread rule: pure.
+// ClosestMatch suggests a correction for a mistyped name, such as a flag, a configuration key or a command.
 #pragma once
 
 #include <string_view>
@@ -6,7 +6,8 @@
 
 namespace quorate {
 
-// The one that takes the fewest letters added, left out, exchanged or swapped; empty when none is close.
+// Returns the candidate with the smallest edit distance from `input`, counting insertions, deletions, substitutions and
+// transpositions. Returns an empty view if no candidate is close.
 std::string_view ClosestMatch(std::string_view input, const std::vector<std::string_view>& candidates);
 
 }  // namespace quorate

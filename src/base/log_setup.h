@@ -1,5 +1,5 @@
-// Which lines of the log are written, how, and where to. A server calls it once, before anything else runs in the
-// process; without it the log is lines from level info on, on standard error.
+// SetUpLog configures the level, format and destinations of the process's log messages. A server calls it once, before
+// it starts any other work. By default, messages of level info and above go to standard error.
 #pragma once
 
 #include <string>
@@ -11,19 +11,19 @@
 
 namespace quorate {
 
-inline constexpr std::string_view kJournalOutput = "systemd/journal";  // as etcd calls it
+inline constexpr std::string_view kJournalOutput = "systemd/journal";  // The same name as in etcd.
 
 struct LogSetup {
   LogLevel level = LogLevel::kInfo;
-  // "stderr", "stdout", kJournalOutput or files. Lines are added to a file; SIGHUP opens it anew under its name, which
-  // is what log rotation asks for. Without a file SIGHUP ends the process, as ever.
+  // Each output is "stderr", "stdout", kJournalOutput or a file path. Files are appended to, and SIGHUP reopens them to
+  // support log rotation. If there is no file output, SIGHUP terminates the process as usual.
   std::vector<std::string> outputs{"stderr"};
-  // Writes a text as JSON, quotes included. When there is one, each line is an object as etcd writes it.
+  // Appends `text` to `out` as a quoted JSON string. If set, each log line is a JSON object in etcd's format.
   void (*append_json)(std::string_view text, std::string* out) = nullptr;
   std::string journal_socket = "/run/systemd/journal/socket";
 };
 
-// INVALID_ARGUMENT names the output that cannot be opened; the log goes where it went.
+// If an output cannot be opened, returns INVALID_ARGUMENT with its name and keeps the previous configuration.
 Status SetUpLog(const LogSetup& setup);
 
 }  // namespace quorate

@@ -21,7 +21,7 @@ namespace {
 constexpr int kFileFlags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC;
 constexpr int kFileMode = 0640;
 
-// What the signal's handler may read: names and descriptors that stay until the process ends.
+// The signal handler reads these entries, so paths and descriptors stay valid until the process exits.
 struct ReopenedFile {
   const char* path = nullptr;
   int fd = -1;
@@ -30,19 +30,20 @@ constexpr std::size_t kFilesMax = 16;
 std::array<ReopenedFile, kFilesMax> reopened_files;
 std::atomic<std::size_t> reopened_count{0};
 
-// Only calls that a handler may make (signal-safety(7)). The descriptor's number stays, so no writer waits or notices.
+// Uses only async-signal-safe calls (signal-safety(7)). The descriptor keeps its number, so writers need no
+// synchronization.
 void ReopenFiles(int /*signal*/) {
   const int saved_errno = errno;
   for (std::size_t i = 0; i < reopened_count; ++i) {
     const int new_fd = ::open(reopened_files[i].path, kFileFlags, kFileMode);
-    if (new_fd < 0) continue;  // better the old file than none
+    if (new_fd < 0) continue;  // Keep writing to the old file.
     ::dup3(new_fd, reopened_files[i].fd, O_CLOEXEC);
     ::close(new_fd);
   }
   errno = saved_errno;
 }
 
-// A failed write is spdlog's to report, on standard error.
+// Throws on a failed write, which spdlog reports on standard error.
 class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit FileSink(int fd) : fd_(fd) {}
@@ -79,7 +80,8 @@ class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
   JournalSink& operator=(const JournalSink&) = delete;
 
  private:
-  // Fields a line each; the text by its length, whatever is in it (systemd.io/JOURNAL_NATIVE_PROTOCOL).
+  // Sends one field per line. The message is length-prefixed, so it may contain newlines
+  // (systemd.io/JOURNAL_NATIVE_PROTOCOL).
   void sink_it_(const spdlog::details::log_msg& message) override {
     std::string fields =
         "SYSLOG_IDENTIFIER=quorate\nPRIORITY=" + std::to_string(SyslogPriority(message.level)) + "\nMESSAGE\n";

@@ -1,5 +1,5 @@
-// Where lines of the log go besides the standard streams. Used by log.cc. Thread rule: made before there are threads,
-// then written to by any.
+// These functions create the log sinks for files and the systemd journal. Call them before starting other threads. Any
+// thread may then write to the sinks.
 #pragma once
 
 #include <spdlog/sinks/sink.h>
@@ -10,10 +10,10 @@
 
 namespace quorate {
 
-// Appends each line to the file with one write. SIGHUP opens the file anew under its name.
+// Returns a sink that appends each line to the file with a single write. SIGHUP reopens the path.
 Result<spdlog::sink_ptr> OpenLogFile(const std::string& path);
 
-// systemd's journal, spoken to in its own protocol: it keeps the level.
+// Returns a sink that uses the journal's native protocol, which preserves the log level.
 Result<spdlog::sink_ptr> OpenJournal(const std::string& socket);
 
 }  // namespace quorate

@@ -13,20 +13,20 @@ namespace {
 
 constexpr std::string_view kWhitespace = " \t\r\n";
 constexpr std::string_view kDigits = "0123456789";
-constexpr std::uint64_t kDurationMax = INT64_MAX;  // 292 years, as Go's
+constexpr std::uint64_t kDurationMax = INT64_MAX;  // 292 years, as in Go.
 constexpr std::uint64_t kBytesMax = INT64_MAX;
 
 using Unit = std::pair<std::string_view, std::uint64_t>;
 constexpr std::array<Unit, 9> kDurationUnits{{{"ns", 1},
                                               {"us", 1'000},
-                                              {"µs", 1'000},  // U+00B5, and U+03BC below: Go reads both
+                                              {"µs", 1'000},  // U+00B5 here, U+03BC below. Go accepts both.
                                               {"μs", 1'000},
                                               {"ms", 1'000'000},
                                               {"s", kNsPerSecond},
                                               {"m", 60 * kNsPerSecond},
                                               {"h", 3'600 * kNsPerSecond},
                                               {"d", 86'400 * kNsPerSecond}}};
-// Without "M" and "G": half the world's programs mean the one by them, half the other.
+// "M" and "G" are omitted, because programs disagree on whether they are decimal or binary.
 constexpr std::array<Unit, 15> kSizeUnits{{{"", 1},
                                            {"B", 1},
                                            {"kB", 1'000},
@@ -49,11 +49,11 @@ std::string_view ConsumeDigits(std::string_view* text) {
   return digits;
 }
 
-// "12", "1.5", "1." or ".5", not yet multiplied: a unit makes it whole.
+// A decimal such as "12", "1.5", "1." or ".5", kept as digits until it is multiplied by its unit.
 struct Decimal {
   std::string_view whole, fraction;
 
-  // To the nearest; nothing: more than `most`.
+  // Multiplies by `unit` and rounds to the nearest integer. Returns nullopt if the result exceeds `max`.
   std::optional<std::uint64_t> Times(std::uint64_t unit, std::uint64_t max) const {
     std::uint64_t number = 0;
     for (const char c : whole) {
@@ -78,7 +78,7 @@ std::optional<Decimal> ConsumeDecimal(std::string_view* text) {
   return number;
 }
 
-// 0: there is none of that name.
+// Returns 0 if no unit has that name.
 std::uint64_t FindUnit(std::span<const Unit> units, std::string_view name) {
   const auto found = std::find_if(units.begin(), units.end(), [&](const Unit& unit) { return unit.first == name; });
   return found == units.end() ? 0 : found->second;

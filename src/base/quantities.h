@@ -1,7 +1,6 @@
-// Amounts, switches and lists as people type them and programs print them: in flags, environment variables and files.
-//
-// The only readers of these, for every command and the server. Blanks around a value do not count. INVALID_ARGUMENT
-// quotes what was given and shows how it is written. Thread rule: pure.
+// These functions parse durations, sizes, booleans and lists from flags, environment variables and files. The server
+// and all commands share them, so the syntax is the same everywhere. Surrounding whitespace is ignored. An
+// INVALID_ARGUMENT message quotes the input and shows valid examples.
 #pragma once
 
 #include <cstdint>
@@ -15,21 +14,21 @@ namespace quorate {
 
 inline constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
 
-// Without blanks, tabs and line ends around it.
+// Removes spaces, tabs and line endings at both ends.
 std::string_view Trim(std::string_view text);
-// The parts between commas, each trimmed, without the empty ones: "a, b," is "a" and "b".
+// Splits at commas, trims each part, and drops empty parts: "a, b," yields "a" and "b".
 std::vector<std::string_view> SplitList(std::string_view list);
-// The same as one text again: "a,b".
+// Joins the result of SplitList with commas: "a, b," yields "a,b".
 std::string NormalizeList(std::string_view list);
 
-// Go's durations, "72h0m0s", "1.5h", "100ms", and days, "7d", in nanoseconds: at most 292 years. A number alone counts
-// units of `bare_unit_ns`; without that only 0 may stand alone.
+// Parses a Go duration ("72h0m0s", "1.5h", "100ms") or days ("7d") into nanoseconds, up to 292 years. A number without
+// a unit is multiplied by `default_unit_ns`. If that is zero, only "0" may omit the unit.
 Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t default_unit_ns = 0);
-// "1048576", "50MiB", "2GB", "1.5 GiB", in bytes, as far as a signed number counts.
+// Parses a size such as "1048576", "50MiB", "2GB" or "1.5 GiB" into bytes, up to INT64_MAX.
 Result<std::uint64_t> ParseBytes(std::string_view text);
-// Nanoseconds since 1970 as "2026-11-25T01:02:03Z".
+// Formats nanoseconds since the Unix epoch as, for example, "2026-11-25T01:02:03Z".
 std::string FormatTime(std::int64_t wall_ns);
-// Go's booleans: "true", "True", "t", "1" and their like.
+// Accepts the same words as Go's strconv.ParseBool, such as "true", "True", "t" and "1".
 Result<bool> ParseBoolValue(std::string_view text);
 
 }  // namespace quorate

@@ -9,12 +9,12 @@ namespace quorate {
 Result<std::string> NormalizeText(std::string bytes, const std::string& name) {
   constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
   if (bytes.starts_with(kUtf8Bom)) bytes.erase(0, kUtf8Bom.size());
-  // UTF-16 begins with one of two marks, or with a Latin letter that has a zero beside it.
+  // UTF-16 text starts with a byte order mark, or with a Latin character that has one zero byte.
   const bool has_zero_byte = bytes.size() > 1 && (bytes[0] == '\0') != (bytes[1] == '\0');
   if (has_zero_byte || bytes.starts_with("\xFF\xFE") || bytes.starts_with("\xFE\xFF")) {
     return Status::InvalidArgument(name + " is in UTF-16: save it as UTF-8");
   }
-  if (bytes.find('\n') == std::string::npos) std::replace(bytes.begin(), bytes.end(), '\r', '\n');  // an old Mac's
+  if (bytes.find('\n') == std::string::npos) std::replace(bytes.begin(), bytes.end(), '\r', '\n');  // Classic Mac OS.
   std::size_t end = 0;
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     if (bytes[i] != '\r' || i + 1 == bytes.size() || bytes[i + 1] != '\n') bytes[end++] = bytes[i];

@@ -1,6 +1,5 @@
-// What people save as a text file, or pipe into a command, as the text that they mean. Windows' editors begin a file
-// with a byte order mark or write UTF-16, and end lines with "\r\n". Every reader of a file that people write asks
-// here. Thread rule: pure.
+// NormalizeText cleans up text that a user has saved in a file or piped into a command. Windows editors may add a byte
+// order mark, write UTF-16, or end lines with "\r\n". Every reader of user-written files should call it.
 #pragma once
 
 #include <string>
@@ -9,8 +8,8 @@
 
 namespace quorate {
 
-// `bytes` without the mark, with lines that end in "\n". INVALID_ARGUMENT: it is in UTF-16; the message begins
-// with `name` and says what to do.
+// Removes a UTF-8 byte order mark and converts line endings to "\n". For UTF-16 input, returns INVALID_ARGUMENT with a
+// message that starts with `name`.
 Result<std::string> NormalizeText(std::string bytes, const std::string& name);
 
 }  // namespace quorate

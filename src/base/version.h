@@ -1,7 +1,8 @@
-// Which Quorate this is. The number stands in the root CMakeLists.txt, the commit is found by each build.
+// These functions identify the build. The version number is set in the root CMakeLists.txt, and each build looks up the
+// commit.
 //
-// Defined in one file that the build writes (version.cc.in, library quorate_version), so that a new commit compiles
-// nothing else. Thread rule: any thread.
+// The definitions are generated from version.cc.in into the library quorate_version, so a new commit recompiles only
+// one file.
 #pragma once
 
 #include <string>
@@ -9,11 +10,12 @@
 
 namespace quorate {
 
-std::string_view Version();  // 0.2.0
-std::string_view
-Commit();  // its first twelve digits, with a + where files had changed; empty if the build could not know
+std::string_view Version();  // For example, "0.2.0".
+// Returns the first twelve digits of the commit hash, with a "+" if the working tree was modified. Empty if the commit
+// is unknown.
+std::string_view Commit();
 
-// "0.2.0 (commit 0123456789ab)"
+// Returns, for example, "0.2.0 (commit 0123456789ab)".
 inline std::string VersionAndCommit() {
   const std::string version(Version());
   return Commit().empty() ? version : version + " (commit " + std::string(Commit()) + ")";

@@ -1,7 +1,8 @@
-// arc4random and arc4random_buf over getrandom(2), for the libraries that are linked in (libcrypt, libstdc++).
+// Implements arc4random and arc4random_buf with getrandom(2), for the statically linked libcrypt and libstdc++.
 //
-// glibc has them since 2.36 only; with these the one file runs on systems from glibc 2.34 on. tools/check_symbols holds
-// that. Linked into the executable alone. Thread rule: any thread.
+// glibc provides these functions only from version 2.36. Defining them here lets the executable run on glibc 2.34 and
+// later, which tools/check_symbols verifies. This file is linked only into the executable. Any thread may call the
+// functions.
 #include <sys/random.h>
 
 #include <cerrno>
@@ -17,7 +18,7 @@ extern "C" void arc4random_buf(void* out, std::size_t bytes) noexcept {
       cursor += bytes_read;
       bytes -= static_cast<std::size_t>(bytes_read);
     } else if (errno != EINTR) {
-      std::abort();  // a kernel before 3.17: there is no randomness to be had, and no way to say so
+      std::abort();  // Kernels before 3.17 lack getrandom, and this function cannot report an error.
     }
   }
 }

@@ -1,5 +1,5 @@
-// docs/reference/configure.md is made from the flags: this test says when it is outdated, and writes it anew where
-// QUORATE_WRITE_DOCS is set. Runs in the root of the tree.
+// Checks that the flag tables in docs/reference/configure.md match the flags of `quorate serve`. If QUORATE_WRITE_DOCS
+// is set, the test regenerates the tables instead. Run it from the root of the source tree.
 #include <gtest/gtest.h>
 
 #include <cstdlib>

@@ -10,7 +10,7 @@
 namespace quorate::cli::consul {
 namespace {
 
-// `begin`: "--" or "--from-".
+// Adds the token and TLS flags for one set of servers. `flag_prefix` is "--" or "--from-".
 void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const std::string& server_description,
                        ServerPoolArguments* servers) {
   servers->connection.endpoints.clear();

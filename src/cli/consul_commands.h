@@ -1,4 +1,4 @@
-// The flags of `quorate agent` and `quorate import consul`. Called by cli/commands.cc. Thread rule: one thread.
+// Registers the commands `quorate agent` and `quorate import consul` and their flags. Not thread-safe.
 #pragma once
 
 #include "cli/commands.h"
@@ -6,6 +6,6 @@
 namespace quorate::cli::consul {
 
 void AddAgent(CLI::App& app, Action* action);
-void AddImport(CLI::App& parent, Action* action);  // below `import`
+void AddImport(CLI::App& parent, Action* action);  // `parent` is the `import` command.
 
 }  // namespace quorate::cli::consul

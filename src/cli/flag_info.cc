@@ -46,7 +46,7 @@ std::string FlagValueName(const CLI::Option& option) {
   return {};
 }
 
-// "1572864 bytes", "300 s", but "512MiB".
+// Appends `unit` to a bare nonzero number: "1572864 bytes", "300 s". A value such as "512MiB" is returned unchanged.
 std::string WithUnit(std::string_view number, std::string_view unit) {
   const bool bare_number = !number.empty() && number.find_first_not_of("0123456789") == std::string_view::npos;
   std::string text(number);

@@ -1,5 +1,5 @@
-// What --help, the manual page and the completions say of a flag, from CLI11's objects and the list of the server's
-// flags. Thread rule: pure.
+// Describes flags for --help, the manual page and shell completions. The descriptions come from CLI11's options and
+// from server::ServeFlagSpecs. The functions keep no state and may run on any thread.
 #pragma once
 
 #include <string>
@@ -13,30 +13,31 @@ class Option;
 
 namespace quorate::cli {
 
-// `quorate serve`, whose flags are server::ServeFlagSpecs; `dtx serve` is another one.
+// Returns true for `quorate serve`, whose flags are defined by server::ServeFlagSpecs, but not for `quorate dtx serve`.
 bool IsServeCommand(const CLI::App& command);
 
 struct FlagInfo {
-  std::vector<std::string> names;  // with their dashes; of an argument its name alone
-  std::string value_name;          // what it takes: "HOST:PORT"; empty: nothing, a switch
-  std::string default_value;       // what holds without it, with its unit; empty: nothing
-  std::string unit;                // of a number that stands alone
-  std::string env_variable;        // of the environment
+  std::vector<std::string> names;  // With dashes. A positional argument has only its bare name.
+  std::string value_name;          // For example "HOST:PORT". Empty for a switch.
+  std::string default_value;       // Includes the unit. Empty if there is no default.
+  std::string unit;                // The unit assumed for a number without a suffix.
+  std::string env_variable;
   std::string description;
-  bool common = true;  // of the server's many: --help explains it
+  bool common = true;  // If false, --help lists only the name, and --help-all explains the flag.
 
-  std::string FullDescription() const;  // the text with all the others behind it
+  // Returns the description, followed by the default, the unit and the environment variable in parentheses.
+  std::string FullDescription() const;
 };
 FlagInfo GetFlagInfo(const CLI::App& command, const CLI::Option& option);
 
-// How a client reaches the server and who it is: the same flags for every command that has them.
+// Title of the section with the endpoint, TLS and credential flags, which are the same for all client commands.
 inline constexpr std::string_view kConnectionSection = "Connection";
 
 struct FlagSection {
   std::string title;
   std::vector<const CLI::Option*> flags;
 };
-// The flags of a command that are shown, in groups; without its arguments.
+// Returns the visible flags of `command`, grouped into sections. Positional arguments are not included.
 std::vector<FlagSection> FlagSections(const CLI::App& command);
 std::vector<const CLI::Option*> PositionalArguments(const CLI::App& command);
 

@@ -15,10 +15,10 @@ using server::FlagKind;
 
 struct FlagsOfKind {
   FlagKind kind;
-  std::string_view names;  // the first long name of each, or what an argument is called, a blank around each
+  std::string_view names;  // First long name of each flag, or name of each argument, with a space on both sides.
 };
 
-// The flags of `serve` stand in server::ServeFlagSpecs.
+// The kinds of the `serve` flags are in server::ServeFlagSpecs.
 constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
@@ -42,7 +42,8 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--of --as TICKET "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
-// As CLI11 reads numbers. What it writes into is an integer if `whole`.
+// Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
+// integer. Returns an error message, or an empty string on success.
 std::string ConvertToSeconds(std::string& text, bool whole_seconds) {
   const Result<std::uint64_t> time = ParseDuration(text, kNsPerSecond);
   if (!time.ok()) return time.status().message();
@@ -65,7 +66,7 @@ std::string ConvertToBytes(std::string& text) {
   return {};
 }
 
-// What comes from a file or a secret into the environment often has its last line's end with it.
+// An environment variable that is filled from a file or a secret often ends with a newline.
 std::string StripTrailingNewlines(std::string& text) {
   while (text.ends_with('\n') || text.ends_with('\r')) text.pop_back();
   return {};
@@ -73,7 +74,7 @@ std::string StripTrailingNewlines(std::string& text) {
 
 void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
   const bool single_value = option.get_items_expected_max() == 1 && option.nonpositional();
-  if (single_value) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // as etcd's own
+  if (single_value) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // Same as etcd.
   if (kind == FlagKind::kTime) {
     const bool whole_seconds = option.get_type_name().find("INT") != std::string::npos;
     option.transform(
@@ -93,7 +94,7 @@ void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
 
 std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return std::nullopt;
-  // Not get_name(): what --help hides has none.
+  // get_name() would return an empty name for an option that is hidden from --help.
   const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
   for (const FlagsOfKind& kind : kFlagsByKind) {
     if (kind.names.find(" " + name + " ") != std::string_view::npos) return kind.kind;
@@ -105,7 +106,8 @@ std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
 }
 
 void InstallFlagParsers(CLI::App& app) {
-  const bool is_serve = IsServeCommand(app);  // server::Validate reads its texts, those of --config among them
+  // server::Validate parses the `serve` values, including those from --config.
+  const bool is_serve = IsServeCommand(app);
   for (CLI::Option* option : app.get_options()) {
     const std::optional<FlagKind> kind = FlagKindOf(*option);
     const bool is_key_value_list =

@@ -1,6 +1,8 @@
-// The kinds of all flags and arguments of all commands, and with them how each value is read: a time is "1h30m" and a
-// size "8GiB" everywhere. Called once for the whole command line, before it is parsed. Thread rule: one thread.
-// Invariant: a flag that takes a value has a kind here or in server::ServeFlagSpecs; flag_kinds_test.cc asks each.
+// Assigns a kind (time, size, list, number or text) to every flag and positional argument, so that all commands accept
+// the same value syntax, such as "1h30m" for a time and "8GiB" for a size. Not thread-safe.
+//
+// Every flag that takes a value must have a kind, either in flag_kinds.cc or in server::ServeFlagSpecs.
+// flag_kinds_test.cc checks this.
 #pragma once
 
 #include <optional>
@@ -14,11 +16,12 @@ class Option;
 
 namespace quorate::cli {
 
-// Nothing: of a flag without a value, or of one that is not in the table.
+// Returns nullopt if the option takes no value or has no registered kind.
 std::optional<server::FlagKind> FlagKindOf(const CLI::Option& option);
 
-// From now on the options of `app` and of all its commands take times, sizes and lists as people write them. Times
-// arrive at their variables as seconds, sizes as bytes. What is given twice: the last counts; lists are joined.
+// Installs the value parsers on the options of `app` and of all its subcommands. Call it once, after the commands are
+// registered and before the command line is parsed. Times are converted to seconds and sizes to bytes. If a flag is
+// repeated, the last value wins, except that the values of a list flag are joined.
 void InstallFlagParsers(CLI::App& app);
 
 }  // namespace quorate::cli

@@ -17,13 +17,13 @@ using server::FlagKind;
 struct FlagKindsTest : ::testing::Test {
   FlagKindsTest() { AddCommands(app, &action, &tail); }
 
-  // Calls with each option of each command.
+  // Calls `visit` for every option of `parent` and of its subcommands, recursively.
   static void ForEachOption(CLI::App& parent, const std::function<void(const CLI::App&, CLI::Option&)>& visit) {
     for (CLI::Option* option : parent.get_options()) visit(parent, *option);
     for (CLI::App* command : parent.get_subcommands([](const CLI::App*) { return true; }))
       ForEachOption(*command, visit);
   }
-  // Why the command line is refused; empty when it is not.
+  // Returns the parse error for `args`, or an empty string if they are accepted.
   std::string RefusalMessage(std::vector<std::string> args) {
     try {
       app.parse(std::vector<std::string>(args.rbegin(), args.rend()));

@@ -18,9 +18,9 @@ constexpr std::size_t kTextColumn = 26;
 
 struct CommandGroup {
   std::string_view title;
-  std::string_view commands;  // a blank around each
+  std::string_view commands;  // Each name has a space on both sides.
 };
-// What is in none stands under "More".
+// Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " serve local agent kubernetes upgrade recover "},
     {"Keys", " get put del txn watch compact kv dtx znode "},
@@ -31,7 +31,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Measure and test", " check bench sim "},
 };
 
-// Words from column `indent` on, where the line has `at` characters already.
+// Wraps `text` at kHelpWidth. The first line starts at `column`, and later lines are indented by `indent`.
 std::string WrapText(const std::string& text, std::size_t indent, std::size_t column) {
   std::string out;
   std::istringstream words(text);

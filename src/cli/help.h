@@ -1,4 +1,5 @@
-// --help: what a screen of 80 columns can hold, the commands and the flags in groups. --help-all has everything.
+// Formats --help for a terminal of 80 columns, with commands and flags in groups. --help-all also explains the uncommon
+// flags and shows units and environment variables.
 #pragma once
 
 #include <memory>
@@ -9,7 +10,7 @@ class FormatterBase;
 
 namespace quorate::cli {
 
-// For the root, before it has commands: they take it over.
+// Install the formatter on the root app before adding commands, because a command inherits it when it is created.
 std::shared_ptr<CLI::FormatterBase> MakeHelpFormatter();
 
 }  // namespace quorate::cli

@@ -1,4 +1,5 @@
-// `quorate licenses`: whoever hands on the one file hands on what its libraries ask to be told, too.
+// Implements `quorate licenses`. The executable embeds the notices that its libraries require, so that distributing the
+// executable alone also distributes the notices.
 #include "cli/licenses.h"
 
 #include <CLI/CLI.hpp>

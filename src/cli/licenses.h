@@ -1,5 +1,5 @@
-// The licences of Quorate and of everything that is linked into it. The text is written by the build
-// (tools/make-notices).
+// Provides the license texts of Quorate and of every library that is linked into it. The build generates the definition
+// with tools/make-notices.
 #pragma once
 
 namespace quorate::cli {

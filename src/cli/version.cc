@@ -1,4 +1,5 @@
-// `quorate version` and `quorate --version`: which build this is, and what it speaks.
+// Implements `quorate version` and `quorate --version`, which print the build, the etcd version that it reports and the
+// feature levels that it supports.
 #include "base/version.h"
 
 #include <CLI/CLI.hpp>
@@ -12,7 +13,7 @@
 namespace quorate::cli {
 namespace {
 
-// Scripts read the first two lines, which are etcdctl's; what else there is to say comes behind them.
+// The first two lines follow etcdctl's layout, and scripts parse them. Add new lines only after them.
 std::string VersionText() {
   std::string text = "quorate speaks as etcd version: " + frontend::etcd::Options().server_version +
                      "\nAPI version: 3.5\nquorate version: " + std::string(Version());

@@ -1,4 +1,4 @@
-// The flags of `quorate znode` and `quorate import zookeeper`. Called by cli/commands.cc. Thread rule: one thread.
+// Registers the commands `quorate znode` and `quorate import zookeeper` and their flags. Not thread-safe.
 #pragma once
 
 #include "cli/commands.h"
@@ -6,6 +6,6 @@
 namespace quorate::cli::zookeeper {
 
 void AddZnode(CLI::App& app, Action* action);
-void AddImport(CLI::App& parent, Action* action);  // below `import`
+void AddImport(CLI::App& parent, Action* action);  // `parent` is the `import` command.
 
 }  // namespace quorate::cli::zookeeper

@@ -1,5 +1,6 @@
-// The clock of a lock's holder: unlike std::chrono::steady_clock it goes on while the machine sleeps, as the cluster's
-// does. The same in all processes. For the client library and `quorate locks run`. Thread rule: any.
+// BootTime is the clock that lock holders use. Unlike std::chrono::steady_clock, it keeps running while the machine is
+// suspended, just as the lock's TTL keeps running in the cluster. All processes on a machine read the same value. Any
+// thread.
 #pragma once
 
 #include <chrono>
@@ -13,7 +14,7 @@ inline std::chrono::nanoseconds BootTime() {
   return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
 }
 
-// Timers stand still while the machine sleeps, so who waits for a BootTime reads it at least this often.
+// Timers stop while the machine is suspended, so code that waits for a BootTime deadline must poll at least this often.
 inline constexpr std::chrono::nanoseconds kBootTimePollInterval = std::chrono::milliseconds(100);
 
 }  // namespace quorate::client

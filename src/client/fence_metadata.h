@@ -1,6 +1,5 @@
-// The metadata by which a write shows its fencing tokens, or says that it is forced (proto/quorate/locks.proto).
-//
-// For the client library and the commands. Thread rule: pure. Invariant: no name can be taken for a part of the list.
+// Encodes the gRPC metadata with which a write presents its fencing tokens, or declares that it is forced.
+// proto/quorate/locks.proto describes the format. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +12,8 @@ inline constexpr char kFenceMetadata[] = "quorate-fence";
 inline constexpr char kForceMetadata[] = "quorate-force";
 inline constexpr char kForceByMetadata[] = "quorate-force-by";
 
-// Percent-encoded. Unlike net::PercentEncode also the list's own signs, and blanks, with which no header may end.
+// Percent-encodes `text`. Unlike net::PercentEncode, it also escapes the list separators ',' and '=', and spaces,
+// because a header value must not end in a space.
 inline std::string EscapeMetadata(std::string_view text) {
   constexpr char kDigits[] = "0123456789ABCDEF";
   std::string out;
@@ -28,7 +28,8 @@ inline std::string EscapeMetadata(std::string_view text) {
   return out;
 }
 
-// `lock` may be empty: the server knows whose token it is.
+// Appends a token to the value of kFenceMetadata. `lock` may be empty, because the server can find the lock from the
+// token.
 inline void AppendFence(std::string_view lock, std::int64_t token, std::string* list) {
   if (!list->empty()) *list += ',';
   if (!lock.empty()) *list += EscapeMetadata(lock) + "=";

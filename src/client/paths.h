@@ -1,4 +1,4 @@
-// The paths of the gRPC methods that our clients call: EtcdClient, the client library, the load generator.
+// The paths of the gRPC methods that Quorate's own clients call.
 #pragma once
 
 #include <string_view>

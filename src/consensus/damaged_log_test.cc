@@ -1,4 +1,4 @@
-// A leader whose disk does not give back what a follower needs: the follower gets a snapshot, in every protocol.
+// Tests, for every protocol, that a leader sends a snapshot if it cannot read the log entries that a follower needs.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -24,7 +24,7 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
 
   DamagedLogTest() {
     Options options;
-    options.log_cache_bytes = 0;  // what is executed is on the disk alone
+    options.log_cache_bytes = 0;  // Applied entries are then only on disk.
     for (std::uint64_t id = 1; id <= 3; ++id) options.initial.voters.emplace_back(id);
     for (const ReplicaId id : options.initial.voters) {
       options.self = id;
@@ -38,7 +38,7 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
     Step(a, LinkUp{b, LinkId(last_link_), Incarnation(1)});
     Step(b, LinkUp{a, LinkId(last_link_), Incarnation(1)});
   }
-  // Disks write at once, and read nothing.
+  // Simulates a disk on which writes complete immediately and reads return no entries.
   void Step(ReplicaId id, Event event) {
     Core& core = *cores_[id];
     core.Step(std::move(event));

@@ -1,5 +1,5 @@
-// What each protocol tells its host of who leads, on a cluster of one. Hosts act on every word of it: clients are
-// served, clocks are stamped, and the stamps of a protocol whose commands may come late say whose they are.
+// Tests the leadership that each protocol reports to its host. The host relies on every field to serve clients and to
+// timestamp commands.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -26,7 +26,7 @@ class LeadershipTest : public testing::TestWithParam<Protocol> {
     options.initial.voters = {kSoleVoter};
     core_ = MakeCore(GetParam(), options, {}).value();
   }
-  // Takes what there is, on a disk that is done at once, until there is nothing more.
+  // Processes every pending Ready, with a disk that completes writes immediately.
   void DrainReady() {
     while (core_->HasReady()) {
       const Ready ready = core_->TakeReady();

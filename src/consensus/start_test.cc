@@ -1,4 +1,4 @@
-// What a core begins with, in every protocol: options within their ranges, and a log that fits together.
+// Tests, for every protocol, that MakeCore rejects out-of-range options and inconsistent recovered state.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -27,7 +27,7 @@ class StartTest : public testing::TestWithParam<Protocol> {
     options_.initial.voters = {kSoleVoter};
   }
   Status Start(Recovered recovered = {}) const { return MakeCore(GetParam(), options_, std::move(recovered)).status(); }
-  // What the only voter has on its disk after some proposals.
+  // Runs a sole voter through a few proposals, and returns the state that it has persisted.
   Recovered RunAndRecover() {
     Recovered recovered;
     const std::unique_ptr<Core> core = MakeCore(GetParam(), options_, {}).value();

@@ -1,5 +1,5 @@
-// The judge's order: who breaks two rules gets the earlier one's answer. Of some pairs no real command breaks both yet,
-// so the kind is one that the tests make up.
+// Tests the order of Admission's checks: a command that breaks two rules gets the error of the earlier rule. For some
+// pairs of rules no real command breaks both, so the tests use a made-up command kind.
 #include "coord/admission.h"
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ constexpr SessionId kSession(300);
 
 class AdmissionTest : public testing::Test {
  protected:
-  // At the lowest feature level, with users, an alarm and a session.
+  // Starts at the lowest feature level, with auth enabled, an active alarm and an open session.
   AdmissionTest() : state_(*State::Open({}, engine_)) {
     EXPECT_TRUE(state_->sessions.Open({kSession, 10'000}, 0).ok());
     EXPECT_TRUE(state_->auth.Execute(AddUser{"root", "hash", false}).ok());

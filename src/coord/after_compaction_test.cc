@@ -1,4 +1,4 @@
-// What goes on after a compaction: watches below it are told, however many they are, and the present is read as before.
+// Tests that a compaction notifies every watch below the compact revision, and does not affect reads of current values.
 #include <gtest/gtest.h>
 
 #include <set>

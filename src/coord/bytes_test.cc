@@ -1,4 +1,4 @@
-// What a state is in the tables, row by row, and a command with its leader, byte by byte: both are on people's disks.
+// Compares the table rows, and a command stamped with its leader, with golden bytes. Both formats are stored on disk.
 #include <gtest/gtest.h>
 
 #include "base/testing/golden_bytes.h"
@@ -23,7 +23,7 @@ TEST(CoordBytes, CommandWithLeaderStampMatchesGoldenBytes) {
   EXPECT_EQ(EncodeCommand(*decoded), encoded);
 }
 
-// Something in every table that is in use.
+// Applies commands that write to the tables which the golden rows below cover.
 void FillEveryTable(MachineHarness& m) {
   const auto apply = [&m](CommandBody body) {
     const CommandOutcome outcome = m.Apply(std::move(body));

@@ -1,7 +1,7 @@
-// What can be said of a request without any state: etcd's checks, in etcd's order, with etcd's texts. Frontends make
-// them before a request enters the log, and apply again.
+// Stateless validation of etcd requests. The checks run in etcd's order and return etcd's error messages. Frontends run
+// them before a request enters the log, and apply runs them again.
 //
-// Plain functions, no thread rule.
+// The functions may be called from any thread.
 #pragma once
 
 #include <cstddef>
@@ -16,11 +16,11 @@ Status CheckPut(const PutRequest& request);
 Status CheckDeleteRange(const DeleteRangeRequest& request);
 Status CheckTxn(const TxnRequest& request, std::size_t max_ops = 128);
 
-// Whether every operation is a plain Range (etcd's rule: a nested transaction, even a read-only one, goes through the
-// log).
+// Returns true if every operation is a plain Range. As in etcd, a nested transaction goes through the log even if it
+// only reads.
 bool IsReadOnly(const TxnRequest& request);
-// Whether executing the command may bring values into memory, and into its answer. Whoever proposes one asks first how
-// much that is (SizeQuery).
+// Returns true if applying the command may load values into memory and into its response. The proposer of such a
+// command first sends a SizeQuery to learn their size.
 bool ReadsValues(const CommandBody& body);
 
 }  // namespace quorate::coord

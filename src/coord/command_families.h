@@ -1,19 +1,19 @@
-// The families of commands: the one list of them. CommandBody, the encoding, the rules and the execution of commands
-// are all composed from it.
+// AllKinds lists every kind of command, grouped into families with one directory each. CommandBody and the encoding,
+// admission rules and execution of commands are all derived from this list.
 //
-// How to add a kind of command: all of it is in its family's folder.
-//  1. types.h: its body, and what it answers.
-//  2. commands.h: its row in the family's table (coord/command_kind.h) with a number that was never used; its fields,
-//  in the
-//     order in which they are written (coord/fields.h); an Execute. It needs a feature level of its own, unless it
-//     comes with others: kFeatureLevelMax and what stands there.
-//  3. commands.cc: Execute (coord/execution.h), and AddTouches if it reads or writes keys (coord/plan.h), AddsBytes if
-//     an exceeded quota is to refuse it, MayReadValues, ReadBytes and Need if it reads values, which may not be in
-//     memory.
-// Then tests fail until command_testing.h draws it and command_test.cc has its golden bytes, and the simulator's model
-// (sim/checkers/model.h), which judges by itself, does not compile without it.
+// To add a kind of command, edit these files in its family's directory:
+// 1. types.h: define the body and the response.
+// 2. commands.h: add a Kind (coord/command_kind.h) with a number that was never used, list the fields in encoding order
+//    (coord/fields.h), and declare an Execute overload. Unless the kind is released together with others, it needs a
+//    new feature level (see kFeatureLevelMax).
+// 3. commands.cc: define Execute (coord/execution.h). If the command reads or writes keys, define AddKeyAccesses
+//    (coord/plan.h). If an exceeded quota must refuse it, define AddsBytes. If it reads values, which may not be in
+//    memory, define MayReadValues, ReadBytes and Need.
 //
-// A family more is a folder like these, and a line in each of the two lists here.
+// Tests then fail until command_testing.h generates the new kind and command_test.cc has its golden bytes. The
+// simulator's independent model (sim/checkers/model.h) does not compile until it handles the kind.
+//
+// To add a family, create such a directory, include its commands.h here, and add its kinds to AllKinds.
 #pragma once
 
 #include "coord/auth/commands.h"

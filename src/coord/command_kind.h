@@ -1,7 +1,6 @@
-// Kind and KindRules: what there is to know of one kind of command, in one row. The families (coord/command_families.h)
-// put their rows together to a table; CommandBody, the encoding and the judge (coord/admission.h) are made from it.
-//
-// Constants and types only, no thread rule.
+// Kind describes one kind of command: its body type, its response type and its KindRules. Each family
+// (coord/command_families.h) lists its kinds in a Kinds table. CommandBody, the encoding and the admission checks
+// (coord/admission.h) are derived from these tables at compile time.
 #pragma once
 
 #include <array>
@@ -13,23 +12,23 @@
 
 namespace quorate::coord {
 
-// Who may have it executed, once there are users.
+// The permission that a command requires while auth is enabled.
 enum class AuthRule : std::uint8_t {
-  kInternal,       // it is no request of a client's. What a client says in it, a frontend has established before
-  kAdmin,          // who has the role root
-  kAuthenticated,  // whoever is known, and may touch what the command touches (coord/plan.h), if that is anything
-  kKeyPermission,  // who may touch what the command touches, which is something in any case
+  kInternal,       // None. The server issues the command; a frontend has verified any client input in it.
+  kAdmin,          // The root role.
+  kAuthenticated,  // A valid user with permission for every key that the command accesses (coord/plan.h).
+  kKeyPermission,  // Permission for every key that the command accesses. It always has at least one access.
 };
 
-// What is encoded of a body, in this order (coord/fields.h): std::tuple(&Body::one, &Body::other).
+// The encoded fields of a body, in encoding order (coord/fields.h), such as std::tuple(&Body::first, &Body::second).
 template <class Body>
 inline constexpr std::tuple<> kFields{};
 
 struct KindRules {
-  std::uint8_t number = 0;  // in the encoding: on disk, never used again for something else
+  std::uint8_t number = 0;  // Identifies the kind on disk. Never reuse a number.
   AuthRule auth_rule = AuthRule::kAdmin;
-  std::uint32_t level = 1;                // the feature level from which on there is such a command
-  bool blocked_by_corrupt_alarm = false;  // refused while an alarm says that their keyspaces differ
+  std::uint32_t level = 1;                // The lowest feature level that admits the command.
+  bool blocked_by_corrupt_alarm = false;  // Refused while a CORRUPT alarm is active.
 };
 
 template <class BodyType, class ResponseType, KindRules kRow>
@@ -39,7 +38,7 @@ struct Kind {
   static constexpr KindRules kRules = kRow;
 };
 
-// `Variant` with those of `More` that it lacks.
+// Appends to `Variant` each type of `More` that it does not contain yet.
 template <class Variant, class... More>
 struct VariantUnion {
   using type = Variant;
@@ -54,11 +53,11 @@ template <class... KindList>
 struct Kinds {
   using Bodies = std::variant<typename KindList::Body...>;
   using Responses = typename VariantUnion<std::variant<std::monostate>, typename KindList::Response...>::type;
-  static constexpr std::array<KindRules, sizeof...(KindList)> kRules{KindList::kRules...};  // by the index in Bodies
+  static constexpr std::array<KindRules, sizeof...(KindList)> kRules{KindList::kRules...};  // Indexed like Bodies.
   template <class Body>
   static constexpr bool kContains = (std::is_same_v<Body, typename KindList::Body> || ...);
 };
-// Never called: decltype(A() + B()) has the kinds of both.
+// Never called. It exists so that decltype(A() + B()) concatenates two tables.
 template <class... A, class... B>
 Kinds<A..., B...> operator+(Kinds<A...>, Kinds<B...>);
 

@@ -1,5 +1,5 @@
-// Commands of every kind at random, over so few keys, leases and names that they meet; and their outcomes as text. For
-// tests of coord/ only.
+// Generates random commands of every kind for the tests of coord/, and prints their outcomes. The commands use only a
+// few keys, leases and names, so that they often affect each other.
 #pragma once
 
 #include <rapidcheck.h>
@@ -305,7 +305,7 @@ inline CommandBody Body() {
 
 }  // namespace any
 
-// A response as text, for comparison.
+// Formats a command's outcome as text, so that tests can compare outcomes.
 class OutcomePrinter {
  public:
   void operator()(const std::monostate&) { out_ << "refused"; }

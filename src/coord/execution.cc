@@ -12,7 +12,7 @@ void Execution::CommitKeys() const {
 
 void Execution::GrantFreedLocks() const {
   for (LockNotice& notice : state.locks.GrantPending(now_ns())) lock_reader.OnNotice(std::move(notice));
-  watches.OnApplied(keys().revision(), {});  // tickets and tokens are revisions
+  watches.OnApplied(keys().revision(), {});  // Tickets and tokens consume revisions without producing events.
 }
 
 }  // namespace quorate::coord

@@ -1,7 +1,9 @@
-// Execution: what a command that was admitted finds when it runs: the state, and what its entry says besides the body.
+// Execution is the context in which Machine applies one admitted command. It gives the command's Execute function the
+// state, and the envelope and index of the log entry.
 //
-// Made by Machine for one command; the families' Execute functions use it. Thread rule: the owner's thread. They may
-// look at nothing else, as all members must come to the same. An error is a refusal: it has changed nothing.
+// Execute functions run on the space's strand. They must depend on nothing but the command and this context, so that
+// every replica reaches the same result. If an Execute function returns an error, the command is refused and must have
+// changed nothing (coord/machine.h lists the exceptions).
 #pragma once
 
 #include <cstdint>
@@ -19,13 +21,14 @@ struct Execution {
   LockReader& lock_reader;
   ZnodeFeed& znode_feed;
   const Envelope& envelope;
-  LogIndex index;  // of the entry
+  LogIndex index;  // The index of the command's log entry.
 
   std::uint64_t now_ns() const { return state.cluster_time.applied(); }
   store::Keyspace& keys() const { return state.timeline->keyspace(store::Model::kEtcd); }
-  // Ends the transaction that is open on the timeline, and tells the watches what it wrote.
+  // Commits the open transaction on the timeline, and passes its events to the watches.
   void CommitKeys() const;
-  // After tickets have come or gone, outside a transaction: grants what has become free, and tells who waits.
+  // Grants the locks that have become free, and notifies their waiters. Call it after adding or ending tickets, and
+  // outside a timeline transaction.
   void GrantFreedLocks() const;
 };
 

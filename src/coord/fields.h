@@ -1,8 +1,8 @@
-// The encoding of plain bodies: their fields one after another, each by its type. A family names them in kFields; only
-// what is more than that (flags, nested transactions) has an EncodeBody and a DecodeBody of its own.
+// Encodes a struct as the sequence of the fields that its kFields specialization lists. The type of a field determines
+// its encoding. Only bodies with flags or nested transactions define their own EncodeBody and DecodeBody.
 //
-// Used by coord/command.cc and by the families' codecs. Stateless, no thread rule. These bytes are on disk: a type's
-// form never changes.
+// The encoded bytes are stored on disk, so the encoding of a type must never change. The functions may be called from
+// any thread.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@
 
 namespace quorate::coord {
 
-// A Reader whose large values share the memory of what is read.
+// A Reader that can return a value as a slice of its input, so that large values are not copied.
 class BodyReader : public Reader {
  public:
   explicit BodyReader(const Bytes& memory) : Reader(memory.view()), memory_(memory) {}
@@ -100,7 +100,7 @@ template <class Tag>
 void DecodeField(BodyReader* in, Id<Tag>* field) {
   *field = in->GetId<Id<Tag>>();
 }
-// Grows field by field, so that a hostile count costs no more memory than the bytes that back it.
+// Grows the vector one element at a time, so that a forged count cannot allocate more memory than the input justifies.
 template <class Field>
 void DecodeField(BodyReader* in, std::vector<Field>* fields) {
   const std::size_t count = in->GetCount();

@@ -1,4 +1,4 @@
-// An engine that silently loses a row is detected when the state is opened, and by every later scan.
+// Tests that a row which the engine silently loses is detected when the state is opened, and by every later scan.
 #include <gtest/gtest.h>
 
 #include <optional>
@@ -33,10 +33,10 @@ class LostRowsTest : public testing::Test {
     }
     m_.Reopen();
     rows_ = m_.Rows(*m_->OpenSnapshot());
-    rows_.erase(rows_.begin());  // The bookkeeping is no row of a replicated table.
+    rows_.erase(rows_.begin());  // The first row is bookkeeping and belongs to no replicated table.
   }
 
-  // Changes the engine behind the machine's back.
+  // Writes directly to the engine, bypassing the machine.
   void WriteToEngine(const replica::SnapshotRow& row, std::optional<Bytes> value) {
     store::EngineBatch batch{m_->applied(), {{static_cast<store::Table>(row.table), row.key, std::move(value)}}, {}};
     m_.engine().Write([batch] { return batch; }, [](const Status&) {});

@@ -11,11 +11,12 @@
 namespace quorate::coord {
 namespace {
 
-// Who was refused because users or roles changed meanwhile asks again as who they are now: nothing was executed.
+// Limits the retries of a command that is refused because users or roles changed while it was in flight. A retry is
+// safe, because the refused command had no effect.
 constexpr int kAttemptsMax = 5;
-constexpr std::uint64_t kTokenRenewalDivisor = 10;  // a token is prolonged when a tenth of its life is gone
+constexpr std::uint64_t kTokenRenewalDivisor = 10;  // A token is renewed after a tenth of its TTL.
 
-// Whether it stands for another identity when the auth revision has moved on.
+// Returns true if the credential resolves to a new Identity when the auth revision changes.
 bool FollowsAuthRevision(const Credential& credential) {
   return std::holds_alternative<UserCredential>(credential) || std::holds_alternative<TokenCredential>(credential);
 }
@@ -30,10 +31,10 @@ bool IsLinearizableMultiKeyRead(const Query& query) {
   return request != nullptr && !request->serializable;
 }
 
-// The rights that apply will ask for, by this member's state.
+// Checks against this replica's state the permissions that apply will check again.
 Status CheckPermissionsEarly(const Machine& machine, const Identity& identity, const Command& command) {
   const Access& access = machine.access();
-  if (access.open() || command.envelope.session) return {};  // A session's command must take its turn in the log.
+  if (access.open() || command.envelope.session) return {};  // A session's sequence must advance in the log.
   if (command.envelope.force) RETURN_IF_ERROR(access.CheckAdmin(identity));
   return access.CheckCommand(identity, Plan(command.body));
 }
@@ -43,7 +44,7 @@ Status CheckCost(const Machine& machine, const CommandBody& body) {
   return txn == nullptr ? Status() : CheckTxnCost(machine, *txn);
 }
 
-// A refusal before the log has the same form as a refusal by apply, so callers know that nothing has happened.
+// Builds an outcome like that of a command refused at apply, so that callers know that the command had no effect.
 CommandOutcome EarlyRefusal(const Machine& machine, const Command& command, Status error) {
   CommandOutcome outcome;
   outcome.kind = command.body.index();
@@ -60,7 +61,8 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
   });
 }
 
-// A range may be of any length: the log only finds a revision at which none of it is held.
+// Reads a range that may be too large for a command. A count-only command finds a revision at which no transaction
+// locks the range, and the range is then read at that revision outside the log.
 void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
                             const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
@@ -72,7 +74,7 @@ void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& a
     pinned.range.revision = counted->revision;
     backend.Read(context, std::move(pinned), [=, &backend, at = counted->revision](Result<Answer> answer) {
       if (!alive.expired() && !answer.ok() && answer.status().code() == StatusCode::kOutOfRange) {
-        return backend.Read(context, query, done);  // compacted meanwhile
+        return backend.Read(context, query, done);  // The revision was compacted in the meantime.
       }
       if (answer.ok()) answer->revision = at;
       done(std::move(answer));
@@ -82,7 +84,7 @@ void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& a
 
 }  // namespace
 
-// ---- who asks
+// ---- Authentication and authorization
 
 Result<Identity> MachineBackend::Identify(const Credential& credential) {
   if (const auto* known = std::get_if<Identity>(&credential)) return *known;
@@ -90,7 +92,7 @@ Result<Identity> MachineBackend::Identify(const Credential& credential) {
   if (const auto* user = std::get_if<UserCredential>(&credential)) return Identity{user->name, auth.revision()};
   Result<Identity> found = errors::InvalidAuthToken();
   if (const auto* token = std::get_if<TokenCredential>(&credential)) found = IdentifyToken(*token);
-  if (!found.ok() && !auth.enabled()) return Identity();  // nobody asks for it
+  if (!found.ok() && !auth.enabled()) return Identity();  // Without auth, an invalid token is ignored.
   return found;
 }
 
@@ -105,7 +107,7 @@ Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
 MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credential, Privilege right) {
   const auto* token = std::get_if<TokenCredential>(&credential);
   const bool token_not_applied =
-      token != nullptr && token->index > machine().applied();  // it was given out a moment ago
+      token != nullptr && token->index > machine().applied();  // The token was issued very recently.
   if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
   const Result<Identity> identity = Identify(credential);
   if (!identity.ok()) return {identity.status(), !token_not_applied};
@@ -124,7 +126,7 @@ void MachineBackend::Admit(const RequestContext& context, Privilege right, std::
   });
 }
 
-// ---- writes
+// ---- Writes
 
 void MachineBackend::Propose(const RequestContext& context, Command command, Done done) {
   ProposeWithRetry(context, std::move(command), kAttemptsMax, /*caught_up=*/false, std::move(done));
@@ -159,15 +161,16 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
   ProposeAs(*identity, context, std::move(command), std::move(done));
 }
 
-// ---- reads
+// ---- Reads
 
 void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
   if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && call_handlers_.contains(call->method)) {
     return call_handlers_.at(call->method)(context, call->request, WithRevision<std::string>(std::move(done)));
   }
   if (IsLinearizableMultiKeyRead(query)) {
-    // It may wait, for holders or for the disk. A holder that has come meanwhile may be committed, and another of the
-    // keys written after it. Waiting again could take for ever; a command gets its turn.
+    // The read may wait for intent locks or for the disk. A transaction that locks one of the keys meanwhile may be
+    // committed already, and the read could show a later write to another key without it. Waiting again could starve
+    // the read, so it is repeated through the log.
     done = [this, context, query, start_index = machine().applied(), done = std::move(done),
             alive = std::weak_ptr<const bool>(alive_)](Result<Answer> answer) mutable {
       const bool newly_locked = answer.ok() && !alive.expired() && machine().applied() != start_index &&
@@ -198,7 +201,7 @@ void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCa
   const auto run = [&](const Identity& identity) {
     std::visit([&](auto& request) { RunQuery(identity, std::move(request), std::move(done)); }, query);
   };
-  if (const auto* known = std::get_if<Identity>(&credential)) return run(*known);  // mostly nobody
+  if (const auto* known = std::get_if<Identity>(&credential)) return run(*known);  // Usually the anonymous identity.
   const Result<Identity> identity = Identify(credential);
   identity.ok() ? run(*identity) : done(identity.status());
 }
@@ -255,7 +258,7 @@ void MachineBackend::RunQuery(const Identity&, HashQuery&& query, ReadCallback&&
   machine().ReadHash(query.revision, WithRevision<HashKv>(std::move(done)));
 }
 
-// An unauthorized request is not weighed. It is not refused here either, because a refusal may need a read barrier.
+// An unauthorized request gets size 0. It is not refused here, because a refusal may need a read barrier.
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const SizeQuery& query) {
   const Access& access = machine().access();
   if (const auto* request = std::get_if<RangeQuery>(&query.request)) {
@@ -326,7 +329,7 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const Password
   return AnswerBody(PasswordInfo{auth.revision(), user == nullptr ? std::nullopt : std::optional(*user)});
 }
 
-// An open range as such: one permission for a key, or several for all keys that there are, is less.
+// An open-ended range needs a permission that is open-ended too. Permissions for all existing keys are not enough.
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const MayReadQuery& query) {
   RETURN_IF_ERROR(machine().access().CheckRead(identity, query.key, query.end));
   return AnswerBody();
@@ -336,7 +339,7 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const NodeCall
   return Status::FailedPrecondition("quorate: this is asked in the space default");
 }
 
-// ---- locks
+// ---- Locks
 
 void MachineBackend::RunQuery(const Identity& identity, TokenQuery&& query, ReadCallback&& done) {
   WithRevision<TokenInfo>(std::move(done))(machine().locks().CheckToken(identity, query));
@@ -355,7 +358,7 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const CancelAw
   return AnswerBody();
 }
 
-// ---- watches
+// ---- Watches
 
 WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,
                                   std::function<void(Result<Revision>)> created) {

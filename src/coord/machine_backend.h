@@ -1,7 +1,8 @@
-// MachineBackend: the half of a Backend that needs the state alone: reads, watches, and who asks. What is left to the
-// other half is how a command reaches the log.
+// MachineBackend implements the parts of Backend that need only the local state machine: reads, watches, authentication
+// and the checks before a proposal. A subclass supplies the access to the log, that is, proposals and read barriers.
+// The server's subclass is host::GroupBackend.
 //
-// host::GroupBackend is the real one. Thread rule: the group's executor thread.
+// All methods run on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +32,7 @@ class MachineBackend : public Backend {
   void CancelWatch(WatchHandle watch) final { machine().watches().Cancel(watch); }
   void AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) final;
 
-  // Who answers the NodeCalls of `method`. It judges who asks, unless the frontend has.
+  // Serves the NodeCall queries of one method. The handler must authorize the caller unless the frontend has done so.
   using CallHandler = std::function<void(const RequestContext&, const std::string& request,
                                          std::function<void(Result<std::string>)> done)>;
   void RegisterCallHandler(const std::string& method, CallHandler handler) {
@@ -39,27 +40,28 @@ class MachineBackend : public Backend {
   }
 
   virtual Machine& machine() = 0;
-  virtual std::vector<MemberInfo> members() const = 0;  // also before there is a table
+  virtual std::vector<MemberInfo> members() const = 0;  // Also valid before the member table exists.
   virtual std::vector<std::string> problems() const { return {}; }
 
  protected:
   using Done = std::function<void(Result<CommandOutcome>)>;
-  // `who`: as of now.
+  // Proposes `command` on behalf of `identity`, which was just resolved from the request's credential.
   virtual void ProposeAs(const Identity& identity, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
-  // `go` once these transactions have ended, or with `why`.
+  // Calls `resume` with OK once the transactions in `holders` have finished, or with `error` if the wait is given up.
+  // The default implementation does not wait.
   virtual void WaitForTransactions(const std::vector<cross_space::AttemptId>& /*holders*/,
                                    std::uint64_t /*deadline_ns*/, const Status& error,
                                    const std::function<void(Status)>& resume) {
     resume(error);
   }
-  // It is good, and a tenth of its life of `ttl_ms` has passed: it is to be prolonged.
+  // Called when a valid token is used after at least a tenth of its `ttl_ms` has passed. The subclass renews the token.
   virtual void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) = 0;
 
  private:
   struct AuthDecision {
     Status status;
-    bool is_final = false;  // whatever this member has not yet heard
+    bool is_final = false;  // False if the decision could change once this replica has caught up.
   };
 
   Result<Identity> Identify(const Credential& credential);
@@ -81,7 +83,7 @@ class MachineBackend : public Backend {
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const SizeQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const CancelAwaitTicket& stop);
   static Result<AnswerBody> EvaluateQuery(const Identity& identity, const NodeCall& unserved);
-  std::string PageEndOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
+  std::string PageEndOf(const RangeQuery& query);  // Returns the end of the first page, or "" if the range fits in one.
   using ReadCallback = std::function<void(Result<Answer>)>;
   void ReadNow(const Credential& credential, Query&& query, ReadCallback&& done);
   void ReadWhenUnlocked(const RequestContext& context, Query&& query, ReadCallback&& done);
@@ -94,7 +96,7 @@ class MachineBackend : public Backend {
   void RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done);
   template <class QueryType>
   void RunQuery(const Identity& identity, QueryType&& query, ReadCallback&& done);
-  // `done` with the answer and the revision at which it is given.
+  // Wraps `done` in a callback that adds the current revision to a response.
   template <class Response>
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 

@@ -6,7 +6,7 @@
 
 namespace quorate::coord {
 
-// A family says only what there is to say: a kind for which it has no such function touches no key, or adds nothing.
+// Each per-kind function is optional. A kind that does not define one accesses no keys, or reads or adds no bytes.
 KeyAccesses Plan::accesses() const {
   KeyAccesses accesses;
   std::visit(

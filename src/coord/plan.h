@@ -1,10 +1,10 @@
-// Plan: what a command would do, asked before it does it: the keys that it touches, and the bytes that it reads and
-// adds.
+// Plan describes a command before it is applied: the keys that it accesses, and the bytes that it reads and adds.
+// Admission (coord/admission.h) and proposers use it to check permissions and quotas.
 //
-// Made by the judge (coord/admission.h) and by who proposes; what it says of a kind is in that kind's family. A view of
-// the command: a question costs something only where it is asked. Plain values, no thread rule.
+// A Plan is a view of the command and computes each answer on demand, from functions that the command's family defines.
+// It may be used on any thread.
 //
-// Invariant: whatever the state is, executing the command reads and writes no key that touches() does not name.
+// Invariant: in every state, the command reads and writes only keys that accesses() covers.
 #pragma once
 
 #include <cstdint>
@@ -22,15 +22,15 @@ namespace quorate::coord {
 struct KeyAccess {
   enum class Type : std::uint8_t {
     kReads,
-    kWrites,              // or deletes; may read them as well
-    kCompares,            // reads them, unless `key` stands for a lock (coord/lock/fencing.h)
-    kGuards,              // has a say in who writes the keys that begin with `key`
-    kKeepsSessionKeys,    // has a say in when the keys attached to `session` end, and leaves them as they are
-    kDeletesSessionKeys,  // deletes the keys attached to `session`
+    kWrites,              // Writes or deletes the keys, and may read them too.
+    kCompares,            // Reads the keys, unless `key` is a fence key (coord/lock/fencing.h).
+    kGuards,              // Controls write access to the keys with the prefix `key`.
+    kKeepsSessionKeys,    // Affects the lifetime of the keys attached to `session`, but does not modify them.
+    kDeletesSessionKeys,  // Deletes the keys attached to `session`.
   };
   Type type = Type::kReads;
-  std::string_view key, end;  // as in RangeRequest
-  std::int64_t session = 0;   // of the last two: a lease or native session
+  std::string_view key, end;  // As in RangeRequest.
+  std::int64_t session = 0;   // A lease or native session. Set for the last two types.
 };
 
 class KeyAccesses {
@@ -57,17 +57,17 @@ class KeyAccesses {
 
 class Plan {
  public:
-  // Both outlive it.
+  // `body` and `kind` must outlive the Plan.
   explicit Plan(const CommandBody& body) : Plan(body, RulesOf(body)) {}
   Plan(const CommandBody& body, const KindRules& kind) : body_(body), kind_(kind) {}
 
   const CommandBody& body() const { return body_; }
   const KindRules& kind() const { return kind_; }
-  // In all branches: which one is taken may be known only after keys were read.
+  // Returns the accesses of all branches, because the branch to take may be known only after keys have been read.
   KeyAccesses accesses() const;
-  bool reads_values() const;          // whether it may, without a look at the state
-  std::uint64_t added_bytes() const;  // at most, to the keyspace, as etcd estimates
-  // Of values, in all branches; of a range without its keys.
+  bool reads_values() const;          // Whether the command may read values in some state.
+  std::uint64_t added_bytes() const;  // An upper bound on the growth of the keyspace, estimated as in etcd.
+  // Returns the size of the values that all branches read. Keys-only and count-only ranges count as zero.
   std::uint64_t read_bytes(const store::Keyspace& keys) const;
 
  private:
@@ -75,6 +75,6 @@ class Plan {
   const KindRules& kind_;
 };
 
-KeyAccesses KeyAccessesOf(const TxnRequest& txn);  // of a read that is no command
+KeyAccesses KeyAccessesOf(const TxnRequest& txn);  // For a read-only transaction that bypasses the log.
 
 }  // namespace quorate::coord

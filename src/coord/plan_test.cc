@@ -1,4 +1,4 @@
-// What a plan says is what a command does.
+// Tests that a Plan matches what its command does.
 #include "coord/plan.h"
 
 #include <gtest/gtest.h>
@@ -39,8 +39,8 @@ std::optional<store::KeyValue> Find(const Machine& machine, const std::string& k
   return found.kvs.empty() ? std::nullopt : std::optional(found.kvs.front());
 }
 
-// One machine has a key that the other has not. Whatever does not name the key does the same on both, and leaves it as
-// it is.
+// Only one of two machines has a certain key. A command whose plan does not cover that key must have the same outcome
+// on both machines, and must leave the key unchanged.
 TEST(PlanTest, KeyOutsidePlanIsNeitherReadNorWritten) {
   std::set<std::size_t> kinds;
   EXPECT_TRUE(rc::check([&kinds] {
@@ -59,7 +59,7 @@ TEST(PlanTest, KeyOutsidePlanIsNeitherReadNorWritten) {
     without.Delete(key);
     const std::optional<store::KeyValue> before = Find(with.machine(), key);
     for (int step = 40; step > 0; --step) {
-      // At full size from the first run on, or the rare kinds would hardly come.
+      // Generates at full size from the first run on. Otherwise the rare kinds would hardly occur.
       Command command{any::Sender(), *rc::gen::resize(rc::kNominalSize, rc::gen::exec(any::Body))};
       command.envelope.cluster_time_ns = static_cast<std::uint64_t>(41 - step) * kSecond;
       RC_ASSERT(Plan(command.body).reads_values() || with->ReadBytes(command.body) == 0);

@@ -1,8 +1,8 @@
-// Query: what may be asked of a group's state without the log, and Answer: what is told. All of it is values, so that
-// who asks may sit in another thread than the state.
+// Defines Query, a read of a group's state that does not go through the log, and its Answer. Both are plain values, so
+// the caller may run on a different thread than the state machine.
 //
-// Asked through coord::Backend; MachineBackend answers. No thread rule. Behind each query stands the answer's body.
-// What who asks may not see is refused, with etcd's words.
+// Callers send queries through Backend::Read, and MachineBackend answers them. The comment after each query names the
+// type in Answer::body. A query that the caller is not authorized for fails with etcd's error message.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@
 
 namespace quorate::coord {
 
-// How much of a range is read at once; 0 keys: all of it.
+// Limits how much of a range one query reads. If `keys` is 0, the query reads the whole range.
 struct PageLimits {
   std::size_t keys = 0;
   std::uint64_t bytes = 0;
@@ -31,23 +31,23 @@ struct PageLimits {
 struct RangeQuery {  // RangeAnswer
   RangeRequest range;
   PageLimits page;
-  bool single_page_only = false;  // what is longer than a part is not read at all
-  bool serializable = false;      // it does not wait for transactions across spaces
+  bool single_page_only = false;  // If the range is longer than one page, read nothing.
+  bool serializable = false;      // If true, do not wait for cross-space transactions.
 };
 struct RangeAnswer {
   RangeResponse range;
-  std::string next_key;  // the key from which on nothing was read; empty: the range ends here
+  std::string next_key;  // The first key of the next page. Empty if the range is complete.
 };
 struct TxnQuery {  // TxnResponse. REQUIRES IsReadOnly(txn)
   TxnRequest txn;
   bool serializable = false;
 };
-// How many bytes of values are read for it; of a command refused when that is more than one may.
+// Asks how many bytes of values a range or a command would read. For a command, it fails if that exceeds the limit.
 struct SizeQuery {  // std::uint64_t
   std::variant<RangeQuery, std::shared_ptr<const CommandBody>> request;
 };
 struct HashQuery {        // HashKv
-  Revision revision = 0;  // 0 = latest
+  Revision revision = 0;  // Zero means the latest revision.
 };
 struct HashKv {
   std::uint32_t hash = 0;
@@ -59,28 +59,29 @@ struct LeaseQuery {  // std::optional<LeaseInfo>
   bool with_keys = false;
 };
 struct LeasesQuery {};   // LeaseIds
-struct MembersQuery {};  // std::vector<MemberInfo>, with what this member was told before it had a table
+struct MembersQuery {};  // std::vector<MemberInfo>. Also answered before the member table exists.
 struct StatusQuery {};   // StatusInfo
 struct AuthQuery {};     // AuthState
-struct UserQuery {       // UserRecord, without the hash; one's own, or root's to ask
+struct UserQuery {       // UserRecord, without the password hash. Only the user itself and root may ask.
   std::string name;
 };
-struct RoleQuery {  // RoleRecord; the same
+struct RoleQuery {  // RoleRecord. Only users with that role and root may ask.
   std::string name;
 };
 struct NamesQuery {  // Names
   enum class Type : std::uint8_t { kUsers, kRoles } type = Type::kUsers;
 };
-// What a password is compared with, by who is about to give out a token. Never asked in a client's name.
+// Fetches a user's password hash, so that the server can verify a password before it issues a token. The query is not
+// authorized, so it must never be sent on behalf of a client.
 struct PasswordQuery {  // PasswordInfo
   std::string user;
 };
-// Whether who asks may read the keys.
+// Succeeds if the caller may read [key, end).
 struct MayReadQuery {  // std::monostate
   std::string key, end;
 };
 
-// For the node, not the state: a message to one of its own services (MachineBackend::ServeCalls).
+// A request to one of the node's own services rather than to the state (see MachineBackend::RegisterCallHandler).
 struct NodeCall {  // std::string
   std::string method, request;
 };
@@ -88,10 +89,10 @@ struct NodeCall {  // std::string
 using LeaseIds = std::vector<std::int64_t>;
 using Names = std::vector<std::string>;
 struct StatusInfo {
-  std::uint64_t size_bytes = 0;  // of the keyspace, retained history included
+  std::uint64_t size_bytes = 0;  // The size of the keyspace, including retained history.
   std::vector<Alarm> alarms;
-  std::vector<std::string> problems;             // what else is wrong, in words
-  std::optional<std::int64_t> quota_bytes = {};  // of a space, which has its own
+  std::vector<std::string> problems;             // Other problems, as text for operators.
+  std::optional<std::int64_t> quota_bytes = {};  // Set for a space, which has its own quota.
 };
 struct PasswordInfo {
   std::uint64_t auth_revision = 0;
@@ -106,7 +107,7 @@ using AnswerBody =
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,
                  LockList, TicketState, std::string, PartReply>;
 struct Answer {
-  Revision revision = 0;  // the store's when it was read: what a response header carries
+  Revision revision = 0;  // The store's revision at the time of the read, for the response header.
   AnswerBody body;
 };
 

@@ -1,4 +1,4 @@
-// What a command may read of the keyspace is known before it is executed: its answer is counted by that.
+// Tests the estimate of how many bytes a command reads. The estimate is used to budget memory for the response.
 #include <gtest/gtest.h>
 
 #include <string>

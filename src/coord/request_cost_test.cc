@@ -1,4 +1,4 @@
-// The cost of applying etcd, auth, lease, watch and lock requests at sizes N and 10N.
+// Compares the cost of applying etcd, auth, lease, watch and lock requests at sizes N and 10N.
 #include <memory>
 #include <string>
 #include <utility>
@@ -32,7 +32,7 @@ RangeRequest AllKeys() {
 }
 
 struct CostMachine : MachineHarness {
-  // It has `keys` keys, all on one lease.
+  // Creates `keys` keys, all attached to one lease.
   explicit CostMachine(std::size_t keys = 0, const MachineOptions& options = {}) : MachineHarness(options) {
     settle = false;
     ApplyOk(RaiseFeatureLevel{kFeatureLevelMax, {}});
@@ -296,7 +296,7 @@ struct CountingSink final : WatchSink {
   void OnCompacted(std::int64_t, Revision) override {}
   bool CanTake() const override { return true; }
 
-  std::vector<std::size_t> event_counts;  // by watch
+  std::vector<std::size_t> event_counts;  // Indexed by watch id.
 };
 
 TEST(RequestCostTest, OneLargeRevisionForManyWatchesIsDeliveredInBoundedSteps) {

@@ -1,6 +1,7 @@
-// Rows of small tables whose value is a format version and fields, as coord/fields.h writes them.
+// Encodes and decodes the rows of small tables. A row's value is a format version followed by fields in the encoding of
+// coord/fields.h.
 //
-// For the families of coord/, and for restores. Plain functions, any thread. These bytes are on disk.
+// These bytes are stored on disk. The functions may be called from any thread.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,7 @@ std::string EncodeFieldsRow(const Value& value) {
   EncodeField(value, &out);
   return std::move(out).Take();
 }
+// Returns nullopt if the row is damaged or has an unknown format version.
 template <class Value>
 std::optional<Value> DecodeFieldsRow(std::string_view row) {
   const Bytes memory = Bytes::Copy(row);
@@ -32,7 +34,7 @@ std::optional<Value> DecodeFieldsRow(std::string_view row) {
   return known_version && in.Done() ? std::optional(std::move(value)) : std::nullopt;
 }
 
-// As the rest of a key.
+// Encodes `number` for use in a row key, so that the keys sort in numeric order.
 inline std::string OrderedNumber(std::uint64_t number) {
   Writer out;
   out.PutOrdered64(number);

@@ -1,6 +1,7 @@
-// Spaces: the fleet as its clients see it: a Backend for each space, wherever its copies are.
+// SpaceProvider gives frontends and transactions a Backend for any space of the cluster, whether or not this node has a
+// replica of that space. The server's implementation is spaces::SpaceBackends.
 //
-// fleet/ has the real one; frontends and transactions ask it. Thread rule: the thread for which it was made.
+// Not thread-safe: use a provider only on the thread that it was created for.
 #pragma once
 
 #include <functional>
@@ -16,11 +17,12 @@ namespace quorate::coord {
 class SpaceProvider {
  public:
   virtual ~SpaceProvider() = default;
-  // "default" is group 1. A name that this node knows is told from inside the call; about another it asks group 1,
-  // since it may be behind.
+  // Looks up the group of the space `name`; "default" is the system group. If the local space table has the name,
+  // `done` normally runs before Resolve returns. Otherwise the table may be stale, and the lookup is repeated after a
+  // read barrier on the system group.
   virtual void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) = 0;
-  // Never null, and good as long as it is held, while copies come and go. Of a space that is certainly no more it
-  // answers Reason::kSpaceDeleted.
+  // Returns the backend of a space, never null. The backend stays valid as long as the caller holds it, even if
+  // replicas move. If the space is known to be deleted, requests fail with Reason::kSpaceDeleted.
   virtual std::shared_ptr<Backend> Find(GroupId group) = 0;
 };
 

@@ -25,7 +25,7 @@ Result<std::string> ReadText(const std::string& path) {
   return NormalizeText(*std::move(bytes), path);
 }
 
-// A file, and what was the first thing wrong with it.
+// Holds a parsed TOML file, and records the first error that is found in it.
 class TomlReader {
  public:
   static Result<TomlReader> Open(const std::string& path) {
@@ -45,7 +45,7 @@ class TomlReader {
     if (!status_.ok()) return;
     status_ = Status::InvalidArgument(path_ + ":" + std::to_string(location.source().begin.line) + ": " + message);
   }
-  // Numbers and booleans may stand without quotes.
+  // Also accepts integers and booleans, and returns them as text.
   std::string GetString(const toml::table& table, std::string_view key) {
     const toml::node* const node = table.get(key);
     if (node == nullptr) return {};
@@ -64,7 +64,7 @@ class TomlReader {
     std::string_view rest = std::string_view(text_).substr(line_starts_.at(begin.line - 1));
     for (toml::source_index column = 1; column < begin.column && !rest.empty(); ++column) {
       rest.remove_prefix(1);
-      while (!rest.empty() && (rest.front() & 0xC0) == 0x80) rest.remove_prefix(1);  // a column is a UTF-8 character
+      while (!rest.empty() && (rest.front() & 0xC0) == 0x80) rest.remove_prefix(1);  // Columns count UTF-8 characters.
     }
     return rest.substr(0, rest.find_first_of(", \t\r\n]#"));
   }
@@ -180,7 +180,7 @@ std::string ReadWrittenKey(TomlReader& reader, const toml::table& table, const s
 }
 
 std::string ReadDecimal(TomlReader& reader, const toml::node& node) {
-  constexpr std::size_t kDigitsMax = 65;  // of MariaDB's DECIMAL, which would silently round a longer number
+  constexpr std::size_t kDigitsMax = 65;  // The limit of MariaDB's DECIMAL, which silently rounds longer numbers.
   constexpr std::size_t kScaleMax = 38;
   std::string text(reader.NumberLiteral(node));
   std::erase_if(text, [](char c) { return c == '_' || c == '+'; });
@@ -237,7 +237,7 @@ void ReadStatement(TomlReader& reader, const toml::table& table, const std::vect
   database_steps->statements.push_back(std::move(statement));
 }
 
-// What it finds is told whether the compares hold or not.
+// The read goes into both branches, so that it returns a result whether or not the compares hold.
 void ReadGet(TomlReader& reader, const toml::table& table, v1::Part* part) {
   reader.CheckKnownKeys(table, {"space", "key", "prefix"});
   const std::string key = reader.GetString(table, "key");
@@ -270,7 +270,7 @@ auto FindSpace(Steps& steps, const std::string& name) {
 
 v1::Part* FindOrAddPart(TomlReader& reader, const toml::table& step, const std::string& default_space, Steps* steps) {
   const std::string name = step.contains("space") ? reader.GetString(step, "space") : default_space;
-  // An empty one is mostly a variable that was not set: it must not mean another space.
+  // An empty name usually comes from an unset variable, so it must not select the default space.
   if (step.contains("space") && (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c > '~'; })))
     reader.Fail(*step.get("space"), "that is no name of a space");
   if (const auto existing = FindSpace(*steps, name); existing != steps->spaces.end()) return &existing->part;
@@ -305,7 +305,7 @@ std::vector<const toml::table*> StepsOfKind(TomlReader& reader, std::string_view
   return tables;
 }
 
-constexpr std::string_view kKeySteps[] = {"compare", "get", "delete", "put"};  // in the order in which they run
+constexpr std::string_view kKeySteps[] = {"compare", "get", "delete", "put"};  // In execution order.
 
 bool MentionsDefaultSpace(TomlReader& reader) {
   const auto mentions_default = [&reader](const toml::table* step) {
@@ -315,7 +315,7 @@ bool MentionsDefaultSpace(TomlReader& reader) {
       kKeySteps, [&](auto kind) { return std::ranges::any_of(StepsOfKind(reader, kind), mentions_default); });
 }
 
-// The keys of the space that has the ledger need no vote: they are written with the decision.
+// Keys in the ledger's space need no prepare phase, because they are written together with the decision.
 void ExtractLedgerSpaceKeys(const std::string& default_space, Steps* steps) {
   const auto space = FindSpace(*steps, default_space);
   if (space == steps->spaces.end()) return;

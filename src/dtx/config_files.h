@@ -1,7 +1,8 @@
-// The two files that people write for transactions: which databases there are, and the steps of one
-// transaction. Both are TOML; docs/guide/transactions.md has examples.
+// Parses the two TOML files of `quorate dtx`: the list of databases, and the steps of one transaction.
+// docs/guide/transactions.md has examples.
 //
-// Pure but for reading the files. INVALID_ARGUMENT names file and line, and what to write instead.
+// For a mistake in a file, the functions return INVALID_ARGUMENT with the file, the line and a suggested fix. They
+// block on file I/O. Any thread.
 #pragma once
 
 #include <string>
@@ -16,25 +17,25 @@ namespace quorate::dtx {
 Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path);
 
 struct Steps {
-  quorate::v1::DecideRequest keys;  // with databases: those of the space that has the ledger; no id yet
+  quorate::v1::DecideRequest keys;  // With databases: the steps on keys in the ledger's space. The id is not set.
   struct DatabaseSteps {
     std::string database;
-    std::vector<Statement> statements;  // in the order of the file
+    std::vector<Statement> statements;  // In file order.
   };
-  std::vector<DatabaseSteps> databases;  // each once
+  std::vector<DatabaseSteps> databases;  // One entry per database.
   struct SpaceSteps {
-    quorate::v1::Part part;  // no token yet
+    quorate::v1::Part part;  // The auth token is not set.
     std::string user;
     std::string password;
   };
-  std::vector<SpaceSteps> spaces;  // each once
+  std::vector<SpaceSteps> spaces;  // One entry per space.
 };
-// `own`: the space of steps that name none; empty: the port's.
+// `default_space` applies to steps that name no space. If it is empty, they use the space that the endpoint serves.
 Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases,
                         const std::string& default_space = {});
-std::string SummarizeSteps(const Steps::SpaceSteps& space);  // one line for people
+std::string SummarizeSteps(const Steps::SpaceSteps& space);  // Returns one line for display.
 
-// A secret of its own file, without the line end behind it.
+// Reads a secret from a file, and removes one trailing newline.
 Result<std::string> ReadSecret(const std::string& path);
 
 }  // namespace quorate::dtx

@@ -1,4 +1,5 @@
-// A database, and a statement for one, as the files have them (settings.h). For drivers/. Plain values.
+// Plain structs for the databases and SQL statements that config_files.h parses, and that the drivers in sql/drivers
+// use.
 #pragma once
 
 #include <cstdint>
@@ -9,18 +10,18 @@
 namespace quorate::dtx {
 
 struct DatabaseHost {
-  std::string name;        // a name, an address, or the folder or file of a socket
-  std::uint16_t port = 0;  // 0: the database's default
+  std::string name;        // A host name, an IP address, or the directory or path of a Unix socket.
+  std::uint16_t port = 0;  // Zero selects the database's default port.
 };
 
 struct DatabaseConfig {
-  std::string name;                 // in transactions
+  std::string name;                 // The name that transactions use for this database.
   std::string kind;                 // "postgresql" or "mariadb"
-  std::vector<DatabaseHost> hosts;  // the primary is one of them
+  std::vector<DatabaseHost> hosts;  // The servers that may be the primary.
   std::string user;
   std::string password;
   std::string database;
-  std::string ca_file;  // with it the server has to prove who it is
+  std::string ca_file;  // If set, the server's certificate is verified.
   std::string cert_file;
   std::string key_file;
 };
@@ -28,13 +29,13 @@ struct DatabaseConfig {
 struct Parameter {
   enum class Type : std::uint8_t { kText, kInteger, kDecimal, kBoolean };
   Type type = Type::kText;
-  std::string text;  // a number has its exact digits, a boolean is "true" or "false"
+  std::string text;  // A number keeps its exact digits. A boolean is "true" or "false".
 };
 
 struct Statement {
-  std::string sql;                                  // with the database's own marks for parameters: $1 or ?
-  std::vector<Parameter> parameters = {};           // never part of the text
-  std::optional<std::uint64_t> expected_rows = {};  // the number of rows that it must match
+  std::string sql;                                  // Uses the database's placeholders: $1 or ?.
+  std::vector<Parameter> parameters = {};           // Bound separately, never inserted into `sql`.
+  std::optional<std::uint64_t> expected_rows = {};  // If set, the statement must match this many rows.
 };
 
 }  // namespace quorate::dtx

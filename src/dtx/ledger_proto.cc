@@ -36,9 +36,9 @@ Compare ToCompare(const txn::Condition& guard) {
   return compare;
 }
 
-// Protobuf's messages, for txn/sql/request.h.
+// Adapts etcd's protobuf messages to txn/sql/request.h.
 struct RequestBuilder {
-  const v1::DecideRequest* user_request;  // or null
+  const v1::DecideRequest* user_request;  // May be null.
 
   void Add(const txn::Condition& guard, etcdserverpb::TxnRequest* out) const { *out->add_compare() = ToCompare(guard); }
   void Add(const txn::Write& write, etcdserverpb::TxnRequest* out) const {
@@ -74,7 +74,7 @@ struct ResponseReader {
   }
 };
 
-// Whether [key, end) as etcd means it meets the ledger's keys.
+// Returns whether the etcd key range [key, end) overlaps the ledger's keys.
 bool TouchesLedger(const std::string& key, const std::string& end) {
   const std::string first(txn::kLedgerPrefix);
   if (end.empty()) return key.starts_with(first);

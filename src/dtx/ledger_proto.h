@@ -1,6 +1,5 @@
-// What the ledger (txn/sql/ledger.h) asks of the store, as etcd's transactions, and its answers back.
-//
-// Used by the server's own service and by recovery, which speaks to any etcd. Pure functions.
+// Converts between the ledger's store requests and responses (txn/sql/ledger.h) and etcd's protobuf messages. Any
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -14,15 +13,16 @@
 
 namespace quorate::dtx {
 
-// `program` brings its compares and operations, where the ledger has a place for them; may be null.
+// If `transaction` has with_client_txn set, the compares and operations of `user_request` are merged in. `user_request`
+// may be null.
 etcdserverpb::TxnRequest ToTxn(const txn::StoreTransaction& transaction, const v1::DecideRequest* user_request);
 txn::StoreResponse FromTxn(const txn::StoreTransaction& transaction, const etcdserverpb::TxnResponse& response);
-// One answer for several ranges that were read.
+// Appends the keys and values of `range` to `answer`.
 void AddRange(const etcdserverpb::RangeResponse& range, txn::StoreResponse* answer);
 
-// INVALID_ARGUMENT: it touches the ledger's own keys, whose outcomes would then mean nothing.
+// Returns INVALID_ARGUMENT if the request writes the ledger's own keys, which could falsify outcomes.
 Status ValidateUserRequest(const v1::DecideRequest& user_request);
-// 16 hexadecimal digits that tell two programs' parts apart.
+// Returns a digest of the request's compares and operations, as 16 hexadecimal digits.
 std::string Digest(const v1::DecideRequest& user_request);
 
 v1::Transaction ToTransaction(const txn::Entry& entry, const std::string& service);

@@ -51,7 +51,7 @@ class KeywordScanner {
     for (std::size_t depth = 1; depth > 0 && !rest_.empty();) {
       if (Skip("*/")) {
         --depth;
-      } else if (!mariadb_ && Skip("/*")) {  // only PostgreSQL nests comments
+      } else if (!mariadb_ && Skip("/*")) {  // Only PostgreSQL nests comments.
         ++depth;
       } else {
         SkipTo(1);

@@ -16,7 +16,7 @@ std::uint64_t MonotonicMs() {
 }
 
 std::uint64_t Random() {
-  std::random_device device;  // one object may not be used by two threads
+  std::random_device device;  // Not shared, because std::random_device is not thread-safe.
   return std::uint64_t{device()} << 32 | device();
 }
 

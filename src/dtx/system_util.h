@@ -1,12 +1,12 @@
-// What those who use the ledger take from the machine: the time and chance. Any thread.
+// The real clocks and the random source for code that uses the ledger. Any thread.
 #pragma once
 
 #include <cstdint>
 
 namespace quorate::dtx {
 
-std::uint64_t WallMs();       // since 1970
-std::uint64_t MonotonicMs();  // for durations
-std::uint64_t Random();       // for new names
+std::uint64_t WallMs();       // Milliseconds since the Unix epoch.
+std::uint64_t MonotonicMs();  // For measuring durations.
+std::uint64_t Random();       // For generating ids.
 
 }  // namespace quorate::dtx

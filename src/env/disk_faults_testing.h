@@ -1,5 +1,6 @@
-// Disks that fail on request: which call, of which path, with which errno, how often. FailingDisk is env::Disk with
-// such faults; store/engine_rocksdb/failing_files_testing.h has them under RocksDB. Tests only.
+// Disk fault injection for tests. DiskFaults specifies which calls fail, on which paths, with which errno and how
+// often. FailingDisk applies the faults to an env::Disk, and store/engine_rocksdb/failing_files_testing.h applies them
+// under RocksDB.
 #pragma once
 
 #include <cerrno>
@@ -45,15 +46,16 @@ inline constexpr std::pair<DiskCall, std::string_view> kDiskCalls[] = {
     {DiskCall::kStat, "stat"},         {DiskCall::kLink, "link"},
 };
 
-// What a disk, a mount, a limit or a quota answers.
+// The errors that a failing disk, a mount, a resource limit or a quota can cause.
 inline constexpr int kDiskErrors[] = {EMFILE, ENFILE, EACCES, EPERM, EROFS, EIO, ENOSPC, EDQUOT, ENOMEM, ESTALE, EINTR};
 
-// Thread rule: any thread.
+// DiskFaults holds at most one active fault. It may be used from any thread.
 class DiskFaults {
  public:
   static constexpr std::uint64_t kForever = ~std::uint64_t{0};
 
-  // The calls `skip` + 1 to `skip` + `times` from now of this kind fail, of paths that have `part` in them.
+  // Among the calls of kind `call` whose path contains `path_substring`, lets the next `skip` succeed and fails the
+  // following `times` with `error`. Replaces the previous fault.
   void Fail(DiskCall call, int error, std::uint64_t times = kForever, std::string path_substring = "",
             std::uint64_t skip = 0) {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -64,12 +66,12 @@ class DiskFaults {
     const std::lock_guard<std::mutex> lock(mutex_);
     fault_.reset();
   }
-  // How many calls failed since Fail.
+  // Returns how many calls have failed since the last Fail.
   std::uint64_t hits() const {
     const std::lock_guard<std::mutex> lock(mutex_);
     return hits_;
   }
-  // The errno to fail this call with, or 0.
+  // Returns the errno with which this call should fail, or 0.
   int NextError(DiskCall call, std::string_view path) {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (!fault_ || fault_->call != call || path.find(fault_->path_substring) == std::string_view::npos) return 0;
@@ -95,7 +97,7 @@ class DiskFaults {
   std::uint64_t hits_ = 0;
 };
 
-// Over `real`, which outlives it. A write that fails has written half of its bytes.
+// FailingDisk wraps `real`, which must outlive it. A failed write still writes the first half of its bytes.
 class FailingDisk final : public Disk {
  public:
   FailingDisk(Disk& real, Executor& executor, DiskFaults& faults) : real_(real), executor_(executor), faults_(faults) {}

@@ -37,12 +37,13 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
   if (known.rolled_back) return PeerVerdict::kRolledBack;
   if (info.incarnation < known.incarnation) return PeerVerdict::kStale;
   if (!info.start_position) return PeerVerdict::kAccepted;
-  if (info.incarnation == known.incarnation) {  // the same start, or one that happens to have its number
+  if (info.incarnation == known.incarnation) {  // Either the same start, or another one that got the same number.
     const bool same =
         !known.start_position || (*known.start_position == *info.start_position && known.nonce == info.nonce);
     return same ? PeerVerdict::kAccepted : PeerVerdict::kRolledBack;
   }
-  // By the first start after the life that is known: a member that was set back writes by itself, too.
+  // Check the first start after the known incarnation. Later starts can hide a rollback, because a rolled-back node
+  // also writes to its log.
   std::uint64_t start_position = *info.start_position;
   bool has_known = false;
   bool has_older = false;
@@ -51,7 +52,8 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
     has_older = has_older || start.incarnation < known.incarnation;
     if (start.incarnation > known.incarnation) start_position = std::min(start_position, start.log_position);
   }
-  if (known.start_position && has_older && !has_known) return PeerVerdict::kRolledBack;  // it never lived that life
+  // The peer's history spans the known incarnation but does not contain it.
+  if (known.start_position && has_older && !has_known) return PeerVerdict::kRolledBack;
   return start_position < known.position ? PeerVerdict::kRolledBack : PeerVerdict::kAccepted;
 }
 

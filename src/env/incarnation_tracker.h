@@ -1,13 +1,12 @@
-// PeerMemory: what a member remembers of the others' lives, and how it sees that one of them was set back.
+// IncarnationTracker remembers the incarnations (process runs) and log positions of a node's peers, to detect a peer
+// that was rolled back.
 //
-// All that a member ever promised anybody (a vote, a promise, an accepted epoch, an acknowledgement) stands in a write
-// of its log, and the writes are numbered through all its lives (wal/log.h). Each member says how far its log is
-// durable, with whatever leaves it. So one that starts with less than it had told has forgotten what it promised: its
-// directory is an older copy, or its disk has lost the end. It is refused under its id for good.
+// Every promise that a node makes (a vote, a Paxos promise, an accepted epoch, an acknowledgement) is recorded in a
+// write to its log, and these writes are numbered across incarnations (wal/log.h). A node reports its durable log
+// position with the messages it sends. If it later starts below a position it has reported, it has lost promises: its
+// data directory is an older copy, or its disk lost the end of the log. Its peers then reject its id permanently.
 //
-// Used by TcpTransport, which hears all this, and by the simulator's network. Plain values but for `keep`; one thread.
-//
-// Invariants: `position` and `incarnation` of a peer never fall, and `set_back` never goes.
+// A peer's `position` and `incarnation` never decrease, and `rolled_back` is never cleared. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -22,51 +21,52 @@
 
 namespace quorate::env {
 
-// What a member says of itself when it calls.
+// The information that a node sends about itself when it connects.
 struct IncarnationInfo {
   Incarnation incarnation;
-  std::optional<std::uint64_t> start_position;  // the last write in its log at its start; empty: its build does not say
-  std::uint64_t nonce = 0;   // random: tells two starts from the same state apart, should they get one number
-  StartHistory starts = {};  // this one last
+  std::optional<std::uint64_t> start_position;  // The log position at startup. Older builds do not send it.
+  std::uint64_t nonce = 0;   // Random. Distinguishes two starts from the same state that get the same incarnation.
+  StartHistory starts = {};  // Recent starts, ending with this one.
 };
 
 struct KnownPeer {
-  Incarnation incarnation;                      // the highest that was linked
-  std::optional<std::uint64_t> start_position;  // of that life
-  std::uint64_t position = 0;                   // the highest that it has said is durable, in any life
+  Incarnation incarnation;                      // The highest incarnation seen.
+  std::optional<std::uint64_t> start_position;  // Of that incarnation.
+  std::uint64_t position = 0;                   // The highest durable position reported by any incarnation.
   bool rolled_back = false;
-  std::uint64_t nonce = 0;  // of the highest life
+  std::uint64_t nonce = 0;  // Of the highest incarnation.
   friend bool operator==(const KnownPeer&, const KnownPeer&) = default;
 };
 using KnownPeers = std::map<ReplicaId, KnownPeer>;
 
 enum class PeerVerdict : std::uint8_t {
   kAccepted,
-  kStale,       // a life before the one that is known: its last call comes late, or it was set back and lives
-  kRolledBack,  // it has less than it had said is durable
+  kStale,       // Older than the known incarnation: either a delayed connection attempt or a rolled-back node.
+  kRolledBack,  // The peer has lost state that it had reported as durable.
 };
 PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info);
 
-// As a message has them, and the file DIR/lives. Total: garbage gives nothing.
+// These encode and decode the format used in messages and in the file DIR/lives. GetKnownPeers returns nullopt for
+// malformed input.
 void PutKnownPeers(const KnownPeers& peers, Writer* w);
 std::optional<KnownPeers> GetKnownPeers(Reader* r);
 
 class IncarnationTracker {
  public:
-  // `keep` is to make all of it durable, soon; may be empty.
+  // `persist` should make its argument durable soon. It may be empty.
   explicit IncarnationTracker(KnownPeers known = {}, std::function<void(const KnownPeers&)> persist = nullptr)
       : known_(std::move(known)), persist_(std::move(persist)) {}
 
   KnownPeer Get(ReplicaId peer) const;
   const KnownPeers& all() const { return known_; }
 
-  // It is linked. REQUIRES that it is welcome.
+  // Records a connection, and persists a new incarnation immediately. REQUIRES: CheckIncarnation has accepted `info`.
   void OnConnected(ReplicaId peer, const IncarnationInfo& info);
   void OnPosition(ReplicaId peer, std::uint64_t position);
   void MarkRolledBack(ReplicaId peer);
-  // What another member remembers. So a newcomer, and one that has lost its memory, know as much as whom they talk to.
+  // Merges another node's records. A new node, or one that has lost its records, thereby learns what its peers know.
   void Merge(const KnownPeers& reported);
-  // Now and then: what was told since the last time is kept.
+  // Persists the changes from OnPosition and Merge. Call it periodically.
   void PersistIfChanged();
 
  private:

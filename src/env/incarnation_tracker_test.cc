@@ -35,7 +35,7 @@ TEST_F(IncarnationTrackerTest, PeerThatRestartsAtReportedPositionIsAccepted) {
 TEST_F(IncarnationTrackerTest, PeerThatRestartsBelowReportedPositionIsRolledBack) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnPosition(kPeer, 25);
-  tracker_.OnPosition(kPeer, 20);  // overtaken on its way
+  tracker_.OnPosition(kPeer, 20);  // An older report that arrives late.
   EXPECT_EQ(Verdict(MakeInfo(4, 24)), PeerVerdict::kRolledBack);
   EXPECT_EQ(Verdict(MakeInfo(3, 9)), PeerVerdict::kRolledBack) << "another start that has the same number";
   EXPECT_EQ(Verdict({Incarnation(3), 10, 1}), PeerVerdict::kRolledBack) << "and from the same state";

@@ -1,6 +1,5 @@
-// ScopedTimer: one task of an executor that never runs after its owner is gone.
-//
-// A member of who may be destroyed at any time. Thread rule: the executor's. The task may set or destroy its timer.
+// ScopedTimer holds one delayed task and cancels it on destruction, so the task never runs after its owner is gone. It
+// runs on the executor's thread. The task may set or destroy its own timer.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +17,7 @@ class ScopedTimer {
   ScopedTimer& operator=(const ScopedTimer&) = delete;
   ~ScopedTimer() { Cancel(); }
 
-  // In place of what it was set to.
+  // Schedules `task` and cancels any pending task.
   void Set(std::uint64_t delay_ns, std::function<void()> task) {
     Cancel();
     id_ = executor_.After(delay_ns, std::move(task));

@@ -11,7 +11,7 @@
 namespace quorate::env {
 namespace {
 
-constexpr std::string_view kMagic = "QRTSTAR1";  // the last character is the format version
+constexpr std::string_view kMagic = "QRTSTAR1";  // The last character is the format version.
 const std::string kStartsFileName = "starts";
 
 Result<StartHistory> ReadStartHistory(Disk& disk) {

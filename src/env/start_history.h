@@ -1,9 +1,9 @@
-// PastStarts: what the last starts of this member found in its log, by its own directory ("starts").
+// StartHistory lists the log position that each recent start of this node found. It is stored in the file "starts" in
+// the data directory, so an older copy of the directory has an older history.
 //
-// A member that was set back writes by itself too, if only that it started. After some lonely starts its log may be as
-// long as it had told the others, so what the present start found says too little: they look at the first start after
-// the last life that they know (env/incarnation_tracker.h). Noted by server/ and sim/ once the log is open and before
-// anybody is called; a copy of the directory has the copy's starts. Thread rule: blocking, at a start.
+// A rolled-back node still writes to its log, at least once per start. After several isolated restarts, its log may
+// again reach the position that it had reported, so the latest start alone cannot reveal the rollback. Peers therefore
+// check the first start after the last incarnation they know (env/incarnation_tracker.h).
 #pragma once
 
 #include <cstdint>
@@ -18,16 +18,17 @@ namespace quorate::env {
 
 struct StartRecord {
   Incarnation incarnation;
-  std::uint64_t log_position = 0;  // the last write in the log
+  std::uint64_t log_position = 0;  // The number of the last write in the log at startup.
   friend bool operator==(const StartRecord&, const StartRecord&) = default;
 };
-using StartHistory = std::vector<StartRecord>;  // oldest first, the present one last
+using StartHistory = std::vector<StartRecord>;  // Oldest first. The current start is last.
 inline constexpr std::size_t kStartHistoryMax = 16;
 
-// Durable when it returns. A file that is damaged counts as none.
+// Durably appends `start` to the file and returns the new history. A damaged file is treated as empty. Blocks. Call it
+// after opening the log and before connecting to any peer.
 Result<StartHistory> RecordStart(Disk& disk, const StartRecord& start);
 
 void PutStartHistory(const StartHistory& starts, Writer* w);
-StartHistory GetStartHistory(Reader* r);  // at most kPastStartsMax; the reader says whether all was well
+StartHistory GetStartHistory(Reader* r);  // Reads at most kStartHistoryMax records. Check `r` for errors.
 
 }  // namespace quorate::env

@@ -9,7 +9,9 @@ namespace quorate::host {
 namespace {
 
 constexpr std::uint64_t kBlockedPollIntervalNs = 20'000'000;
-constexpr std::uint64_t kClaimRetryNs = 250'000'000;  // only a command finds that a claim has lapsed
+// A request that a reservation blocks is retried after this time, because only a command removes an expired
+// reservation.
+constexpr std::uint64_t kClaimRetryNs = 250'000'000;
 
 }  // namespace
 

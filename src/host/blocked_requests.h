@@ -1,7 +1,8 @@
-// Waiting: the requests of this member that have met what a transaction holds. They go on when it has ended, the oldest
-// first; beyond kMost of them, or after kPatienceNs, they are told which transaction it is.
+// BlockedRequests holds this member's requests that conflict with a cross-space transaction, and resumes them when the
+// transaction has ended. Requests resume in the order of their deadlines, which is normally oldest first. If the queue
+// is full or a request times out, the request fails with an error that names the transaction.
 //
-// Made by GroupBackend for the first. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstddef>
@@ -22,12 +23,12 @@ class BlockedRequests {
  public:
   static constexpr std::size_t kRequestsMax = 1'024;
   static constexpr std::uint64_t kBytesMax = 32 << 20;
-  static constexpr std::uint64_t kTimeoutNs = 4'000'000'000;  // etcdctl waits for five seconds
+  static constexpr std::uint64_t kTimeoutNs = 4'000'000'000;  // Below etcdctl's timeout of 5 s.
 
   struct Request {
     std::vector<coord::cross_space::AttemptId> blockers;
     Status error;
-    std::function<void(Status)> resume;  // ok: they are gone, or it is time to look
+    std::function<void(Status)> resume;  // OK means that the caller should try the request again.
     std::uint64_t bytes = 0;
     std::uint64_t since_ns = 0;
   };
@@ -35,11 +36,13 @@ class BlockedRequests {
   BlockedRequests(const coord::Machine& machine, env::Executor& executor, const env::Clock& clock)
       : machine_(machine), executor_(executor), clock_(clock) {}
 
-  // For a request that begins to wait now: so early that its client still hears why.
+  // Returns until when a request that blocks now may wait. That is early enough for the error to reach the client
+  // before `deadline_ns`. Zero means that the client set no deadline.
   std::uint64_t WaitDeadline(std::uint64_t deadline_ns) const;
-  void Add(std::uint64_t wait_deadline_ns, Request request);  // a refusal may come from inside
+  // Queues `request`. If the queue is full or closed, it calls `resume` with the request's error before it returns.
+  void Add(std::uint64_t wait_deadline_ns, Request request);
   void SchedulePoll();
-  void Close();  // nobody waits any more
+  void Close();  // Fails all queued requests soon, and refuses new ones.
 
  private:
   bool CanResume(Request& request) const;

@@ -1,4 +1,4 @@
-// Requests that the member refuses before it weighs or proposes them.
+// Tests the requests that a member refuses before it estimates their size or proposes them.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -11,7 +11,7 @@
 namespace quorate::host {
 namespace {
 
-// Users are enabled. Ann has a role without permissions.
+// Authentication is enabled. Ann has a role without permissions.
 struct MemberWithUsers : TestMember {
   MemberWithUsers() {
     for (const coord::CommandBody& body : std::vector<coord::CommandBody>{

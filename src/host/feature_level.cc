@@ -31,7 +31,7 @@ FeatureLevelRaiser::FeatureLevelRaiser(const HostOptions& options, GroupBackend&
       get_support_(std::move(get_support)),
       alive_(std::make_shared<const bool>(true)) {}
 
-// Below the members' level a cluster is new, whatever was written while it waited for its last first member.
+// A cluster below kMembersLevel counts as new, even if clients wrote to it before all initial members had started.
 bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
   const coord::Machine& machine = backend_.machine();
   const bool has_data = machine.revision() > 1 || machine.auth().enabled();
@@ -57,7 +57,7 @@ std::optional<std::uint64_t> FeatureLevelRaiser::TimeUntilRaiseNs() const {
 Status FeatureLevelRaiser::ValidateRaise(std::uint32_t level) const {
   if (level <= backend_.machine().feature_level()) return Status::Ok();
   const MemberSupport support = get_support_();
-  // The first rise enters the members, and so is the leader's.
+  // The first raise also fills the member table, so only the leader may propose it.
   if (level > support.level || backend_.machine().feature_level() < coord::kMembersLevel)
     return coord::errors::NotCapable();
   return support.all_linked ? Status::Ok() : coord::errors::UnhealthyCluster();

@@ -1,10 +1,12 @@
-// FeatureLevelRaiser: on the leader, raises the cluster's feature level when every member understands a higher one, and
-// enters the first members into an empty member table. What a member's build understands, its handshake says.
+// FeatureLevelRaiser runs on the leader of the system group and raises the cluster's feature level once every member
+// supports a higher one. It also fills an empty member table with the initial members. Each member reports the level
+// that its build supports in the peer handshake.
 //
-// A rise ends the way back to the former build. So a cluster with data waits for HostOptions::feature_level_delay_ns,
-// or for a person. Every member counts that time, for it may lead next; one that restarts counts anew.
+// After a raise, members can no longer be downgraded to the previous build. So a cluster with data first waits for
+// HostOptions::feature_level_delay_ns, unless an operator raises the level sooner. Every member runs this timer,
+// because it may become the next leader. A restart resets the member's timer.
 //
-// Made by GroupHost and ticked by it. Thread rule: the group's executor thread.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -20,19 +22,18 @@ namespace quorate::host {
 
 class FeatureLevelRaiser {
  public:
-  // Of all members of the group.
   struct MemberSupport {
-    std::uint32_t level = 0;  // the highest that they understand; 0 while that of one is not known
-    bool all_linked = true;   // one that is away may be about to start with an older build
+    std::uint32_t level = 0;  // The highest level that all members support. Zero if any member's is unknown.
+    bool all_linked = true;   // An unreachable member may be about to restart with an older build.
   };
   FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, const env::Clock& clock,
                      std::function<MemberSupport()> get_support);
   void Tick();
 
-  // Whether a person may have it rise to `level` now.
+  // Returns OK if an operator may raise the cluster to `level` now.
   Status ValidateRaise(std::uint32_t level) const;
-  std::uint32_t max_level() const { return max_level_; }  // the highest that this member goes to
-  std::optional<std::uint64_t> TimeUntilRaiseNs() const;  // nothing: no rise waits
+  std::uint32_t max_level() const { return max_level_; }  // This member never proposes a higher level.
+  std::optional<std::uint64_t> TimeUntilRaiseNs() const;  // Empty if no raise is pending.
 
  private:
   bool NeedsDowngradeWindow() const;
@@ -45,8 +46,8 @@ class FeatureLevelRaiser {
   GroupBackend& backend_;
   const env::Clock& clock_;
   const std::function<MemberSupport()> get_support_;
-  bool restored_ = false;            // its table was empty, and it has yet to reach the level of all its members
-  std::uint32_t pending_level_ = 0;  // the level whose time runs; 0 = none
+  bool restored_ = false;            // The member table was empty, and the members' common level is not reached yet.
+  std::uint32_t pending_level_ = 0;  // The level whose delay is running. Zero means none.
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;
   std::shared_ptr<const bool> alive_;

@@ -1,4 +1,4 @@
-// When the feature level rises: at once in a new cluster, after the delay in one with data.
+// Tests that the feature level rises immediately in a new cluster, and only after the delay in a cluster with data.
 #include "host/feature_level.h"
 
 #include <gtest/gtest.h>
@@ -36,7 +36,7 @@ struct UpgradedCluster {
 TEST(FeatureLevelRaiserTest, ClusterWithDataRaisesLevelOneDayAfterTheLastUpgrade) {
   UpgradedCluster cluster;
   EXPECT_EQ(cluster.LevelAfter(23), kNewest - 1);
-  cluster.support.level = kNewest - 1;  // one goes back
+  cluster.support.level = kNewest - 1;  // One member is downgraded.
   EXPECT_EQ(cluster.LevelAfter(100), kNewest - 1);
   EXPECT_EQ(cluster.raiser.TimeUntilRaiseNs(), std::nullopt);
   cluster.support.level = kNewest;
@@ -62,7 +62,7 @@ TEST(FeatureLevelRaiserTest, NewEmptyOrRestoredClusterRaisesLevelWithoutDelay) {
   EXPECT_EQ(UpgradedCluster(kNewest - 1, /*data=*/false).LevelAfter(0), kNewest);
   UpgradedCluster restored(coord::kFeatureLevelMin);
   restored.member.group.ApplyCommand(coord::EncodeCommand({{}, coord::RaiseFeatureLevel{kNewest - 1, {}}}));
-  restored.support.level = 0;  // its last member starts later
+  restored.support.level = 0;  // Its last member has not started yet.
   EXPECT_EQ(restored.LevelAfter(0), kNewest - 1);
   restored.support.level = kNewest;
   EXPECT_EQ(restored.LevelAfter(0), kNewest);

@@ -41,8 +41,8 @@ Status FromFate(replica::Fate fate) {
 
 constexpr std::uint64_t kRemovalPollIntervalNs = 20'000'000;
 constexpr std::uint64_t kLevelPollIntervalNs = 20'000'000;
-constexpr int kLevelPollsMax = 100;    // two seconds: etcdctl waits for five
-constexpr int kRemovalPollsMax = 200;  // four seconds, within the clients' patience
+constexpr int kLevelPollsMax = 100;    // 2 s, below etcdctl's timeout of 5 s.
+constexpr int kRemovalPollsMax = 200;  // 4 s, below the same timeout.
 
 std::uint32_t RequiredFeatureLevel(const coord::Command& command) {
   const bool fenced = !command.envelope.fences.empty() || command.envelope.force;
@@ -55,7 +55,8 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
   return {};
 }
 
-// Who asks what became of its transaction is told, whatever is full. This member may be behind, so it asks first.
+// Admits `part` only if it is a retry, so that a client can learn its transaction's outcome even when the outcome quota
+// is exhausted. This member may be behind, so the check follows a read barrier.
 void AdmitRepeatOnly(GroupBackend& backend, const std::weak_ptr<const bool>& alive, std::uint64_t deadline_ns,
                      const coord::CommandBody& part, const std::function<void(Status)>& done) {
   backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& barrier_status) {
@@ -98,13 +99,12 @@ void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::Reque
 }
 
 bool GroupBackend::SupportsLevel(std::uint32_t level) const {
-  if (level == coord::kFeatureLevelMin) return true;  // every put passes here
+  if (level == coord::kFeatureLevelMin) return true;  // The fast path for ordinary writes.
   return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.caught_up());
 }
 
-// A cluster begins at the lowest level and rises as soon as all first members were linked, which takes a moment after
-// the first start: what needs more waits for that, and is refused when it does not come. Changes of members
-// also wait until this member knows who they are now.
+// A new cluster starts at the lowest feature level, and raises it once all initial members have connected. A command
+// that needs a higher level waits up to 2 s for that. A membership change also waits until this member has caught up.
 void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left,
                                         Done&& done) {
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
@@ -115,8 +115,9 @@ void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Comman
   });
 }
 
-// What every released build can read is left to apply. Anything newer must stay out of the log: an older member would
-// halt at it, or pass over its fence. This member may merely be behind, so it asks first.
+// Every released build can read commands up to kAuthLevel, so apply may refuse those. A newer command must stay out of
+// the log, because an older member would halt at it or ignore its fence. This member may merely be behind, so it checks
+// the level again after a read barrier.
 void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
   if (RequiredFeatureLevel(command) <= coord::kAuthLevel)
     return ProposeNow(deadline_ns, std::move(command), std::move(done));
@@ -150,7 +151,7 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
     return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(resume));
   }
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
-  // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
+  // As in etcd, the member that hits the quota raises the alarm and refuses the request.
   if (cost != 0 && OverQuota(cost)) {
     if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
         !std::holds_alternative<coord::PreparePart>(command.body)) {
@@ -159,13 +160,13 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
       const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
       return shrinking ? executor_.Post(std::move(refuse)) : RaiseNoSpace(std::move(refuse));
     }
-    RaiseNoSpace([] {});  // the alarm refuses it in its session's turn, and unless it is a repeat
+    RaiseNoSpace([] {});  // Apply then refuses the write in its session's order, unless it is a retry.
   }
   Submit({deadline_ns, 0, cost != 0}, std::move(command), std::move(done));
 }
 
-// As etcd's answer does, this one means that the member's vote is needed no more: whoever reads it may stop the
-// process.
+// As in etcd, a successful removal means that the member's vote is no longer needed, so the client may stop that
+// process. The wait is bounded: after `polls_left` polls, `done` runs anyway.
 void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done) {
   const consensus::Membership& membership = group_.membership();
   const bool removed = membership.outgoing.empty() && !consensus::IsVoter(membership, member);
@@ -210,7 +211,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                    }
                    auto* outcome = dynamic_cast<coord::CommandOutcome*>(result.outcome.get());
                    CHECK(outcome != nullptr) << "a command was executed without an outcome";
-                   // A leader that is damaged may have put something else under this proposal's number.
+                   // A faulty leader may have logged another command under this proposal's id.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
                    // Callers treat a command that came too late (cluster_time.h) like any lost proposal.
                    if (coord::ReasonOf(outcome->status) == coord::Reason::kLeaderLost) return done(outcome->status);
@@ -218,7 +219,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                      return ResubmitWhenUnlocked(options, *outcome, done);
                    }
                    if (options.uses_quota && outcome->status.ok() && OverQuota(0))
-                     RaiseNoSpace([] {});  // several passed at once
+                     RaiseNoSpace([] {});  // Concurrent writes each passed the quota check.
                    outcome->index = result.index;
                    done(std::move(*outcome));
                  });
@@ -232,7 +233,7 @@ void GroupBackend::ResubmitWhenUnlocked(SubmitOptions options, const coord::Comm
   auto resume = [this, options, command, done = std::move(done)](const Status& wait_status) mutable {
     if (!wait_status.ok()) return done(wait_status);
     coord::Command retry = *coord::DecodeCommand(command);
-    retry.envelope.leader = {};  // who leads now stamps it
+    retry.envelope.leader = {};  // The current leader stamps the command again.
     Submit(options, std::move(retry), std::move(done));
   };
   blocked_requests().Add(options.wait_deadline_ns,
@@ -299,8 +300,8 @@ coord::ClusterView GroupBackend::cluster() const {
   return view;
 }
 
-// A member tells the cluster its name and addresses a moment after it has begun to serve. Clients that take their
-// endpoints from this list find at least whom they ask, whenever they ask.
+// A member publishes its name and URLs shortly after it starts to serve. The local entry is filled in here, so that a
+// client that takes its endpoints from this list always finds at least this member.
 std::vector<coord::MemberInfo> GroupBackend::members() const {
   std::vector<coord::MemberInfo> out = KnownMembers();
   for (coord::MemberInfo& member : out) {
@@ -311,7 +312,7 @@ std::vector<coord::MemberInfo> GroupBackend::members() const {
   return out;
 }
 
-// Until its table was once of the present, a member has something newer: what it was told at its start.
+// Until the member has caught up once, the member list from its startup is newer than its member table.
 std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
   if (catch_up_state_.caught_up_once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty())

@@ -1,8 +1,8 @@
-// GroupBackend: the way from a client's request to the group's log. Where the group's fates become etcd's errors, and
-// where the member that was asked judges what only it can: whether its quota has room, and whether the cluster knows a
-// command by now.
+// GroupBackend implements coord::Backend on the local replica of a group. It proposes clients' commands to the group's
+// log, and translates each replica::Fate into an etcd error. Before it proposes a command, it makes the checks that
+// apply cannot make: the quota, the quorum guards, and whether all members support the command's feature level.
 //
-// Made by GroupHost. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstdint>
@@ -32,10 +32,10 @@ class GroupBackend final : public coord::MachineBackend {
   GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
                members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
                std::function<std::vector<std::string>()> problems, QuorumGuards& guards, SnapshotDownloads& downloads);
-  // Delivers what watches are due, soon.
+  // Sets the callback that schedules the delivery of pending watch events.
   void SetWatchPump(std::function<void()> pump) { pump_watches_ = std::move(pump); }
-  // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
-  // Who says true calls ResumeWatches later.
+  // Sets the check for watch sinks that forward events to other threads. A delivery that takes several steps pauses
+  // while `sinks_lag` returns true. After it has returned true, its owner must call ResumeWatches later.
   void SetWatchBackpressure(std::function<bool()> sinks_lag) { sinks_lag_ = std::move(sinks_lag); }
   void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
   bool asleep() const { return group_.asleep(); }
@@ -44,7 +44,8 @@ class GroupBackend final : public coord::MachineBackend {
   std::set<ReplicaId> LinkedMembers() const { return guards_.LinkedMembers(); }
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
-  // For the requests that wait for transactions across spaces.
+  // OnApplied rechecks the requests that wait for a cross-space transaction. FailBlockedRequests fails them
+  // permanently.
   void OnApplied();
   void FailBlockedRequests();
 
@@ -63,10 +64,10 @@ class GroupBackend final : public coord::MachineBackend {
   }
 
  private:
-  struct SubmitOptions {  // of a command on its way
+  struct SubmitOptions {
     std::uint64_t deadline_ns = 0;
-    std::uint64_t wait_deadline_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
-    bool uses_quota = false;             // to what the quota counts
+    std::uint64_t wait_deadline_ns = 0;  // Limits the wait for intent locks. Zero until the command first blocks.
+    bool uses_quota = false;             // The command adds data that counts against the quota.
   };
 
   void ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
@@ -76,7 +77,7 @@ class GroupBackend final : public coord::MachineBackend {
                            const Status& blocked_status, const std::function<void(Status)>& resume) override;
   void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.RecordUse(token, ttl_ms); }
 
-  std::vector<coord::MemberInfo> KnownMembers() const;  // to the cluster
+  std::vector<coord::MemberInfo> KnownMembers() const;  // As published to the cluster.
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   bool SupportsLevel(std::uint32_t level) const;
   void ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
@@ -88,10 +89,10 @@ class GroupBackend final : public coord::MachineBackend {
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
 
-  const std::vector<coord::MemberInfo> startup_members_;  // at the start, by the data directory
+  const std::vector<coord::MemberInfo> startup_members_;  // Read from the data directory.
   const ClusterId cluster_;
   const coord::PublishMember self_;
-  std::int64_t quota_bytes_;  // 0 = none
+  std::int64_t quota_bytes_;  // Zero means no limit.
   const GroupId group_id_;
   replica::Group& group_;
   coord::Machine& machine_;
@@ -105,7 +106,7 @@ class GroupBackend final : public coord::MachineBackend {
   env::Pacer long_reads_{executor_, clock_};
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;
-  std::shared_ptr<BlockedRequests> blocked_requests_;  // null until somebody has to
+  std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -1,6 +1,5 @@
-// What the member that was asked decides by itself: its quota, whether the others can be reached for a change of
-// members, when an answer may be given, and the words for what became of a request. The group is one that executes at
-// once, or says what the test wants.
+// Tests the decisions that GroupBackend makes locally: the quota, the quorum checks for membership changes, when a
+// request may be answered, and how failures map to errors. The group is a fake that applies at once or fails on demand.
 #include "host/group_backend.h"
 
 #include <gtest/gtest.h>
@@ -123,7 +122,7 @@ TEST(GroupBackendTest, EachProposalFailureMapsToItsErrorAndAmbiguity) {
   }
 }
 
-// Callers retry on a failed Result, and take a failed outcome for the command's own answer.
+// Callers retry after a failed Result, but treat a failed outcome as the command's final answer.
 TEST(GroupBackendTest, LateCommandOfAFormerLeaderFailsLikeALostProposal) {
   TestMember member;
   const auto put_as = [&member](std::uint64_t ballot) {

@@ -50,7 +50,7 @@ class GroupHostImpl final : public GroupHost {
     auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
     housekeeping_.emplace(options_, *backend_, *catch_up_state_, node_.executor, node_.clock, [this] { Tick(); });
     backend_->SetWatchPump([this] {
-      if (housekeeping_) housekeeping_->PumpSoon();  // it goes first
+      if (housekeeping_) housekeeping_->PumpSoon();  // Close destroys it before the backend.
     });
     return Status::Ok();
   }
@@ -116,14 +116,14 @@ class GroupHostImpl final : public GroupHost {
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
                            backend_->cluster().leader == self());
     if (options_.is_space_group() || !catch_up_state_->caught_up()) return;
-    // What is done by the member table, and only while it is of the present.
+    // The remaining tasks act on the member table, so they run only while the table is current.
     raiser_->Tick();
     if (options_.follows_member_table && machine_->feature_level() >= coord::kMembersLevel) {
       reconfiguration_->Tick(machine_->members());
     }
   }
 
-  // Of all that take part in the group, also those that are to leave it.
+  // Covers all members that take part in consensus, including those that are leaving.
   FeatureLevelRaiser::MemberSupport CommonFeatureLevel() const {
     FeatureLevelRaiser::MemberSupport support{options_.feature_level_max};
     const std::set<ReplicaId> linked = hooks_.linked_members();
@@ -152,7 +152,7 @@ class GroupHostImpl final : public GroupHost {
   const GroupServices node_;
   const HostHooks hooks_;
   const std::unique_ptr<coord::Machine> machine_;
-  const std::unique_ptr<replica::StateMachine> wrapped_machine_;  // null: the group has the machine itself
+  const std::unique_ptr<replica::StateMachine> wrapped_machine_;  // If null, the group uses machine_ directly.
   std::unique_ptr<replica::Group> group_;
   std::optional<members::GroupControl> control_;
   std::optional<members::CatchUpState> catch_up_state_;

@@ -1,10 +1,11 @@
-// GroupHost: the life of one group on one member. It joins the group, serves it to clients through a coord::Backend,
-// follows its member table and does the leader's chores, until it hands over and ends. The server and the simulator run
-// a group through it, so what is found there is true here.
+// GroupHost runs one replica of one group. It joins the group, serves clients through a coord::Backend, follows the
+// member table, and runs the leader's periodic tasks. The server and the simulator both use it, so the simulator tests
+// the production code.
 //
-// Made by server/node and sim/member. Thread rule: the group's executor thread. Not here, since a node has them once:
-// the log, the links and the table of peers (host/membership/peer_table.h), and a damaged keyspace
-// (node/directory/keyspace.h).
+// The node, not the host, owns the log, the peer links and the peer table (host/membership/peer_table.h). The node also
+// handles a damaged keyspace (node/directory/keyspace.h).
+//
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +24,8 @@ namespace quorate::host {
 
 class GroupHost {
  public:
-  // Over the opened state. From here on it answers; the transport begins when the caller starts it with group().
-  // REQUIRES replica::PrepareSnapshotDirectory.
+  // Starts the group on the opened `machine`. The backend accepts requests at once. Peer messages arrive only after the
+  // caller has started the transport with group() as its listener. Call replica::PrepareSnapshotDirectory first.
   static Result<std::unique_ptr<GroupHost>> Start(HostOptions options, GroupServices node, HostHooks hooks,
                                                   std::unique_ptr<coord::Machine> machine);
   virtual ~GroupHost() = default;
@@ -35,10 +36,12 @@ class GroupHost {
   virtual members::CatchUpState& catch_up_state() = 0;
   virtual const FeatureLevelRaiser& feature_level() const = 0;
 
-  // Done when somebody else leads, or `timeout_ns` has passed, and what was applied is durable: the next start has
-  // nothing to replay then. Not ok: the disk refused, and the log has it all.
+  // If this member leads, transfers leadership and waits up to `timeout_ns` for that. Then flushes the applied state,
+  // so that the next start has nothing to replay, and calls `done`. A failed flush loses no data, because the log has
+  // it all.
   virtual void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) = 0;
-  // Lets go of the log and the links. backend() may still be named by who is destroyed later, and asked nothing.
+  // Releases the log and the transport. References to backend() stay valid, but the backend must not be called any
+  // more.
   virtual void Close() = 0;
 };
 

@@ -1,5 +1,5 @@
-// What a member does without being asked goes on after whatever failed: leases end, events arrive, the cluster knows
-// this member's name.
+// Tests that a member's periodic tasks recover from failures: leases expire, watch events are delivered, and the
+// member's name is published.
 #include "host/housekeeping.h"
 
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@
 namespace quorate::host {
 namespace {
 
-// Takes as much as the test gives it room for.
+// Records the keys of the events, and accepts events only while `open` is set.
 class RecordingSink final : public coord::WatchSink {
  public:
   void OnEvents(std::int64_t, Revision, std::vector<coord::WatchEvent> events) override {
@@ -93,7 +93,7 @@ TEST(HousekeepingTest, NameAndClientUrlsAreRepublishedWhenTheTableDiffers) {
   member.group.fate = replica::Fate::kApplied;
   member.AdvanceTime(kSecond);
   EXPECT_EQ(UrlsOf(member, 0), own_urls);
-  // As a snapshot of before would have it.
+  // Simulates the installation of a snapshot that has the old entry.
   member.group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{kSelf, "old", {}, {"http://old:2379"}}}));
   member.AdvanceTime(kSecond);
   EXPECT_EQ(UrlsOf(member, 0), own_urls);

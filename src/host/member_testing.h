@@ -1,5 +1,5 @@
-// TestMember: the first of three members, which leads: the real state machine and GroupBackend over a group that
-// executes at once, or says what the test wants. Tests of host/ only. Thread rule: the test's thread.
+// TestMember is the leader of a three-member group, for tests. It runs the real state machine and GroupBackend on a
+// fake group, which applies each proposal at once or fails it with a chosen Fate. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -68,7 +68,7 @@ class FakeGroup final : public replica::IdleGroup {
   }
 
   replica::Fate fate = replica::Fate::kApplied;
-  bool drop_proposals = false;  // without a quorum: nobody answers
+  bool drop_proposals = false;  // Simulates a lost quorum: proposals never complete.
   int proposals = 0;
   std::optional<ReplicaId> transferred_to;
 
@@ -105,7 +105,7 @@ struct TestMember {
     }
     group.ApplyCommand(coord::EncodeCommand({{}, raise}));
   }
-  // Its end is where the answer comes; "not answered" until then.
+  // The returned string is "not answered" until the proposal completes. Then it is "ok" or the error message.
   std::shared_ptr<std::string> ProposeAsync(coord::CommandBody body,
                                             coord::Credential credential = coord::ServerIdentity()) {
     auto result = std::make_shared<std::string>("not answered");
@@ -128,13 +128,13 @@ struct TestMember {
     put.value = Bytes(std::string(bytes, 'v'));
     return put;
   }
-  // A learner that has started.
+  // Adds a learner and publishes its name, as if it had started.
   void AddLearner(ReplicaId id) {
     group.ApplyCommand(coord::EncodeCommand({{}, coord::AddMember{id, {"http://h4:2380"}, true}}));
     group.ApplyCommand(coord::EncodeCommand({{}, coord::PublishMember{id, "n4", {"http://h4:2380"}, {}}}));
   }
 
-  // Time for the clock and the timers alike.
+  // Advances the clock and the executor's timers together.
   void AdvanceTime(std::uint64_t ns) {
     constexpr std::uint64_t kStep = kSecond / 20;
     for (std::uint64_t elapsed_ns = 0; elapsed_ns < ns; elapsed_ns += kStep) {

@@ -1,7 +1,5 @@
-// HostOptions and GroupServices: what a node gives a group's host at its start. Surroundings: what the host asks of the
-// node, and tells it, as long as it runs.
-//
-// Filled by server/ and sim/. Plain values; the functions of Surroundings are called on the group's executor thread.
+// The inputs of a GroupHost: its settings (HostOptions), the node's resources (GroupServices), and its callbacks to the
+// node (HostHooks). The hooks are called on the group's executor.
 #pragma once
 
 #include <cstdint>
@@ -30,25 +28,25 @@ namespace quorate::host {
 
 struct HostOptions {
   ClusterId cluster;
-  // Its number, protocol, first voters and amounts, and what the node does when something fails. `make_snapshots`,
-  // `on_applied` and `on_wake` are the host's, and it adds its reasons to `hold` and `may_sleep`.
+  // The group's id, protocol, initial voters, limits and failure callbacks. The host overwrites `make_snapshots`,
+  // `on_applied` and `on_wake`, and adds its own conditions to `hold` and `may_sleep`.
   replica::GroupOptions group;
-  coord::PublishMember self;            // what the cluster is to know of this member
-  members::MemberList startup_members;  // who the members are, this one too, as the data directory has it
-  // The group's members follow the member table. Without, somebody else changes them (Group::ChangeMembers).
+  coord::PublishMember self;            // The name and URLs that this member publishes.
+  members::MemberList startup_members;  // All members, including this one, as read from the data directory.
+  // If set, the group's membership follows the member table. Otherwise the owner calls Group::ChangeMembers.
   bool follows_member_table = true;
-  std::int64_t quota_bytes = 0;                               // of the keyspace; 0 = no limit
-  std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
-  std::uint64_t feature_level_delay_ns = 0;  // for which a cluster with data stays below what all its members know
+  std::int64_t quota_bytes = 0;                               // Limits the keyspace. Zero means no limit.
+  std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // The cluster is not raised above this level.
+  std::uint64_t feature_level_delay_ns = 0;  // How long a cluster with data waits before it raises its level.
   CompactionPolicy auto_compaction;
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
 
-  // It has no member table, and its feature level is not its own to choose: spaces/replicas/reconciler.h.
+  // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }
 };
 
-// What a group works with. All of it outlives the host.
+// The resources that one group uses. All of them must outlive the host.
 struct GroupServices {
   wal::Journal& log;
   env::Transport& transport;
@@ -57,7 +55,7 @@ struct GroupServices {
   const env::Clock& clock;
 };
 
-// What a node has once, for all its groups.
+// The resources that all groups of a node share.
 struct NodeServices {
   wal::Log& log;
   env::Transport& transport;
@@ -65,27 +63,28 @@ struct NodeServices {
   env::Executor& executor;
   const env::Clock& clock;
 
-  GroupServices ForSystemGroup() const { return {log, transport, disk, executor, clock}; }  // for group 1
+  GroupServices ForSystemGroup() const { return {log, transport, disk, executor, clock}; }
 };
 
-// A pinned state as etcd's database file. `place` counts as taken while it is held.
+// Opens a download of `source` in the format of etcd's database file. The download must keep `place`, which counts
+// against the limit of concurrent downloads.
 using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
     std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)>;
 
 struct HostHooks {
-  std::function<std::set<ReplicaId>()> linked_members;  // the members that can be reached now
-  std::function<std::uint32_t(ReplicaId)>
-      max_feature_level;  // up to which feature level its build does; 0: nobody can say
-  std::function<Status()> before_add_member = [] { return Status::Ok(); };  // before the first other member is added
-  std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) {
-    return Status::Ok();
-  };  // before one is removed
-  std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };  // status names them
-  std::function<void()> on_applied = [] {};      // after each turn in which entries were applied
-  std::function<void()> on_caught_up = [] {};    // the tables say what is so now (host/membership/catch_up_state.h)
-  std::function<void()> periodic_tasks = [] {};  // about every 100 ms, while the group is awake
-  OpenEtcdFile open_etcd_file;                   // REQUIRED where clients may ask for one
-  // What stands between the group and its state machine, which outlives it. Empty: nothing does.
+  std::function<std::set<ReplicaId>()> linked_members;  // The members that are reachable now.
+  // Returns the highest feature level that a member's build supports, or zero if that is unknown.
+  std::function<std::uint32_t(ReplicaId)> max_feature_level;
+  // Called before a membership change is proposed. An error refuses the change.
+  std::function<Status()> before_add_member = [] { return Status::Ok(); };
+  std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };
+  // Returns the node's problems, which the Status RPC lists as errors.
+  std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };
+  std::function<void()> on_applied = [] {};      // Called after each loop iteration that applied entries.
+  std::function<void()> on_caught_up = [] {};    // See host/membership/catch_up_state.h.
+  std::function<void()> periodic_tasks = [] {};  // Called about every 100 ms, unless the group is quiesced.
+  OpenEtcdFile open_etcd_file;                   // Required if clients may request a snapshot in etcd's format.
+  // Optionally returns a wrapper that the group uses in place of `machine`. The machine outlives the wrapper.
   std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> wrap_machine;
 };
 

@@ -1,4 +1,4 @@
-// Whom a member dials, and what its data directory says of the others, while the table changes.
+// Tests which peers a member dials and stores in its data directory while the member table changes.
 #include "host/membership/peer_table.h"
 
 #include <gmock/gmock.h>

@@ -11,7 +11,7 @@
 namespace quorate::host {
 namespace {
 
-// Copies end with their member's id, and only a majority of a space's can make new ones.
+// A member's replicas are lost with it, and a space can replace a replica only while a majority of them remains.
 Status CheckSpacesKeepQuorum(ReplicaId leaving, const std::vector<coord::MemberInfo>& members,
                              const coord::SpaceTable& table) {
   const auto loses_quorum = [&](const std::vector<ReplicaId>& replicas) {
@@ -39,8 +39,8 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
 Status QuorumGuards::Check(const coord::CommandBody& body) const {
   const auto* raise = std::get_if<coord::RaiseFeatureLevel>(&body);
   if (raise != nullptr && raise->members.empty() && validate_raise_) return validate_raise_(raise->level);
-  if (!coord::NeedsMembers(body)) return Status::Ok();                       // every put passes here
-  if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // apply has the word for that
+  if (!coord::NeedsMembers(body)) return Status::Ok();                       // The fast path for ordinary writes.
+  if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // Apply refuses the command.
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
@@ -60,7 +60,7 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
   return Status::Ok();
 }
 
-// Every voter but the one that leaves must be there.
+// Every voter except `leaving` must be reachable.
 Status QuorumGuards::CanAdd(const Members& members, ReplicaId leaving) const {
   RETURN_IF_ERROR(hooks_.before_add_member());
   const std::set<ReplicaId> linked = hooks_.linked_members();
@@ -71,7 +71,8 @@ Status QuorumGuards::CanAdd(const Members& members, ReplicaId leaving) const {
   return Status::Ok();
 }
 
-// A voter that cannot be reached is no part of the quorum that works; another leaves only if the rest is one.
+// An unreachable voter is not part of the working quorum, so its removal is safe. A reachable voter may be removed only
+// if the other reachable voters still form a quorum.
 Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == leaving; });
   if (found == members.end() || found->learner) return Status::Ok();
@@ -88,8 +89,8 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
   return active - 1 < 1 + (voters - 1) / 2 ? coord::errors::UnhealthyCluster() : Status::Ok();
 }
 
-// The leader knows how far it is; elsewhere, being reached and having started must do (the table says the latter), and
-// consensus waits for the rest in any case.
+// Only the leader knows whether the learner has caught up. Other members only require that it is reachable. That is
+// safe, because consensus waits for the learner in any case.
 Status QuorumGuards::CanPromote(const Members& members, ReplicaId learner) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == learner; });
   if (found == members.end() || !found->learner) return Status::Ok();

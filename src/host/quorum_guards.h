@@ -1,7 +1,8 @@
-// QuorumGuards: what etcd checks before a change of members is proposed, by the member that was asked: whether enough
-// of the others can be reached for it. Apply has the rest (coord/cluster/members.h).
+// QuorumGuards checks a membership change before this member proposes it. As in etcd, it refuses the change if too few
+// members are reachable. It also refuses to remove a member that a space needs for its quorum. The checks that depend
+// only on replicated state run during apply (coord/cluster/members.h).
 //
-// Asked by GroupBackend. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <functional>
@@ -20,18 +21,18 @@ namespace quorate::host {
 
 class QuorumGuards {
  public:
-  // `caught_up`: the learners that could vote; asked on the leader only.
+  // `caught_up` returns the members that have caught up with the leader. It is called only on the leader.
   QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine, const HostHooks& hooks,
                std::function<std::set<ReplicaId>()> caught_up);
 
-  // For a rise of the feature level that names no members, as a person's does.
+  // Sets the check for an operator's request to raise the feature level. Such a request lists no members.
   void SetLevelRaiseValidator(std::function<Status(std::uint32_t level)> validator) {
     validate_raise_ = std::move(validator);
   }
 
   std::set<ReplicaId> LinkedMembers() const { return hooks_.linked_members(); }
 
-  // Ok for every other command that changes no members.
+  // Returns OK if `body` may be proposed. Commands that change neither the members nor the feature level always pass.
   Status Check(const coord::CommandBody& body) const;
 
  private:

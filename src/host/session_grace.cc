@@ -68,7 +68,7 @@ void SessionGrace::ScheduleExpiries(const replica::Group& group) {
   }
   for (; !unconfirmed_.empty() && unconfirmed_.front().entry <= acknowledged; unconfirmed_.pop_front()) {
     const std::uint64_t timeout_ns = unconfirmed_.front().timeout_ns;
-    // A client pings within a third of the timeout, and the member gives it up when the renewal takes another third.
+    // A client pings within a third of the timeout, and the member drops the client if the renewal takes another third.
     const std::uint64_t served_ns = std::min(cut_off_serves_ns_, timeout_ns * 2 / 3);
     postponed_until_.emplace(lost_ns_ ? *lost_ns_ + served_ns + timeout_ns : 0, unconfirmed_.front().session);
   }

@@ -10,7 +10,8 @@
 // member that fails again and again cannot keep it alive. A new leader renews all sessions (coord::ZnodeChores), and
 // counts every absent member as just lost.
 //
-// Owned by Housekeeping. Thread rule: the group's executor thread. Times are of the monotonic clock.
+// Runs on the main thread for the system group, and on the space's strand for any other group. All times come from the
+// monotonic clock.
 #pragma once
 
 #include <cstdint>
@@ -46,7 +47,7 @@ class SessionGrace {
   struct Unconfirmed {
     std::int64_t session;
     std::uint64_t timeout_ns;
-    LogIndex entry;  // the first entry that was not committed when the session fell due
+    LogIndex entry;  // The first entry that was not committed when the session fell due.
   };
   struct Contact {
     bool linked = true;
@@ -55,10 +56,10 @@ class SessionGrace {
 
   const std::uint64_t cut_off_serves_ns_;  // How long a member may answer clients after it was cut off.
   std::map<ReplicaId, Contact> contacts_;
-  std::vector<LogIndex> recent_commits_;  // at the last few ticks, oldest first
-  std::optional<std::uint64_t> lost_ns_;  // when the last loss was noticed
-  std::set<std::int64_t> held_back_;      // the sessions in unconfirmed_ and postponed_until_
-  std::deque<Unconfirmed> unconfirmed_;   // oldest first
+  std::vector<LogIndex> recent_commits_;  // The commit index at the last few ticks, oldest first.
+  std::optional<std::uint64_t> lost_ns_;  // When the last loss was noticed.
+  std::set<std::int64_t> held_back_;      // The sessions in unconfirmed_ and postponed_until_.
+  std::deque<Unconfirmed> unconfirmed_;   // Oldest first.
   std::set<std::pair<std::uint64_t, std::int64_t>> postponed_until_;
 };
 

@@ -6,7 +6,7 @@
 namespace quorate::host {
 namespace {
 
-// Ids of downloads and of what the group sends to members come from the same maker.
+// Downloads and snapshots for peers share one id space, so download ids start high to avoid collisions.
 constexpr std::uint64_t kFirstDownloadId = std::uint64_t{1} << 32;
 constexpr long kDownloadsMax = 8;
 
@@ -27,7 +27,7 @@ class StreamDownload final : public coord::SnapshotDownload {
 
  private:
   const std::shared_ptr<replica::SnapshotStream> stream_;
-  const std::shared_ptr<const bool> slot_;  // counts as open while it is held
+  const std::shared_ptr<const bool> slot_;  // Counts this download as open.
   std::uint64_t offset_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

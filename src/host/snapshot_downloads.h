@@ -1,7 +1,8 @@
-// SnapshotDownloads: a member's state as clients save it, in our format or as etcd's database. So many at once: each
-// pins an image of the keyspace, with what of it was not yet durable when it was opened.
+// SnapshotDownloads opens the snapshots that clients download, in Quorate's format or as an etcd database file. It
+// limits the number of concurrent downloads, because each one pins an image of the keyspace, including the data that
+// was not yet flushed when it was opened.
 //
-// Asked by GroupBackend. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +24,8 @@ class SnapshotDownloads {
   SnapshotDownloads(replica::SnapshotMaker maker, const replica::Group& group, coord::Machine& machine,
                     env::Executor& executor, const env::Clock& clock, OpenEtcdFile open_etcd_file);
 
+  // Fails with kResourceExhausted if eight downloads are open. Fails with kUnavailable while this replica is installing
+  // a snapshot or is quarantined.
   Result<std::unique_ptr<coord::SnapshotDownload>> Open(coord::SnapshotFormat format);
 
  private:
@@ -33,7 +36,7 @@ class SnapshotDownloads {
   const env::Clock& clock_;
   const OpenEtcdFile open_etcd_file_;
   std::uint64_t next_id_ = 0;
-  const std::shared_ptr<const bool> slot_;  // its holders besides this one are those that are being read
+  const std::shared_ptr<const bool> slot_;  // Each open download holds a reference, so use_count() counts them.
 };
 
 }  // namespace quorate::host

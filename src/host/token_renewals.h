@@ -1,6 +1,6 @@
-// TokenRenewals: gathers the tokens that were used, and has them prolonged by one command.
+// TokenRenewals collects the authentication tokens that were used recently, so that one command can renew them all.
 //
-// Made by GroupHost; GroupBackend tells it. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstdint>
@@ -24,14 +24,15 @@ class TokenRenewals {
   TokenRenewals(const TokenRenewals&) = delete;
   TokenRenewals& operator=(const TokenRenewals&) = delete;
 
-  // When it fails, the next use asks again. `ttl_ms`: the token's whole life; a tenth of it is the longest to wait.
+  // Adds `token` to the next batch. A new batch is sent after 1 s or a tenth of `ttl_ms`, the token's full lifetime,
+  // whichever is shorter. A failed renewal is not retried until the token is used again.
   void RecordUse(LogIndex token, std::uint64_t ttl_ms);
 
  private:
   env::Executor& executor_;
   const std::function<void(std::vector<LogIndex>)> renew_;
   std::set<LogIndex> used_;
-  env::TimerId timer_ = 0;  // 0 = not running
+  env::TimerId timer_ = 0;  // Zero while no batch is pending.
 };
 
 }  // namespace quorate::host

@@ -1,6 +1,5 @@
-// Entrance: the way by which a connection came in, for services that answer differently by it.
-//
-// Made by Listener. Thread rule: the connection's; an Address is read by all.
+// ConnectionOrigin describes how a connection arrived, for services whose behavior depends on the listen address or the
+// TLS server name. It belongs to the connection's thread. A ListenAddress may be read from any thread.
 #pragma once
 
 #include <atomic>
@@ -9,16 +8,17 @@
 
 namespace quorate::net {
 
-struct ListenAddress {  // of Listener::Add
+// An address that was added with Listener::Add.
+struct ListenAddress {
   std::string label;
   std::atomic<bool> removed = false;
 };
 
 struct ConnectionOrigin {
-  std::shared_ptr<const ListenAddress> address = nullptr;  // null: one of Listener::Bind
-  std::string server_name = {};                            // that the client has named in TLS
-  std::shared_ptr<const void> connection_slot =
-      nullptr;  // among the listener's connections, of one that it does not serve
+  std::shared_ptr<const ListenAddress> address = nullptr;  // Null for addresses from Listener::Bind.
+  std::string server_name = {};                            // The name that the client sent with TLS SNI.
+  // Keeps a connection that the listener has handed off counted against the listener's connection limit.
+  std::shared_ptr<const void> connection_slot = nullptr;
 };
 
 }  // namespace quorate::net

@@ -1,6 +1,5 @@
-// IP addresses and networks as values. Used by DNS and by health checks. Thread rule: plain values.
-//
-// Invariant: an IPv4 address has one form, ::ffff:a.b.c.d, however it was written or has arrived.
+// IpAddress and IpNetwork are value types for IPv4 and IPv6 addresses and networks. An IPv4 address is always stored as
+// ::ffff:a.b.c.d, so it compares equal however it was written or received.
 #pragma once
 
 #include <array>
@@ -19,13 +18,13 @@ namespace quorate::net {
 class IpAddress {
  public:
   static std::optional<IpAddress> Parse(std::string_view text);
-  static std::optional<IpAddress> FromBytes(std::string_view bytes);  // 4 or 16
-  static IpAddress FromSockaddr(const sockaddr& socket);              // "::" if it is none of IP
+  static std::optional<IpAddress> FromBytes(std::string_view bytes);  // Requires 4 or 16 bytes.
+  static IpAddress FromSockaddr(const sockaddr& socket);              // Returns "::" for other address families.
 
   bool v4() const;
-  std::string_view bytes() const;  // 4 or 16
+  std::string_view bytes() const;  // 4 bytes for IPv4, 16 for IPv6.
   std::string ToString() const;
-  IpAddress Prefix(unsigned bits) const;  // of bytes(); the rest is zero
+  IpAddress Prefix(unsigned bits) const;  // Keeps the first `bits` bits of bytes() and clears the rest.
   friend auto operator<=>(const IpAddress&, const IpAddress&) = default;
 
  private:
@@ -36,12 +35,12 @@ struct IpNetwork {
   IpAddress first;
   unsigned bits = 0;
 
-  // One of IPv6 holds no IPv4 address, not even ::/0.
+  // An IPv6 network, even ::/0, contains no IPv4 address.
   bool Contains(const IpAddress& address) const { return address.v4() == first.v4() && address.Prefix(bits) == first; }
   bool Contains(const IpNetwork& other) const { return other.bits >= bits && Contains(other.first); }
 };
 
-// "10.0.0.0/8, fd00::/8, 127.0.0.1". INVALID_ARGUMENT names the part that is wrong.
+// Parses a list such as "10.0.0.0/8, fd00::/8, 127.0.0.1". An INVALID_ARGUMENT error names the invalid element.
 Result<std::vector<IpNetwork>> ParseNetworks(std::string_view list);
 
 }  // namespace quorate::net

@@ -1,8 +1,8 @@
-// SharedSum: one reactor's hold on a number of bytes that all reactors of a port add to. Each tells the others its part
-// in steps, so that small requests write to nothing that is shared.
+// SharedSum is one thread's view of a byte count to which all threads that serve a port contribute. Each thread
+// publishes its part only after it has changed by kStep, so small requests do not write to shared memory. A thread sees
+// its own part exactly, and each other thread's part to within kStep.
 //
-// Used by Listener and its connections. Thread rule: each SharedSum its reactor's.
-// Invariant: the own part counts exactly, that of each other reactor to within kStep.
+// Each thread must use its own SharedSum.
 #pragma once
 
 #include <atomic>
@@ -15,11 +15,11 @@ class SharedSum {
  public:
   static constexpr std::uint64_t kStep = 64 * 1024;
 
-  void ShareWith(const SharedSum& other) { sum_ = other.sum_; }  // before either is used
-  // The sum, now that this reactor has `own`.
+  void ShareWith(const SharedSum& other) { sum_ = other.sum_; }  // Call before either object is used.
+  // Sets this thread's part to `local` and returns the total.
   std::uint64_t Update(std::uint64_t local) {
     if (local >= published_ + kStep || local + kStep <= published_) {
-      *sum_ += local - published_;  // modulo 2^64: it may be less
+      *sum_ += local - published_;  // Wraps modulo 2^64 if the part has shrunk.
       published_ = local;
     }
     return *sum_ - published_ + local;

@@ -6,7 +6,7 @@
 //    silence, because the leader may be in an endless loop.
 //  - A leader waits for busy voters only while a quorum has answered or sent a notice within an election timeout.
 //
-// Owned by Group. Runs on the executor's thread.
+// Runs on the group's executor.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ class BusyPeers {
   void OnMessage(ReplicaId peer) { peers_[peer].message_tick = now_ticks_; }
   void OnLeaderResigned() { leader_resigned_ = true; }
   void OnNewLeadership() { leader_resigned_ = false; }
-  // Returns whether the core's timers are to be restarted before it gets these ticks.
+  // Returns whether the core's timers must be restarted before the core receives these ticks.
   bool OnTicks(std::uint64_t ticks, const consensus::Leadership& leadership, const consensus::Membership& members);
 
  private:
@@ -34,7 +34,7 @@ class BusyPeers {
     std::uint64_t notices = 0;
   };
 
-  bool TakeNotices(ReplicaId peer);  // Returns whether there were new ones.
+  bool TakeNotices(ReplicaId peer);  // Returns whether there were new notices.
   bool WaitsForLeader(ReplicaId leader);
   bool WaitsForVoters(const consensus::Membership& members);
 

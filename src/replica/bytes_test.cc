@@ -1,4 +1,4 @@
-// What hosts say to each other, byte by byte: members of another build read it.
+// Pins the wire format of peer and snapshot messages, which nodes of other versions must be able to read.
 #include <gtest/gtest.h>
 
 #include "base/testing/golden_bytes.h"

@@ -1,4 +1,4 @@
-// IdleGroup: a Group that nothing happens in, for fakes to begin from. Tests only. Thread rule: the test's thread.
+// IdleGroup is a Group that does nothing. Tests use it as a stub or as the base class of a fake. Not thread-safe.
 #pragma once
 
 #include <cstdlib>
@@ -39,7 +39,7 @@ class IdleGroup : public Group {
   void OnLinkRefused(ReplicaId) override {}
   void OnFrame(ReplicaId, LinkId, Bytes) override {}
 
-  // What it says when it is asked.
+  // The values that the accessors return.
   GroupStatus current_status;
   consensus::Membership members;
   std::map<ReplicaId, PeerProgress> peers;

@@ -1,3 +1,4 @@
+// Tests how Peers tracks liveness and detects repeated proposals.
 #include "replica/peers.h"
 
 #include <gtest/gtest.h>

@@ -13,7 +13,7 @@ bool Quiescer::HasLinksToQuorum() const {
 void Quiescer::OnTicks(std::uint64_t ticks) {
   idle_ticks_ += ticks;
   if (quiesce_after_ticks_ == 0 || idle_ticks_ < quiesce_after_ticks_) return;
-  idle_ticks_ = quiesce_after_ticks_ / 2;  // if not now, then soon
+  idle_ticks_ = quiesce_after_ticks_ / 2;  // If this attempt fails, retry after half the time.
   if (!group_.leadership().leader) attempt_ = Attempt::kIsolated;
   if (group_.leadership().leader != self_) return;
   consensus::Quiesce quiesce;
@@ -51,7 +51,8 @@ void Quiescer::FinishAttempt() {
   }
 }
 
-// A leader teaches who is back, and finds out that it has lost its quorum. To a follower only its leader matters.
+// A leader wakes to catch up a peer that has returned, or if it has lost its links to a quorum. A follower wakes only
+// for the link to its leader. A replica without a leader wakes for any link.
 void Quiescer::OnLinkChanged(ReplicaId peer) {
   if (quiesce_after_ticks_ == 0) return;
   const std::optional<ReplicaId>& leader = group_.leadership().leader;

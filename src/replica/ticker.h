@@ -1,12 +1,12 @@
-// Ticker: counts a group's ticks, and wakes its thread only for those at which something is due.
+// Ticker counts a group's ticks, but wakes the thread only for a tick at which something is due.
 //
-// Owned by Group. Thread rule: the executor's thread.
+// Runs on the group's executor.
 //
 // Invariants:
-//  1. Ticks lie on a grid that all groups of a node share, so that one wake-up and one write to each peer serve all.
-//  2. No tick is handed out before its time, and none twice.
-//  3. Of a time in which the thread was held up, at most `rest_ticks` count: a member that could not listen does not
-//  take the others for dead.
+//  1. Ticks lie on a grid that all groups of a node share, so one wakeup and one write to each peer serve all groups.
+//  2. No tick is delivered early or twice.
+//  3. A stall of the thread counts as at most `max_wait_ticks`. A replica that could not receive messages therefore
+//     does not conclude that its peers are dead.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +22,10 @@ class Ticker {
  public:
   struct Grid {
     std::uint64_t tick_ns = 0;
-    std::uint64_t phase_ns = 0;        // by which it is ahead of the clock
-    std::uint64_t max_wait_ticks = 1;  // it rings at every multiple of these
+    std::uint64_t phase_ns = 0;        // The grid's offset ahead of the clock.
+    std::uint64_t max_wait_ticks = 1;  // The timer fires no later than the next multiple of this.
   };
-  using Callback = std::function<void(std::uint64_t ticks)>;  // with those that were not taken
+  using Callback = std::function<void(std::uint64_t ticks)>;  // Receives the ticks that TakeElapsed has not returned.
 
   Ticker(Grid grid, env::Executor& executor, const env::Clock& clock, Callback callback)
       : grid_(grid), executor_(executor), clock_(clock), callback_(std::move(callback)) {}
@@ -33,11 +33,13 @@ class Ticker {
   Ticker(const Ticker&) = delete;
   Ticker& operator=(const Ticker&) = delete;
 
-  void Start();  // counts from now
+  void Start();  // Counts ticks from now on.
   void Stop();
-  // The ticks that have passed, but for the one at which it rings.
+  // Returns the ticks that have elapsed and were not yet delivered. The tick at which the timer fires is left to the
+  // callback.
   std::uint64_t TakeElapsed();
-  // At the latest so many ticks after the last that was handed out. After Start and after each ring it waits for this.
+  // Makes the timer fire at most `ticks` after the last delivered tick. After Start and after each callback, no timer
+  // is set until this is called.
   void FireWithin(std::uint64_t ticks);
 
  private:
@@ -50,8 +52,8 @@ class Ticker {
   const Callback callback_;
   bool running_ = false;
   env::TimerId timer_ = 0;
-  std::uint64_t delivered_tick_ = 0;  // the number of the last tick that was handed out
-  std::uint64_t due_tick_ = 0;        // of the one that the timer is set for
+  std::uint64_t delivered_tick_ = 0;  // The number of the last delivered tick.
+  std::uint64_t due_tick_ = 0;        // The number of the tick that the timer is set for.
 };
 
 }  // namespace quorate::replica

@@ -1,3 +1,4 @@
+// Tests how Ticker batches ticks, aligns them to its grid, and handles stalls.
 #include "replica/ticker.h"
 
 #include <gtest/gtest.h>
@@ -13,9 +14,9 @@ namespace {
 class TickerTest : public ::testing::Test {
  protected:
   static constexpr std::uint64_t kTickNs = 1000;
-  using Firings = std::vector<std::pair<std::uint64_t, std::uint64_t>>;  // when, since the test began; ticks
+  using Firings = std::vector<std::pair<std::uint64_t, std::uint64_t>>;  // Time since the start, and ticks.
 
-  // A clock that runs on while its thread is held up.
+  // A clock that can jump ahead of the event loop, to simulate a stalled thread.
   struct StallClock final : env::Clock {
     explicit StallClock(const VirtualLoop& virtual_loop) : loop(virtual_loop) {}
     std::uint64_t MonotonicNs() const override { return loop.MonotonicNs() + stall_ns; }

@@ -1,4 +1,4 @@
-// What a member says of itself: its numbers, with and without a port for clients, and its log's word of being behind.
+// Tests the metrics of a member, with and without a client port, and the log message about a large apply backlog.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -30,7 +30,7 @@ using host::TestMember;
 using testing::HasSubstr;
 using testing::Not;
 
-// Dashboards and alerts ask for them by name.
+// Dashboards and alerts depend on these names.
 constexpr const char* kMetricNames = R"(
 etcd_cluster_version etcd_debugging_mvcc_compact_revision etcd_debugging_mvcc_current_revision
 etcd_debugging_mvcc_db_total_size_in_bytes etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watch_stream_total
@@ -61,7 +61,7 @@ quorate_snapshot_sending_seconds_total quorate_snapshot_sent_bytes_total quorate
 quorate_transactions_oldest_in_doubt_seconds quorate_transactions_recovery
 )";
 
-// A member that talks to nobody.
+// A member whose transport has no peers.
 struct ReportsTest : testing::Test {
   ReportsTest() {
     env::TcpTransportOptions options;

@@ -13,8 +13,8 @@
 namespace quorate::spaces {
 namespace {
 
-// After a start, names are resolved only from a current table for this long. Then a node that has no leader falls back
-// to its own table, so that serializable reads work without a quorum.
+// For this long after startup, Resolve waits for the space table to become current. After that it uses the local table
+// as it is, so that serializable reads work without a quorum.
 constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
 
 }  // namespace
@@ -28,7 +28,7 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
   ~Impl() override {
     scheduler.ReclaimAll();
     context.space_context.router.SetBeforeChangeHook([] {});
-    for (auto& [group, space] : spaces) space.calls().DropAll();  // what waits may hold a watch or a download
+    for (auto& [group, space] : spaces) space.calls().DropAll();  // A pending call may own a watch or a download.
     context.replicas.RemoveObserver(this);
     if (timer_ != 0) context.space_context.node.executor.Cancel(timer_);
   }
@@ -51,7 +51,7 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
   }
 
   forwarding::ForwardingContext context;
-  std::map<GroupId, forwarding::SpaceBackend> spaces;  // that are in use
+  std::map<GroupId, forwarding::SpaceBackend> spaces;  // The spaces that are in use.
   const std::uint64_t started_ns = context.space_context.now_ns();
   forwarding::SpaceScheduler scheduler{context, std::bind_front(&Impl::Open, this)};
 
@@ -104,13 +104,13 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
 
   void OnTableChanged() override {
     for (auto& [group, space] : spaces) {
-      if (!space.strand().offloaded()) space.route().OnTableChanged();  // else it was recalled, had its row changed
+      if (!space.strand().offloaded()) space.route().OnTableChanged();  // A change of its own row reclaims it.
     }
   }
   void OnReplicaStarted(Replica& replica) override {
     forwarding::SpaceBackend* space = Find(replica.spec().group);
     if (space == nullptr || space->server().replica() == &replica)
-      return;  // another observer has asked for it just now
+      return;  // Another observer has just opened the backend.
     space->server().SetReplica(&replica);
     space->route().Refresh();
   }

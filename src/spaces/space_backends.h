@@ -1,8 +1,8 @@
-// Backends: every space, from this node. Each has one coord::Backend, which asks the copy here or passes on to a node
-// that has one; and what other nodes pass on to this one is answered.
+// SpaceBackends provides a coord::Backend for every space, whether or not this node has a replica of it. It also serves
+// the requests that other nodes forward to this node (see forwarding/space_backend.h), and owns the SpaceScheduler.
 //
-// Made by server/spaces and sim/fleet, before the router starts. Thread rule: the home thread. It is destroyed before
-// the Fleet and after who holds one of its backends; what is under way then is not answered.
+// Runs on the main thread. Create it before the PeerRouter starts. Destroy it before the SpaceManager, and after all
+// references to its backends are gone. Requests that are in flight at that point get no reply.
 #pragma once
 
 #include <cstddef>
@@ -33,28 +33,31 @@ class SpaceBackends final : public coord::SpaceProvider {
   ~SpaceBackends() override;
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
-  std::shared_ptr<coord::Backend> Find(GroupId group) override;  // whose calls keep the space at home
-  // For who asks through an worker::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
+  // Returns a backend for use on the main thread. Each call to that backend pins the space to the main thread.
+  std::shared_ptr<coord::Backend> Find(GroupId group) override;
+  // A reference to a space that does not pin it. If the node has worker threads, the holder must call the backend
+  // through a worker::WorkerBackend. Otherwise it may call the backend directly.
   struct Handle {
-    std::shared_ptr<coord::Backend> backend;  // the others are there while it is held
+    std::shared_ptr<coord::Backend> backend;  // Keeps `fast_path` and `hub` alive.
     worker::FastPath& fast_path;
-    worker::MainThreadHub* hub;  // null: there are no reactors
+    worker::MainThreadHub* hub;  // Null if the node has no worker threads.
   };
-  Handle OpenHandle(GroupId group);  // REQUIRES another than group 1
+  Handle OpenHandle(GroupId group);  // REQUIRES that `group` is not the system group.
 
-  // In the place of the former ones, from which all is recalled. REQUIRES FleetOptions::has_reactors, or none.
+  // Reclaims all spaces and replaces the set of worker threads. REQUIRES SpaceManagerOptions::has_workers, unless
+  // `reactors` is empty.
   void SetWorkers(std::vector<env::Executor*> reactors);
   OffloadCounts offload_counts() const;
 
-  // The node whose copy a backend that is held asks now; 0: none.
+  // Returns the node to which this node routes the space's requests, or 0 if the space has no backend or no route.
   ReplicaId ServedBy(GroupId group) const;
-  // The URLs at which a node leads to a space, for its member list. Without, that names none.
+  // Returns the URLs at which `node` serves a space. Without a resolver, the member list of a space has no client URLs.
   using AddressResolver = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
   void SetAddressResolver(AddressResolver resolver);
-  // `changed` is called when a backend's cluster() or its node may have, before the answers that would show it; not
-  // while the space is lent.
+  // `on_change` is called whenever a backend's cluster() or ServedBy() may have changed, before any reply that reflects
+  // the change. It is not called while the space is offloaded.
   void SetViewListener(std::function<void(GroupId)> on_change);
-  Accounts accounts() const;  // all are 0 when nobody asks or watches
+  Accounts accounts() const;  // All values are 0 if there is no request or watch.
 
  private:
   class Impl;

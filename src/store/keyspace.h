@@ -1,18 +1,17 @@
-// Keyspace: the keys of one data model with their versions. A Timeline (store/timeline.h) has one for each model.
+// Keyspace is the multi-version key-value store of one data model. Revisions, tombstones and compaction behave as in
+// etcd. A Timeline (store/timeline.h) has one Keyspace per model, so equal keys in two models are unrelated. Not
+// thread-safe: use it on the engine's executor.
 //
-// Called by coord/. Thread rule: the owner's thread. Semantics are etcd's (docs: revisions, generations, tombstones,
-// compaction). One key in two models is two keys.
-//
-// Reading. Everything about a newest record but its value and the model's own bytes is in memory. A read that is given
-// a ReadSet never blocks: it notes there what it misses, and its result then means nothing; the reader lets
-// Timeline::Load bring that in, and reads again. Without one it reads from the engine at once, and blocks: for tests,
-// tools and the simulator's checkers. What Timeline::Pin pinned is found by every read.
+// The metadata of each key's newest record is always in memory; values and model data may be only on disk. A read that
+// is given a ReadSet never blocks. It adds the records that it lacks to ReadSet::missing, and its result is then
+// invalid: the caller runs Timeline::Load and repeats the read. A read without a ReadSet blocks on the engine, which is
+// meant for tests, tools and the simulator's checkers. Every read also finds the records given to Timeline::Pin.
 //
 // Invariants:
-//  1. A read at r (compact_revision() <= r <= revision()) gives the same answer until r is compacted.
-//  2. Compaction at c keeps, for every key, its newest record <= c unless that is a tombstone below c, and everything
-//  above c; other models' records it leaves alone. It takes effect for readers at once; the records are removed later,
-//  in the background, by Compactor.
+// 1. A read at revision r, where compact_revision() <= r <= revision(), returns the same result until r is compacted.
+// 2. Compaction at c keeps all records above c, and each key's newest record at or below c unless that is a tombstone
+//    below c. It does not touch other models. Readers see the effect immediately; Compactor removes the records later,
+//    in the background.
 #pragma once
 
 #include <cstdint>
@@ -33,13 +32,15 @@
 
 namespace quorate::store {
 
-// What a read needs besides what is in memory. Local to one reader; may serve reads of several models.
+// ReadSet holds the records that a read needs from disk. It belongs to one reader, and may serve reads of several
+// models.
 struct ReadSet {
   std::vector<RecordKey> missing;
   absl::btree_map<RecordKey, Bytes> loaded;
   std::uint64_t loaded_bytes = 0;
-  bool retain_cache_hits =
-      false;  // also what the cache has: the transaction that reads it later may push it out before
+  // If true, records found in the cache are also added to `loaded`, because the transaction that reads them later may
+  // evict them first.
+  bool retain_cache_hits = false;
 
   const Bytes* Find(RecordKey key) const {
     const auto found = loaded.find(key);
@@ -47,7 +48,7 @@ struct ReadSet {
   }
 };
 
-// How many bytes of records reads may still bring together. One that finds too little left takes nothing more.
+// ReadBudget limits the total bytes that a series of reads may return. Once a charge fails, all later charges fail.
 struct ReadBudget {
   std::uint64_t remaining = 0;
   bool exceeded = false;
@@ -60,75 +61,79 @@ struct ReadBudget {
 };
 
 struct RangeOptions {
-  Revision revision = 0;   // 0 = latest; REQUIRES compact_revision() <= it <= revision() otherwise
-  std::int64_t limit = 0;  // 0 = none; count covers all all the same
-  bool keys_only = false;  // and without the model's own
+  Revision revision = 0;   // Zero means latest. Otherwise it must be in [compact_revision(), revision()].
+  std::int64_t limit = 0;  // Zero means no limit. RangeResult::count ignores the limit.
+  bool keys_only = false;  // Omits values and model data.
   bool count_only = false;
-  ReadBudget* budget = nullptr;  // null: no bound. The result means nothing once it is exceeded
+  ReadBudget* budget = nullptr;  // Null means no limit. If the budget is exceeded, the result is invalid.
 };
 struct RangeResult {
-  std::vector<KeyValue> kvs;  // ascending by key
-  std::int64_t count = 0;     // of all keys in the range at that revision
+  std::vector<KeyValue> kvs;  // Sorted by key.
+  std::int64_t count = 0;     // The number of keys in the range at that revision.
 };
 
 struct KeyspaceStats {
-  std::uint64_t keys = 0;                // with retained history, deleted ones too
-  std::uint64_t live_keys = 0;           // that are not deleted
-  std::uint64_t puts = 0;                // keys written since it was opened
-  std::uint64_t deletes = 0;             // and deleted
-  std::uint64_t compaction_backlog = 0;  // revisions whose compaction is not done physically
-  // Of the whole timeline:
+  std::uint64_t keys = 0;  // Keys with retained history, including deleted keys.
+  std::uint64_t live_keys = 0;
+  std::uint64_t puts = 0;                // Since the keyspace was opened.
+  std::uint64_t deletes = 0;             // Since the keyspace was opened.
+  std::uint64_t compaction_backlog = 0;  // Compacted revisions whose records are not yet removed.
+  // The remaining fields cover the whole timeline.
   std::uint64_t index_bytes = 0;
   std::uint64_t cache_bytes = 0;
-  std::uint64_t cold_loads = 0;      // ReadSets that were loaded
-  std::uint64_t blocking_reads = 0;  // single records read by a reader that did not bring a ReadSet
+  std::uint64_t cold_loads = 0;      // Asynchronous loads from the engine.
+  std::uint64_t blocking_reads = 0;  // Records read from the engine by reads without a ReadSet.
 };
 
-// [key, end): end empty = the single key; "\0" = every key >= key.
+// Ranges are [key, end). An empty `end` selects only `key`, and "\0" selects every key >= `key`.
 class Keyspace {
  public:
   virtual ~Keyspace() = default;
 
-  virtual Revision revision() const = 0;          // the timeline's
-  virtual Revision compact_revision() const = 0;  // reads below it are refused; 0 = never compacted
+  virtual Revision revision() const = 0;          // The timeline's revision.
+  virtual Revision compact_revision() const = 0;  // The oldest readable revision. Zero if never compacted.
   virtual std::optional<KeyValue> Get(std::string_view key, Revision at = 0, ReadSet* reads = nullptr) const = 0;
   virtual RangeResult Range(std::string_view key, std::string_view end, const RangeOptions& options,
                             ReadSet* reads = nullptr) const = 0;
-  // Of a live key; nothing of it is ever cold.
+  // Returns whether `key` is live. Exists and GetMeta never read from disk.
   virtual bool Exists(std::string_view key) const = 0;
-  virtual std::optional<KeyValue> GetMeta(std::string_view key) const = 0;  // without the value and the model's own
-  // Whether a key of the range was written or deleted after `since`, or may have been: compaction takes tombstones.
-  // Independent of how far the removal is.
+  virtual std::optional<KeyValue> GetMeta(std::string_view key) const = 0;  // Omits the value and model data.
+  // Returns whether a key in the range was written or deleted after `since`. Also returns true if compaction may have
+  // removed such a deletion. The result does not depend on the progress of background removal.
   virtual bool ChangedSince(std::string_view key, std::string_view end, Revision since) const = 0;
-  // Bytes of the records that a read of the range at `at` would bring into memory.
+  // Returns the total size of the records that a read of the range at `at` would load.
   virtual std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at = 0,
                                std::int64_t limit = 0) const = 0;
-  // Where a read of the range may stop so as to look at no more than so many keys and about so many bytes: the first
-  // key that is left for later. Empty: nothing is.
+  // Splits a range into chunks. Returns the first key after a chunk of at most `max_keys` keys and about `max_bytes`
+  // bytes, or an empty string if the whole range fits.
   virtual std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                                    std::uint64_t max_bytes) const = 0;
 
-  // A hint: fetches what puts of these keys will touch into the processor's cache.
+  // Prefetches into the CPU cache the memory that puts of these keys will touch. This is only a hint.
   virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;
-  // Both REQUIRE a transaction of the timeline to be open. `own` is the model's, and stays empty for etcd's.
+  // Put and Delete REQUIRE an open transaction on the timeline. `model_data` is stored with the record for the model's
+  // own use, and must be empty for etcd.
   virtual void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data = {}) = 0;
-  virtual bool Delete(std::string_view key, std::string_view model_data = {}) = 0;  // false: there is none
+  virtual bool Delete(std::string_view key, std::string_view model_data = {}) = 0;  // False if the key is not live.
 
-  // REQUIRES compact_revision() < at <= revision(). Only says so, to the tables too; the work is done later.
+  // Records the new compact revision, in memory and in the tables. The records are removed later. REQUIRES:
+  // compact_revision() < at <= revision(), and no open transaction.
   virtual void Compact(Revision at) = 0;
 
-  // CRC-32C over the rows of kKv (which name the values' checksums) that compaction at compact_revision() keeps, up to
-  // `at`. Independent of how far the removal is.
-  virtual std::uint32_t Hash(Revision at) const = 0;  // blocks
+  // Returns a CRC-32C over this model's rows of kKv, up to revision `at`, that compaction at compact_revision() keeps.
+  // The rows include the checksums of large values. The result does not depend on the progress of background removal.
+  // Blocks.
+  virtual std::uint32_t Hash(Revision at) const = 0;
   struct HashResult {
     std::uint32_t hash = 0;
     Revision compact_revision = 0;
   };
-  // In pieces, in the pool. Nothing: `at` was compacted meanwhile.
+  // Like Hash, but reads in chunks on the engine's read pool. `done` receives nullopt if `at` was compacted in the
+  // meantime.
   virtual void StartHash(Revision at, std::function<void(Result<std::optional<HashResult>>)> done) = 0;
 
-  virtual std::uint64_t size_bytes() const = 0;         // retained history; depends on how far the removal is
-  virtual std::uint64_t size_in_use_bytes() const = 0;  // live keys
+  virtual std::uint64_t size_bytes() const = 0;         // All retained history. Shrinks as background removal proceeds.
+  virtual std::uint64_t size_in_use_bytes() const = 0;  // The newest records of live keys.
   virtual KeyspaceStats stats() const = 0;
 };
 

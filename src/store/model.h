@@ -1,7 +1,7 @@
-// Model: whose keys a record is about. Each data model has a keyspace of its own, and all of a group share one stream
-// of records and one row of revisions.
+// Model identifies the data model that a record belongs to. Each model has its own keyspace, but all models of a group
+// share one record stream and one revision sequence.
 //
-// For everybody above store/, too. The numbers are on disk: never reused. Plain values, any thread.
+// The numbers are stored on disk and must never be reused.
 #pragma once
 
 #include <array>
@@ -13,7 +13,7 @@ namespace quorate::store {
 enum class Model : std::uint8_t { kEtcd = 0, kLock = 1, kZnode = 2, kConsul = 3 };
 inline constexpr std::size_t kModels = 4;
 
-// One of something for each model.
+// An array with one element per model.
 template <class T>
 struct ByModel : std::array<T, kModels> {
   T& operator[](Model model) { return this->at(static_cast<std::size_t>(model)); }

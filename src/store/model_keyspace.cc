@@ -11,7 +11,7 @@
 namespace quorate::store {
 namespace {
 
-constexpr std::uint64_t kResponseOverheadBytes = 80;  // a key in an answer, besides its texts
+constexpr std::uint64_t kResponseOverheadBytes = 80;  // Per key in a response, on top of its key and value.
 constexpr std::size_t kPrefetchBatchSize = 32;
 
 std::string CompactRevisionKey(Model model) {
@@ -26,7 +26,7 @@ Status ModelKeyspace::Load(const EngineView& view) {
   return LoadRevision(view, CompactRevisionKey(state_.model), &state_.compact_revision);
 }
 
-// The newest revision a read can name is an open transaction's own, once it wrote.
+// Once an open transaction has written, its revision is readable too.
 void ModelKeyspace::CheckReadable(Revision at) const {
   const Revision newest = timeline().revision + (timeline().transaction.events.empty() ? 0 : 1);
   CHECK(state_.compact_revision <= at && at <= newest)
@@ -44,7 +44,8 @@ std::optional<KeyValue> ModelKeyspace::Get(std::string_view key, Revision at, Re
   return MustDecodePut(*record);
 }
 
-// What can be told of a record without reading it: of a key's newest, and of what the open transaction replaced.
+// Returns a record without its value and model data. Needs no record lookup if the record is the key's newest, or was
+// replaced by the open transaction.
 std::optional<KeyValue> ModelKeyspace::KeyOnly(const KeyHistory& history, const Point& point, ReadSet* reads) const {
   const bool newest = &point == &history.newest();
   const NewestMeta* meta = newest ? &history.meta() : timeline().transaction.MetaOf(point.key());
@@ -136,8 +137,8 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   timeline().buffer.AddRecord(key, std::move(encoded));
 }
 
-// A put follows four pointers, each to memory that is seldom in the cache. Taken step by step for many keys, they are
-// waited for together.
+// A put follows four pointers, each of which usually misses the CPU cache. Taking each step for a batch of keys lets
+// the misses overlap.
 void ModelKeyspace::PrefetchForPuts(std::span<const std::string_view> keys) const {
   std::array<const KeyHistory*, kPrefetchBatchSize> histories{};
   for (; !keys.empty(); keys = keys.subspan(std::min(keys.size(), histories.size()))) {
@@ -189,7 +190,7 @@ void ModelKeyspace::Compact(Revision at) {
       << "compaction at " << at << " of " << revision() << ", last was at " << state_.compact_revision;
   WriteBuffer& buffer = timeline().buffer;
   SaveRevision(buffer, CompactRevisionKey(state_.model), at, &state_.compact_revision);
-  // Not from within an Apply: what compaction removes belongs to no entry.
+  // Wake the compactor outside Apply, because its removals do not belong to any log entry.
   buffer.engine().executor().Post([this, alive = std::weak_ptr<const bool>(timeline().alive)] {
     if (!alive.expired()) compactor_.Wake();
   });

@@ -1,6 +1,5 @@
-// ModelKeyspace: a Keyspace over its timeline's records.
-//
-// Made by Timeline, one for each model. Thread rule: the owner's thread; Load blocks, on any.
+// ModelKeyspace implements Keyspace for one model on top of the timeline's records. Not thread-safe: use it on the
+// engine's executor. Only Load may run on another thread.
 #pragma once
 
 #include "store/compactor.h"
@@ -14,7 +13,7 @@ class ModelKeyspace final : public Keyspace {
  public:
   ModelKeyspace(TimelineState& timeline, Model model) : state_(timeline, model), compactor_(state_) {}
 
-  // The compact revision; records come through parts().
+  // Reads the compact revision, and blocks. The timeline adds the records separately, through state().
   Status Load(const EngineView& view);
   void Start() { compactor_.Wake(); }
   KeyspaceState& state() { return state_; }

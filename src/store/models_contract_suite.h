@@ -1,5 +1,5 @@
-// What a timeline must do over every Engine when several models write: one key in two models has two histories. Each
-// engine's test instantiates the suite with a maker of its own. Tests only.
+// Contract tests for a Timeline that several data models write to. Each engine's test instantiates the suite with its
+// own EngineMaker.
 #pragma once
 
 #include <gmock/gmock.h>
@@ -23,11 +23,11 @@
 
 namespace quorate::store {
 
-// One model's keys as a map of all that was ever written to them.
+// ReferenceKeyspace is the expected state of one model: every record ever written to each key.
 struct ReferenceRecord {
   RecordKey at;
   bool deleted = false;
-  std::string text;  // all that a read gives
+  std::string text;  // The formatted result of reading the record.
 };
 struct ReferenceKeyspace {
   std::map<std::string, std::vector<ReferenceRecord>> keys;
@@ -48,7 +48,7 @@ struct ReferenceKeyspace {
     }
     return live;
   }
-  // What compaction leaves, in the order in which it was made.
+  // Returns the records that survive compaction, in write order.
   std::map<RecordKey, std::string> Kept() const {
     std::map<RecordKey, std::string> kept;
     for (const auto& [key, records] : keys) {
@@ -67,7 +67,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
   ModelsContract() : under_test_(GetParam().make()) { Open(); }
 
   Keyspace& keys(Model model) { return timeline_->keyspace(model); }
-  // Lets time pass, and the engine work, until `ready`.
+  // Runs timers and the engine's background work until `ready` returns true.
   void RunUntil(const std::function<bool()>& ready) {
     while (!ready() && !HasFatalFailure()) {
       under_test_->RunTimers();
@@ -101,7 +101,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
     under_test_->Crash();
     Open();
   }
-  // All rows go out as a snapshot and come back as a new state, as on a member that was behind.
+  // Exports all rows as a snapshot and installs them as a new state, as a lagging replica would.
   void Reinstall() {
     ImageReader image(buffer_->Pin());
     const Bytes local(image.image().local.Encode());
@@ -146,7 +146,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
     EXPECT_TRUE(keys(model).Delete(key));
     Commit();
   }
-  // Until all is removed that is to go.
+  // Compacts, and waits until the records are physically removed.
   void Compact(Model model, Revision at) {
     keys(model).Compact(at);
     buffer_->Commit(buffer_->applied().Next());
@@ -180,7 +180,7 @@ class ModelsContract : public testing::TestWithParam<EngineMaker> {
     }
     return events;
   }
-  // Where records lie in the engine.
+  // Returns the keys of all records stored in the engine.
   std::vector<RecordKey> StoredRecordKeys() {
     std::vector<RecordKey> record_keys;
     const Status status = under_test_->engine().Pin()->Scan(Table::kKv, {}, {}, [&](std::string_view key, auto) {

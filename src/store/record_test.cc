@@ -1,4 +1,5 @@
-// Records byte by byte: what is on disks stays readable, and what a newer build wrote is refused in words.
+// Tests the record encoding byte by byte: existing data must stay readable, and records from a newer build must be
+// rejected with a clear error.
 #include "store/record.h"
 
 #include <gmock/gmock.h>

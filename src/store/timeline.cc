@@ -16,13 +16,13 @@ namespace quorate::store {
 namespace {
 
 constexpr std::size_t kProgressRecords = 8'192;
-constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // places that are kept for the next transaction
+constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // Capacity kept for the next transaction.
 
 Status ReplacedBySnapshot() {
   return Status::Unavailable("the keyspace was replaced by a snapshot meanwhile");
 }
 
-// Of the events of `at`, a revision that was compacted, those that a later one of the same key replaced.
+// Drops each event of the compact revision `at` that a later write to the same key in that revision replaced.
 void DropSuperseded(Revision at, std::vector<Event>* events) {
   std::vector<Event> kept;
   for (std::size_t i = 0; i < events->size(); ++i) {
@@ -82,7 +82,7 @@ class TimelineImpl final : public Timeline {
   Status LoadRecord(std::string_view table_key, std::string_view encoded);
   void OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records);
 
-  mutable TimelineState state_;  // reading marks what is hot
+  mutable TimelineState state_;  // Reads update the cache.
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
   Revision allocated_revision_ = 0;
@@ -161,7 +161,7 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
 
 void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records) {
   for (const auto& [key, record] : records) {
-    // One long read does not push everybody else's values out.
+    // Keep one large read from evicting all other cached values.
     if (reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
       const std::optional<Record> decoded = DecodeRecord(record);
       KeyHistory* history = decoded ? state_.indexes[decoded->model].Find(decoded->kv.key.view()) : nullptr;
@@ -215,7 +215,7 @@ Revision TimelineImpl::History(Model model, Revision from, Revision to, std::siz
     std::optional<Record> record = DecodeRecord(encoded);
     CHECK(record.has_value()) << "the record at revision " << revision << " is damaged";
     if (record->model != model) {
-      ++events;  // read all the same, so it counts for the limit
+      ++events;  // Records of other models count toward the limit too.
       return true;
     }
     if (revision == compacted && !keyspace.SurvivesCompaction(key, record->kv.key.view())) return true;

@@ -1,14 +1,15 @@
-// Timeline: the one stream of records of a group, and the keyspaces that it makes, one for each data model. What it has
-// in memory are their indexes, the recent past and hot values; records are in the engine's tables kKv and kValue.
+// Timeline is the record stream of one group, together with the keyspaces built from it, one per data model. It keeps
+// the key indexes, recent records and frequently read values in memory. The records are stored in the engine's tables
+// kKv and kValue. Not thread-safe: use it on the engine's executor.
 //
-// Called by coord/. Thread rule: the owner's thread. There is one stream, and not one for each model, because new
-// records then lie beyond all older ones, whoever writes them (docs/dev/design/003-storage.md).
+// All models share one stream so that a new record always sorts after all older ones, whichever model writes it
+// (docs/dev/design/003-storage.md).
 //
 // Invariants:
-//  1. revision() is 1 when empty and rises by one per committed transaction that made a record, of any model, and by
-//  TakeRevision and LiftRevision; never otherwise, never falls.
-//  2. It is the highest of: that of the last record, of the last compaction, and the one taken last. So it is found
-//  again at a start: no compaction removes the last record unless it is above that record itself.
+// 1. revision() starts at 1 and never decreases. It increases by one for each committed transaction that wrote a
+//    record, and otherwise only through AllocateRevision and AllocateRevisionAtLeast.
+// 2. revision() is the maximum of the last record's revision, the compact revisions and the last allocated revision.
+//    Open can therefore recover it: compaction removes the last record only if the compact revision is higher.
 #pragma once
 
 #include <cstdint>
@@ -25,75 +26,77 @@
 
 namespace quorate::store {
 
-// In kMeta: eight bytes, big-endian. That of a model that is not etcd's has the model's number behind it, one byte.
+// The kMeta key of the compact revision, which is stored as eight big-endian bytes. For models other than etcd, one
+// byte with the model's number is appended to the key.
 inline constexpr std::string_view kCompactRevisionKey = "compact_revision";
-// In kMeta, in the same form: what TakeRevision gave last.
+// The kMeta key of the last revision that AllocateRevision returned, stored in the same format.
 inline constexpr std::string_view kAllocatedRevisionKey = "taken_revision";
 
 struct HistoryChunk {
   Revision from = 0;
-  Revision covered = 0;  // every event of [from, covered] is in here
+  Revision covered = 0;  // `events` holds every event in [from, covered].
   std::vector<Event> events;
 };
 
-// How many rows are taken at once where the records are read part by part.
+// Batch sizes, in rows, for background scans of the records.
 struct RowLimits {
-  std::size_t compaction_chunk = 4'096;  // read
-  std::size_t compaction_step = 256;     // judged in one turn of the loop
-  std::size_t compaction_run = 32;       // removed as a range when so many in a row go
+  std::size_t compaction_chunk = 4'096;  // Rows per read.
+  std::size_t compaction_step = 256;     // Rows examined per turn of the event loop.
+  std::size_t compaction_run = 32;       // This many consecutive obsolete rows are deleted as a range.
   std::size_t hash_chunk = 1'024;
 };
 
 struct TimelineOptions {
   std::uint64_t cache_bytes = std::uint64_t{1} << 40;
   RowLimits rows;
-  // Called now and then while opening: records indexed so far, of how many (0 = not known).
+  // Called periodically during Open with the number of records indexed so far and the total (zero if unknown).
   std::function<void(std::uint64_t records, std::uint64_t of)> progress;
 };
 
 class Timeline {
  public:
-  // Rebuilds the indexes from the tables; blocks, on any thread. The buffer is loaded and empty. Until Start, on the
-  // owner's thread, nothing goes on in the background.
+  // Rebuilds the indexes from the tables. Blocks, and may run on any thread. REQUIRES: `buffer` is loaded and empty.
   static Result<std::unique_ptr<Timeline>> Open(WriteBuffer& buffer, TimelineOptions options = {});
   virtual ~Timeline() = default;
-  // The part of the state hash that the records read by Open add up to.
+  // Returns the contribution of the records read by Open to the state hash.
   virtual std::uint64_t loaded_hash() const = 0;
 
+  // Starts background compaction. Call it on the engine's executor.
   virtual void Start() = 0;
-  // The engine is given another state: whatever is being loaded or compacted ends, and nothing is loaded any more.
+  // Stops loads and compaction, because a snapshot is about to replace the engine's state.
   virtual void Retire() = 0;
 
   virtual Keyspace& keyspace(Model model) = 0;
   virtual Revision revision() const = 0;
 
-  // Completions of these also come when the timeline is gone by then, with a Status that says so. Load brings in what
-  // the set misses. A record that is gone meanwhile stays out: the reader then finds out why. Keeps
-  // `reads` until `done`.
+  // Reads the records in `reads->missing` from the engine, and keeps `reads` alive until `done` runs. A record that was
+  // removed in the meantime is skipped; the repeated read discovers why. If the timeline was retired or destroyed,
+  // `done` still runs, with UNAVAILABLE.
   virtual void Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) = 0;
-  // Every read finds what is in here, until the next call. Null: nothing is pinned.
+  // Makes the records in `reads` available to every read, until the next call. Null unpins them.
   virtual void Pin(std::shared_ptr<const ReadSet> reads) = 0;
 
-  // One transaction at a time, inside one Apply, over all keyspaces. Reads between Begin and Commit see its writes (and
-  // Range at revision 0 does).
+  // Opens a transaction over all keyspaces. Only one may be open at a time, and it must end within the same Apply.
+  // Reads of the latest revision see its writes.
   virtual void Begin() = 0;
-  virtual bool has_writes() const = 0;  // whether the open transaction made a record
-  // Returns its events in sub-revision order (empty: no revision was taken). The records are in the buffer then.
+  virtual bool has_writes() const = 0;  // True if the open transaction has written a record.
+  // Closes the transaction and returns its events in sub-revision order. Its records are then in the write buffer. A
+  // transaction without events does not consume a revision.
   virtual std::vector<Event> Commit() = 0;
-  // The next revision, without a record: a number that is ordered with all writes and leaves nothing to compact. Inside
-  // an Apply, outside a transaction.
+  // Consumes the next revision without writing a record. The number is ordered with all writes and leaves nothing to
+  // compact. Call it inside an Apply but outside a transaction.
   Revision AllocateRevision() { return AllocateRevisionAtLeast(0); }
-  // The same, but no lower than `least`.
+  // Like AllocateRevision, but returns at least `min_revision`.
   virtual Revision AllocateRevisionAtLeast(Revision min_revision) = 0;
 
-  // Events of `model` in revisions [from, to], ascending, whole revisions; stops after the first one at which at least
-  // max_events were looked at, of whatever model. Returns the last revision covered (from - 1 if from > to). REQUIRES
-  // the model's compact_revision() <= from (etcd: reading at it is allowed) and to <= revision(). Blocks where it is
-  // not HistoryInMemory(from).
+  // Visits the events of `model` in revisions [from, to], in order. Stops at the first revision boundary after it has
+  // examined `max_events` records of any model. Returns the last revision covered, or from - 1 if from > to. Blocks
+  // unless HistoryInMemory(from). REQUIRES: the model's compact_revision() <= from, and to <= revision().
   virtual Revision History(Model model, Revision from, Revision to, std::size_t max_events,
                            const std::function<void(const Event&)>& visit) const = 0;
   virtual bool HistoryInMemory(Revision from) const = 0;
-  // The same, from the engine; REQUIRES it not to be in memory. Covers no more than what is not.
+  // Like History, but reads asynchronously from the engine, and covers only revisions that are not in memory. `done`
+  // runs as for Load. REQUIRES: !HistoryInMemory(from).
   virtual void LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
                            std::function<void(Result<HistoryChunk>)> done) = 0;
 

@@ -1,4 +1,5 @@
-// What Timeline, its keyspaces and their background work (compaction, hash) share. Internal to store/.
+// Defines the state that Timeline shares with its keyspaces and their background work (compaction and hashing).
+// Internal to store/, and not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -21,11 +22,12 @@ namespace quorate::store {
 
 Event EventOf(Record record);
 
-// A revision in a row of kMeta, and its copy in memory, which is 0 while there is no row.
+// These read and write a revision in a kMeta row. `cached` is its in-memory copy, which is zero while the row does not
+// exist.
 Status LoadRevision(const EngineView& view, std::string_view key, Revision* cached);
 void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* cached);
 
-// The open transaction, if there is one: what it wrote to all keyspaces.
+// The writes of the open transaction, across all keyspaces.
 struct OpenTransaction {
   struct Superseded {
     RecordKey key;
@@ -34,14 +36,14 @@ struct OpenTransaction {
 
   bool open = false;
   std::vector<Event> events;
-  std::vector<Superseded> superseded;  // in the order of its writes until it is first searched
+  std::vector<Superseded> superseded;  // Sorted lazily by MetaOf.
   bool sorted = true;
 
   void Supersede(const KeyHistory& history) {
     superseded.push_back({history.newest().key(), history.meta()});
     sorted = false;
   }
-  // Of a record that was a key's newest when the transaction began.
+  // Returns the metadata of a record that this transaction has superseded, or null.
   const NewestMeta* MetaOf(RecordKey key) {
     if (superseded.empty()) return nullptr;
     const auto before = [](const Superseded& a, const Superseded& b) { return a.key < b.key; };
@@ -51,7 +53,7 @@ struct OpenTransaction {
   }
 };
 
-// What belongs to the timeline.
+// The state shared by all models.
 struct TimelineState {
   TimelineState(WriteBuffer& b, const TimelineOptions& options)
       : rows(options.rows), buffer(b), cache(indexes, options.cache_bytes) {}
@@ -59,20 +61,21 @@ struct TimelineState {
   const RowLimits rows;
   WriteBuffer& buffer;
   ByModel<KeyIndex> indexes;
-  ValueCache cache;  // one for all, so that it goes to whoever reads
+  ValueCache cache;  // Shared, so that the busiest model can use all of it.
   Revision revision = 1;
   OpenTransaction transaction;
   std::shared_ptr<const ReadSet> pinned;
   std::uint64_t cold_loads = 0;
   std::uint64_t blocking_reads = 0;
-  std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);  // callbacks look at it
+  std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);  // Reset by Retire.
 
-  // The record in one piece. Nothing: `reads` has it among the missing now.
+  // Returns the complete record. If it is not in memory, adds it to `reads->missing` and returns nullopt, or blocks on
+  // the engine if `reads` is null.
   std::optional<Bytes> FindRecord(const KeyHistory& history, const Point& point, ReadSet* reads);
-  Bytes ReadBlocking(RecordKey key);  // blocks
+  Bytes ReadBlocking(RecordKey key);
 };
 
-// What belongs to one model.
+// The state of one model.
 struct KeyspaceState {
   KeyspaceState(TimelineState& t, Model m) : timeline(t), model(m), index(t.indexes[m]) {}
 
@@ -86,12 +89,12 @@ struct KeyspaceState {
   RecordCounts counts;
 
   static std::uint64_t SizeOf(const Point& point) { return kRecordKeySize + point.record_size; }
-  // Takes a record in: into `history`, or as a new key's first when that is null.
+  // Adds a record to the index and the counters. If `history` is null, creates the key's history. Returns the history.
   KeyHistory* Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta);
   // Reports the damage and returns DATA_LOSS if a scan of [from, to] found fewer records than were written.
   Status CheckScanned(Revision from, Revision to, std::uint64_t found) const;
-  // Whether compaction so far keeps it: of a revision that was compacted, a transaction's first word on a key may not
-  // be.
+  // Returns whether the record survives compaction at compact_revision. At that revision itself, a record does not
+  // survive if the same transaction wrote the key again.
   bool SurvivesCompaction(RecordKey key, std::string_view user_key) const {
     const KeyHistory* history = index.Find(user_key);
     return history != nullptr && history->Keeps(key, compact_revision);

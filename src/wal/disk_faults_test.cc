@@ -1,5 +1,5 @@
-// A disk that fails under the log, call by call and errno by errno: it goes on by itself, or says that it cannot;
-// nothing that was answered is lost, and a failure is never called damage.
+// Injects each kind of disk error under the log. The log must either recover automatically or report the failure. No
+// acknowledged entry may be lost, and an I/O error must never be reported as corruption.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -28,7 +28,7 @@ bool IsFull(int error) {
   return error == ENOSPC || error == EDQUOT;
 }
 
-// A log on a disk in memory, which loses what was not synced.
+// A log on an in-memory disk that loses unsynced data at a crash.
 struct LogHarness {
   LogHarness() {
     options.segment_bytes = 4 << 10;
@@ -127,7 +127,7 @@ TEST(LogOnFailingDisk, AnyFaultUnderLoadLosesNoAcknowledgedEntries) {
   }
 }
 
-// Copy-on-write, thin volumes, NFS: what was allocated is not there when it is written.
+// On copy-on-write file systems, thin volumes and NFS, a write can run out of space even in a preallocated file.
 TEST(LogOnFailingDisk, WritesWaitOnFullDiskAndResumeAsSpaceReturns) {
   for (const DiskCall call : {DiskCall::kWrite, DiskCall::kSync}) {
     for (const int error : {ENOSPC, EDQUOT}) {
@@ -139,7 +139,7 @@ TEST(LogOnFailingDisk, WritesWaitOnFullDiskAndResumeAsSpaceReturns) {
       harness.executor.RunFor(5 * kSecond);
       EXPECT_EQ(harness.done, harness.submitted - 5) << "what is not on the disk was acknowledged";
       EXPECT_THAT(harness.low_space_events, ElementsAre(true));
-      harness.faults.Fail(call, error, env::DiskFaults::kForever, "", 1);  // room for one write
+      harness.faults.Fail(call, error, env::DiskFaults::kForever, "", 1);  // Enough space for one write.
       harness.executor.RunFor(2 * kSecond);
       EXPECT_GT(harness.done, harness.submitted - 5);
       harness.Put(5);
@@ -158,14 +158,14 @@ TEST(LogOnFailingDisk, WritesWaitOnFullDiskAndResumeAsSpaceReturns) {
   }
 }
 
-// The reserve is there for them: nobody waits until there is room, and the member does not end.
+// With the reserve file, the writes neither wait for free space nor stop the node.
 TEST(LogOnFailingDisk, WritesUseReserveWhenSegmentCannotBeCreated) {
   for (const int error : {ENOSPC, EIO}) {
     LogHarness harness;
     harness.Reopen();
     ASSERT_TRUE(harness.memory.Exists("wal/reserve"));
     harness.faults.Fail(DiskCall::kAllocate, error);
-    for (std::uint64_t index = 1; index <= 2; ++index) {  // the second one does not fit any more
+    for (std::uint64_t index = 1; index <= 2; ++index) {  // The second entry needs a new segment.
       harness.log->Submit(kGroup, MakeBatch(++harness.seq, {PutEntry{MakeEntry(index, std::string(2'200, 'x'))}}),
                           [&harness] { ++harness.done; });
     }
@@ -176,8 +176,8 @@ TEST(LogOnFailingDisk, WritesUseReserveWhenSegmentCannotBeCreated) {
   }
 }
 
-// What holds the oldest segment is copied forward, or, if it cannot be read, left alone: a disk that is failing is not
-// asked for the same again with each release.
+// Entries that pin the oldest segment are normally copied forward. If they cannot be read, they stay in place, and
+// later releases do not repeat the read on the failing disk.
 TEST(LogOnFailingDisk, UnreadableSegmentIsTriedOnceAndNotRewritten) {
   constexpr GroupId kQuiet(2);
   LogHarness harness;

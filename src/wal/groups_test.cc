@@ -1,4 +1,4 @@
-// Groups that begin and end, many in one log.
+// Tests beginning and ending many groups in one log.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -27,7 +27,7 @@ class GroupsTest : public testing::Test {
     log_->Release(group, meta, LogIndex(keep_from));
     executor_.RunFor(1'000'000'000);
   }
-  // Group 1 fills about so many segments, and keeps none.
+  // Fills about `segments` segments with entries of group 1, and releases them all.
   void FillSegments(int segments) {
     for (int i = 0; i < 13 * segments; ++i) {
       Put(GroupId(1), ++filler_index_);
@@ -91,7 +91,7 @@ TEST_F(GroupsTest, EndedGroupRetainsNoSegments) {
   FillSegments(3);
   ASSERT_TRUE(disk_.Exists("wal/" + SegmentName(1)));
   log_->End(kSpace, nullptr);
-  ReleaseUpTo(kSpace, 5, 6);  // a late one
+  ReleaseUpTo(kSpace, 5, 6);  // This release arrives after the group has ended.
   EXPECT_FALSE(disk_.Exists("wal/" + SegmentName(1)));
   Restart();
   EXPECT_TRUE(log_->groups().empty());

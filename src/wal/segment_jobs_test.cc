@@ -22,7 +22,7 @@ TEST_F(SegmentJobsTest, FailureOfAnyCreateStepIsReportedAndRetrySucceeds) {
                                  env::DiskOp::kSync, env::DiskOp::kRename, env::DiskOp::kSyncDirectory}) {
     disk.FailOperation(step, 1, Status::Unavailable("input/output error"));
     EXPECT_EQ(MakeSegment(disk, "log", header, 4096).message(), "input/output error") << static_cast<int>(step);
-    // What had its name already is whole.
+    // A segment that already has its final name is complete.
     if (!disk.Exists("log/" + SegmentName(3))) {
       EXPECT_TRUE(MakeSegment(disk, "log", header, 4096).ok());
     }
@@ -37,7 +37,8 @@ TEST_F(SegmentJobsTest, ExistingSegmentIsNotReplacedByReserve) {
   EXPECT_TRUE(disk.Exists("log/" + std::string(kReserveName)));
 }
 
-// Otherwise a segment that is kept for a restore would count as kept, and the next release would not find it.
+// If the failure were ignored, the segment would count as archived for restores, and the next release would not find
+// it.
 TEST_F(SegmentJobsTest, FailureDuringArchivingIsReportedAndRetrySucceeds) {
   const Retention retention{.now_seconds = 1'000, .seconds = 3'600};
   for (const env::DiskOp step : {env::DiskOp::kCreateDirectory, env::DiskOp::kRename, env::DiskOp::kSyncDirectory}) {

@@ -1,7 +1,5 @@
-// Holders: the groups in the order of the oldest segment that each keeps alive, so that who asks what can go looks at
-// no group that holds nothing.
-//
-// Owned by the log, which tells it of each change of a group's index. Thread rule: the owner's thread.
+// SegmentPins tracks the oldest log segment that each group still needs. It keeps the groups sorted by that segment, so
+// the log can find removable segments without visiting every group. Not thread-safe.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -18,7 +16,7 @@ namespace quorate::wal {
 
 class SegmentPins {
  public:
-  // `oldest` 0: the group holds none.
+  // Sets the oldest segment that `group` needs. Zero means that it needs none.
   void Update(GroupId group, SegmentNumber oldest) {
     if (const auto existing = by_group_.find(group.value); existing != by_group_.end()) {
       if (existing->second == oldest) return;
@@ -30,7 +28,7 @@ class SegmentPins {
     by_segment_.emplace(oldest, group);
   }
 
-  // Beyond every segment when nobody holds one.
+  // Returns the oldest pinned segment, or UINT32_MAX if none is pinned.
   SegmentNumber oldest() const { return by_segment_.empty() ? UINT32_MAX : by_segment_.begin()->first; }
   std::vector<GroupId> GroupsPinningUpTo(SegmentNumber last) const {
     std::vector<GroupId> groups;

@@ -10,11 +10,11 @@
 namespace quorate::worker {
 namespace {
 
-// The group tells the size of whole records only. Keys alone are taken for as much, up to this: more than a connection
-// may hold, so it gets one such answer at a time.
+// The group can estimate only whole records. A keys-only response is estimated like a full one, up to this cap. The cap
+// exceeds a connection's buffer limit, so a connection gets one such response at a time.
 constexpr std::uint64_t kKeysBytesMax = 32 << 20;
 
-// All that `query` reads.
+// Returns a size query for each range whose values `query` reads.
 std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
   std::vector<coord::SizeQuery> ranges;
   if (const auto* range = std::get_if<coord::RangeQuery>(&query)) {
@@ -34,7 +34,8 @@ std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
   return ranges;
 }
 
-// Whether the group refuses to visit all of these ranges in one request. Weighing them one by one would visit them.
+// Whether the group would reject a request that visits all of these ranges. Estimating them one by one would do the
+// very work that the limit forbids.
 bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
                     const std::vector<coord::SizeQuery>& ranges) {
   if (ranges.size() <= coord::kKeyspacePassesMax) return false;
@@ -42,7 +43,7 @@ bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
   for (const coord::SizeQuery& size : ranges) {
     const coord::RangeRequest& range = std::get<coord::RangeQuery>(size.request).range;
     if (range.end.empty()) continue;
-    bool readable = false;  // A range that the caller may not read is not weighed.
+    bool readable = false;  // A range that the caller may not read is not estimated.
     group.Read(context, coord::MayReadQuery{range.key, range.end},
                [&readable](const Result<coord::Answer>& answer) { readable = answer.ok(); });
     if (readable)
@@ -67,7 +68,7 @@ std::uint64_t ResponseSizeEstimator::Estimate(coord::Backend& group, const coord
   std::uint64_t bytes = 0;
   for (coord::SizeQuery& size : size_queries_) {
     group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& answer) {
-      if (answer.ok()) bytes += std::get<std::uint64_t>(answer->body);  // who is refused is refused again when it reads
+      if (answer.ok()) bytes += std::get<std::uint64_t>(answer->body);  // On an error, the read itself will fail too.
     });
   }
   return std::min(bytes, bytes_max_);

@@ -6,7 +6,7 @@
 namespace quorate::worker {
 namespace {
 
-constexpr std::size_t kRetainedCapacity = 4'096;  // the room that a burst took beyond this is given back
+constexpr std::size_t kRetainedCapacity = 4'096;  // Capacity above this is freed after a burst.
 
 }  // namespace
 

@@ -1,10 +1,9 @@
-// Mailbox: tasks from one reactor to another. They stay with the sender until its turn ends and then cross together:
-// one lock and at most one wake-up, however many they are.
+// Mailbox passes tasks from one thread to another in batches. It collects the tasks of one event loop iteration and
+// then sends them together, with one lock acquisition and at most one wakeup. Tasks run in the order in which they were
+// added. The queue is unbounded, so senders must apply backpressure (send_window.h, watch_feed.h).
 //
-// Used by the parts of EdgeBackend, and by server/reactors. Thread rule: the sender's thread; tasks run, and are
-// destroyed, on the receiver's. Neither executor has a task of it left when the mailbox goes.
-// Invariant: tasks run in the order in which they were added. How many may wait is the senders' care (window.h,
-// watches.h).
+// Call its methods on the sender's thread. Tasks run and are destroyed on the receiver's thread. When the mailbox is
+// destroyed, neither executor may still run one of its tasks.
 #pragma once
 
 #include <cstddef>
@@ -22,13 +21,14 @@ class Mailbox {
  public:
   using Task = std::function<void()>;
 
-  // `before_sending` is called whenever tasks are about to cross.
+  // `before_sending` runs on the sender's thread just before each batch is sent.
   Mailbox(env::Executor& sender, env::Executor& receiver, Task before_sending);
 
-  // `data`: what the task will work on. It lies in the sender's cache, and is fetched while the task before runs.
+  // `data` is memory that the task will use. The receiver prefetches it while the previous task runs.
   void Add(Task task, std::span<const std::byte> data = {});
-  void Send();  // now, not at the turn's end
-  // Changes when a task is added or sent: while it stays, the last task is the last, and still the sender's to change.
+  void Send();  // Sends the current batch immediately.
+  // Changes whenever a task is added or a batch is sent. While it is unchanged, the most recent task is still last and
+  // unsent, so the sender may modify that task's data.
   std::uint64_t version() const { return version_; }
 
  private:
@@ -47,8 +47,8 @@ class Mailbox {
   std::vector<Item> batch_;
   std::uint64_t version_ = 0;
   alignas(kCacheLine) std::mutex mutex_;
-  std::vector<Item> sent_;     // under the lock; unless it is empty, the receiver was told
-  std::vector<Item> running_;  // the receiver's
+  std::vector<Item> sent_;     // Guarded by mutex_. If it is not empty, Receive has been posted.
+  std::vector<Item> running_;  // Used by the receiver only.
 };
 
 }  // namespace quorate::worker

@@ -1,9 +1,10 @@
-// Home: a group as all its edges know it: the backend, the executor that it lives on, and its newest ClusterView.
+// MainThreadHub is what all worker threads share of one group: its backend, its executor, and its latest ClusterView.
 //
-// Made by server/reactors and by the backends of spaces, one for all edges. Thread rule: the group's executor, but for
-// Refresh and the numbers of reactors.
-// Invariant: whoever owns it publishes after applying and before answering, and mailboxes do before they send. So no
-// edge sees an older view than a client was told of, by whichever reactor: "users are asked for" holds at once for all.
+// The owner calls Publish after applying entries and before replying, and ThreadBridge calls it before it sends a batch
+// to a worker. So no thread sees an older view than a client has already seen through any other thread. For example,
+// enabling authentication takes effect on all threads at once.
+//
+// Runs on the group's executor. Refresh and the two atomic members may be used from any thread.
 #pragma once
 
 #include <atomic>
@@ -36,14 +37,14 @@ class MainThreadHub {
     view_ = current;
     ++version_;
   }
-  // From any thread. No lock is taken while the copy is the newest.
+  // Updates `cached` to the latest view. Takes no lock if `cached` is already current.
   void Refresh(View* cached) const {
     if (cached->version == version_) return;
     const std::lock_guard lock(mutex_);
     *cached = {view_, version_};
   }
 
-  // By their numbers, 0 for the home thread: where the group's connections are best, and where one was lately.
+  // The thread that should serve the group's connections, and the thread of a recent client. 0 is the main thread.
   std::atomic<std::size_t> preferred_reactor = 0, client_reactor = 0;
 
  private:

@@ -1,10 +1,12 @@
-// Trips: the questions of one kind that an edge has asked home, until their answers are back.
+// PendingCalls tracks the calls of one type that a worker thread has sent to a group, until their replies return.
 //
-// Used by EdgeBackend. Thread rule: Begin on the edge's thread, Trip::Answer on home's.
+// Start runs on the worker thread, and Call::Reply on the group's executor.
+//
 // Invariants:
-//  1. A trip is made and freed by the edge. Its question and its answer are home's from Begin to Answer; what is to be
-//  called with the answer never leaves the edge.
-//  2. Trips do not wait for each other. One that is not answered goes with the others, and nobody is called.
+//  1. The worker allocates and frees each Call. The group owns the request and the reply from Start until Reply. The
+//     callback never leaves the worker thread.
+//  2. Calls complete independently of each other. An unanswered call is destroyed with this object, and its callback
+//     does not run.
 #pragma once
 
 #include <functional>
@@ -24,7 +26,7 @@ class PendingCalls {
     Call(PendingCalls& owner, Request&& input, std::function<void(Value)>&& done)
         : request(std::move(input)), owner_(owner), done_(std::move(done)) {}
 
-    // Once; home does not touch the trip afterwards.
+    // Call this once. The group must not access the Call afterwards.
     void Reply(Value&& value) {
       reply_.emplace(std::move(value));
       owner_.bridge_.PostToWorker([this] {
@@ -48,7 +50,8 @@ class PendingCalls {
 
   explicit PendingCalls(ThreadBridge& bridge) : bridge_(bridge) {}
 
-  // `ask` is called with the trip at home. If it is no larger than a pointer, the trip is all that is allocated.
+  // Runs `handler` with the Call on the group's executor. If `handler` is no larger than a pointer, the Call is the
+  // only allocation.
   template <class Handler>
   void Start(Request&& request, std::function<void(Value)>&& done, Handler handler) {
     Call& call = calls_.emplace_front(*this, std::move(request), std::move(done));

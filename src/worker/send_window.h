@@ -1,8 +1,8 @@
-// Window: the bound on what one edge has sent to groups, and they have not taken yet.
+// SendWindow limits the requests that one worker thread has sent to groups and that they have not yet received. While
+// more than kInFlightBytesMax are in flight, the worker stops reading its sockets. A request stops counting when its
+// group receives it, however long the reply takes.
 //
-// Owned by the edge's first EdgeBackend, used by all its crossings. Thread rule: the edge's; Taken on any.
-// Invariant: while more than kUnderWayBytesMax have not been taken, the edge reads no socket. What was taken counts no
-// more, however long its answer takes.
+// Runs on the worker thread. OnAck may be called from any thread.
 #pragma once
 
 #include <algorithm>
@@ -16,24 +16,24 @@
 
 namespace quorate::worker {
 
-// An edge's sockets. Requests of every kind are weighed by the bytes that they came in.
+// Access to a worker thread's sockets. Requests are measured by the bytes that were read from the sockets.
 struct SocketHooks {
-  std::function<std::uint64_t()> bytes_read = [] { return std::uint64_t{0}; };  // since the start
+  std::function<std::uint64_t()> bytes_read = [] { return std::uint64_t{0}; };  // Total since startup.
   std::function<void(bool)> pause_reading = [](bool) {};
 };
 
 class SendWindow {
  public:
   static constexpr std::uint64_t kInFlightBytesMax = 8 << 20;
-  static constexpr std::uint64_t kTaskBytes = 1024;  // what a request holds besides its own
+  static constexpr std::uint64_t kTaskBytes = 1024;  // Charged for each task in addition to the bytes read.
 
   SendWindow(env::Executor& worker, SocketHooks socket_hooks)
       : worker_(worker), socket_hooks_(std::move(socket_hooks)) {}
 
-  // One more task is sent. Returns its weight, which is owed to Taken.
+  // Accounts for one more task. Returns the bytes charged, which must later be passed to OnAck.
   std::uint64_t OnSend() {
     const std::uint64_t before = std::exchange(sent_bytes_, ++tasks_ * kTaskBytes + socket_hooks_.bytes_read());
-    sent_bytes_ = std::max(sent_bytes_, before);  // an edge that ends has read nothing
+    sent_bytes_ = std::max(sent_bytes_, before);  // bytes_read returns 0 while the worker shuts down.
     if (!paused_ && sent_bytes_ > limit_) UpdateLimit();
     return sent_bytes_ - before;
   }
@@ -45,7 +45,8 @@ class SendWindow {
  private:
   static constexpr std::size_t kCacheLine = 64;
 
-  // It says that it waits before it looks: so it sees what is taken meanwhile, or is told.
+  // awaiting_ack_ is set before acked_bytes_ is read. So a concurrent OnAck is either seen here or posts another
+  // update.
   void UpdateLimit() {
     awaiting_ack_ = true;
     limit_ = acked_bytes_ + kInFlightBytesMax;
@@ -57,7 +58,7 @@ class SendWindow {
   env::Executor& worker_;
   const SocketHooks socket_hooks_;
   std::uint64_t tasks_ = 0, sent_bytes_ = 0;
-  std::uint64_t limit_ = kInFlightBytesMax;  // as of the last look
+  std::uint64_t limit_ = kInFlightBytesMax;  // As of the last UpdateLimit.
   bool paused_ = false;
   alignas(kCacheLine) std::atomic<std::uint64_t> acked_bytes_ = 0;
   std::atomic<bool> awaiting_ack_ = false;

@@ -26,7 +26,7 @@ class SnapshotDownloads::Download final : public coord::SnapshotDownload {
  private:
   SnapshotDownloads& owner_;
   const std::uint64_t id_;
-  std::uint64_t estimate_bytes_ = 0;  // comes with the pieces
+  std::uint64_t estimate_bytes_ = 0;  // Arrives with each chunk.
   std::function<void(Result<Piece>)> done_;
 };
 

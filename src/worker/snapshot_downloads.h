@@ -1,6 +1,7 @@
-// Downloads: snapshots that an edge's clients read. Each is opened, read and let go at home; its pieces cross.
+// SnapshotDownloads lets the clients of a worker thread download snapshots from a group on another thread. Each
+// snapshot is opened, read and closed on the group's executor, and its chunks are passed to the worker.
 //
-// Owned by EdgeBackend, whose thread rule it has. It outlives what it opens.
+// Runs on the worker thread. It must outlive the downloads that it opens.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ class SnapshotDownloads {
   class Download;
   using Chunk = coord::SnapshotDownload::Piece;
 
-  // Both at home.
+  // These two run on the group's executor.
   void ReadNext(std::uint64_t id);
   void SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Chunk> chunk);
 

@@ -8,9 +8,10 @@
 namespace quorate::worker {
 namespace {
 
-// What its tasks post runs at once, while the space is in the processor's cache; but the reactor has others too.
+// Tasks that the strand posts to itself run immediately, while the space is in the CPU cache. The limit keeps one
+// strand from starving the other work of its thread.
 constexpr int kRoundsPerTurn = 4;
-constexpr std::size_t kStrandRetainedCapacity = 64;  // the room that a burst took beyond this is given back
+constexpr std::size_t kStrandRetainedCapacity = 64;  // Capacity above this is freed after a burst.
 
 }  // namespace
 
@@ -29,7 +30,7 @@ void Strand::Reclaim() {
   if (!offloaded_) return;
   MoveTo(main_thread_);
   if (outgoing_ != 0)
-    main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
+    main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // The worker may be stalled.
 }
 
 std::shared_ptr<const void> Strand::Pin() {
@@ -47,7 +48,7 @@ void Strand::ReturnToMain(Task task) {
   });
 }
 
-// The stay is closed first, or a busy reactor would have the lock again before home gets it.
+// The epoch is closed first. Otherwise a busy worker could keep reacquiring run_mutex_ ahead of the main thread.
 void Strand::MoveTo(env::Executor& to) {
   ++open_epoch_;
   const std::lock_guard run_lock(run_mutex_);
@@ -109,7 +110,8 @@ void Strand::QueueForStrand(Task task) {
   });
 }
 
-// Home is told at the end of the reactor's turn, so it wakes once for all its strands.
+// The main thread is notified at the end of the worker's loop iteration, so it wakes once for all of that worker's
+// strands.
 void Strand::QueueForMain(Task task) {
   ++outgoing_;
   {

@@ -1,12 +1,14 @@
-// Strand: an executor that moves. Its tasks run one after another, at home or on the reactor that it is lent to, and
-// its timers go with it. All that belongs to one space runs on one, so the space needs no locks wherever it is.
+// Strand is an executor that can move between threads. It runs its tasks one at a time, either on the main thread or on
+// the worker thread to which it is offloaded, and its timers move with it. All code of one space runs on one strand, so
+// a space needs no locks. See spaces/offload/space_scheduler.h for when a strand moves.
 //
-// Made by spaces::Site, lent by spaces::forwarding::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at
-// home; the rest from its own tasks, or at home. While it is not lent, home may touch all that its tasks may.
+// Post may be called from any thread. Offload, Reclaim and Pin must be called on the main thread. While the strand is
+// not offloaded, the main thread may access everything that the strand's tasks may access.
+//
 // Invariants:
-//  1. Posted tasks keep their order over any moves. So do dispatched ones, and those that go ToHome.
-//  2. When Recall returns, none of its tasks runs elsewhere, and home sees all that they did. Tasks wait for nobody, so
-//     that takes as long as one of its turns at most.
+//  1. Posted tasks keep their order across moves. So do the tasks of RunOnStrand, and those of RunOnMain.
+//  2. When Reclaim returns, no task of the strand runs on another thread, and the main thread sees the effects of all
+//     earlier tasks. Tasks never wait for another thread, so Reclaim blocks only until the running tasks have finished.
 #pragma once
 
 #include <atomic>
@@ -27,7 +29,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
  public:
   using Task = std::function<void()>;
 
-  // One that is not `movable` is never lent, and costs nothing: its executor is home's.
+  // A strand that is not `movable` is never offloaded and has no overhead: executor() returns `main_thread`.
   Strand(env::Executor& main_thread, const env::Clock& clock, bool movable)
       : main_thread_(main_thread), clock_(clock), movable_(movable) {}
 
@@ -35,36 +37,40 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   bool movable() const { return movable_; }
   bool offloaded() const { return offloaded_; }
   bool IsOnCallingThread() const { return !offloaded_ || current_offloaded == this; }
-  static bool CallerIsOffloaded() { return current_offloaded != nullptr; }  // in a task of one that is lent
+  static bool CallerIsOffloaded() { return current_offloaded != nullptr; }  // True in a task of an offloaded strand.
 
-  void Offload(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
+  // Moves the strand to `reactor`. REQUIRES that the strand is neither offloaded nor pinned, and that the caller is not
+  // one of its tasks.
+  void Offload(env::Executor& reactor);
+  // Moves the strand back to the main thread. Does nothing if it is already there.
   void Reclaim();
-  // Recalls it; it is kept until the last copy of the result is gone.
+  // Reclaims the strand, and keeps it on the main thread until the last copy of the result is destroyed.
   [[nodiscard]] std::shared_ptr<const void> Pin();
   bool pinned() const { return pin_token_.use_count() > 1; }
-  bool TakeWasPinned() { return std::exchange(was_pinned_, false) || pinned(); }  // since the last call
+  bool TakeWasPinned() { return std::exchange(was_pinned_, false) || pinned(); }  // Since the previous call.
 
-  // Each runs `task` from inside while the strand is at home and nothing would be overtaken.
-  // From home, on the strand: as Executor::Dispatch.
+  // Runs `task` on the strand. Call this on the main thread. The task runs synchronously if the strand is not offloaded
+  // and no earlier task of this kind is queued.
   template <class Work>
   void RunOnStrand(Work&& task) {
     if (offloaded_ || incoming_ != 0) return QueueForStrand(std::forward<Work>(task));
     task();
   }
-  // From the strand, at home. The strand may be running elsewhere meanwhile: `task` leaves its state alone.
+  // Runs `task` on the main thread, synchronously under the same conditions. Call this on the strand. The strand may be
+  // running concurrently, so `task` must not access the strand's state.
   template <class Work>
   void RunOnMain(Work&& task) {
     if (offloaded_ || outgoing_ != 0) return QueueForMain(std::forward<Work>(task));
     task();
   }
-  // From the strand, at home and with the strand there: for what is out of the ordinary.
+  // Reclaims the strand and then runs `task` on the main thread. Call this on the strand, for rare events only.
   void ReturnToMain(Task task = [] {});
 
  private:
   struct Timer {
     std::uint64_t due_ns = 0;
     Task task;
-    std::uint64_t epoch = 0;  // in which it was set on a reactor
+    std::uint64_t epoch = 0;  // The epoch in which the timer was armed on an executor.
     env::TimerId executor_timer = 0;
   };
 
@@ -90,14 +96,15 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   const env::Clock& clock_;
   const bool movable_;
 
-  // Changed by home under both locks. Stays are numbered: what was left with a reactor in a former one does nothing.
+  // The main thread changes these three fields while it holds both mutexes. Each move starts a new epoch. Callbacks
+  // that an earlier epoch left on an executor do nothing.
   bool offloaded_ = false;
   env::Executor* current_executor_ = &main_thread_;
   std::uint64_t epoch_ = 1;
-  std::atomic<std::uint64_t> open_epoch_ = 1;               // in which tasks may still begin
-  std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // that have yet to run
+  std::atomic<std::uint64_t> open_epoch_ = 1;               // Tasks may start only in this epoch.
+  std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // Queued tasks of RunOnStrand and RunOnMain.
 
-  std::mutex run_mutex_;  // held while tasks run
+  std::mutex run_mutex_;  // Held while tasks run.
   std::vector<Task> batch_;
   std::map<env::TimerId, Timer> timers_;
   env::TimerId last_timer_ = 0;
@@ -105,7 +112,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
 
   std::mutex mutex_;
   std::vector<Task> posted_, main_queue_;
-  bool scheduled_ = false;  // where_ will run what is posted
+  bool scheduled_ = false;  // current_executor_ is going to run posted_.
 
   std::shared_ptr<const void> pin_token_;
   bool was_pinned_ = false;

@@ -1,3 +1,4 @@
+// Tests Strand on real threads: where its tasks run, and that tasks and timers survive moves in order.
 #include "worker/strand.h"
 
 #include <gtest/gtest.h>
@@ -32,7 +33,7 @@ class TestWorker {
 
 class StrandTest : public testing::Test {
  protected:
-  // Runs `task` on the strand, and waits for what it tells home.
+  // Runs `task` on the strand, and waits until its result has reached the main thread.
   template <class Task>
   auto RunAndWait(Task task) {
     std::optional<decltype(task())> result;
@@ -88,7 +89,7 @@ TEST_F(StrandTest, TasksOfStalledWorkerRunOnMainAfterReclaim) {
   EXPECT_EQ(order, (std::vector{1, 2, 3}));
 }
 
-// The counters are plain: under tsan this also shows that no two threads have the strand at once.
+// The counters are not atomic, so under TSan this also checks that the strand never runs on two threads at once.
 TEST_F(StrandTest, ManyMovesPreserveTaskOrderAndTimers) {
   constexpr int kTasksPerSource = 20'000;
   int dispatched = 0, posted = 0, sent = 0, received = 0, fired = 0, total = 0;

@@ -1,6 +1,7 @@
-// Crossing: the two mailboxes between one reactor and one group's home.
+// ThreadBridge is the pair of mailboxes between one worker thread and one group. "Main" stands for the group's
+// executor, which is the main thread unless the group is an offloaded space.
 //
-// Owned by EdgeBackend. Thread rule: ToHome from the edge's thread, the rest from the group's executor.
+// Call PostToMain on the worker thread, and PostToWorker on the group's executor.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@ namespace quorate::worker {
 
 class ThreadBridge {
  public:
-  // `window`: null for a reactor that never stops reading.
+  // If `window` is null, the worker never pauses reading.
   ThreadBridge(MainThreadHub& main_thread, env::Executor& worker, SendWindow* window)
       : to_main_(worker, main_thread.executor(), [this] { RequestAck(); }),
         to_worker_(main_thread.executor(), worker, [&main_thread] { main_thread.Publish(); }),

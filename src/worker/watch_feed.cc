@@ -6,10 +6,10 @@
 namespace quorate::worker {
 namespace {
 
-constexpr std::uint64_t kEventBytes = 64;  // besides keys and values
+constexpr std::uint64_t kEventBytes = 64;  // The overhead per event, in addition to its key and value.
 constexpr std::uint64_t kDeliveryBytes = 64;
-constexpr std::size_t kUndeliveredMax = 64;  // less than a millisecond's work, with a socket for each
-// For so many watches the edge copies keys and values, or all cores would write to the same reference counts.
+constexpr std::size_t kUndeliveredMax = 64;  // Less than a millisecond of work, even with one socket per watch.
+// From this many watches on, the worker copies keys and values, so that threads do not contend on reference counts.
 constexpr std::size_t kUnshareWatchesMin = 16;
 
 std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
@@ -21,7 +21,7 @@ std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
   return bytes;
 }
 
-// The same record in memory, not an equal one: that takes no look at the bytes.
+// Compares by address, so it need not read the bytes.
 bool IsSameRecord(const coord::WatchEvent& a, const coord::WatchEvent& b) {
   return a.event.kv.key.data() == b.event.kv.key.data() && a.event.kv.key.size() == b.event.kv.key.size() &&
          a.event.kv.mod_revision == b.event.kv.mod_revision && a.event.kv.version == b.event.kv.version &&
@@ -36,7 +36,7 @@ void Unshare(store::KeyValue* kv) {
 
 struct WatchFeed::Delivery {
   Revision revision = 0;
-  std::uint64_t bytes = 0;  // for each watch
+  std::uint64_t bytes = 0;  // Charged to each target.
   std::vector<coord::WatchEvent> events;
   std::vector<std::pair<coord::WatchHandle, Stream*>> targets;
 };
@@ -79,7 +79,7 @@ void WatchFeed::Cancel(coord::WatchHandle watch) {
   if (found == hub_handles_.end()) return;
   group_.CancelWatch(found->second);
   hub_handles_.erase(found);
-  NotifyCreated(watch, Status(StatusCode::kCancelled, {}));  // or its trip would never end
+  NotifyCreated(watch, Status(StatusCode::kCancelled, {}));  // Otherwise the worker's call would never complete.
 }
 
 void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
@@ -131,7 +131,7 @@ bool WatchFeed::HasBacklog() {
   return true;
 }
 
-// There and back, behind all that is under way.
+// Makes a round trip to the worker, so that Resume runs after everything in flight has been delivered.
 void WatchFeed::ResumeAfterDelivery() {
   if (std::exchange(resume_scheduled_, true)) return;
   bridge_.PostToWorker([this] {

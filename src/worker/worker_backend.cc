@@ -23,7 +23,8 @@ WorkerBackend::WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, en
 
 WorkerBackend::~WorkerBackend() = default;
 
-// There, back and there again; and not from a task that one of its own mailboxes runs.
+// The three hops flush both mailboxes. The final Post keeps the backend from being destroyed by a task of its own
+// mailbox.
 void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group) {
   ThreadBridge& bridge = backend->bridge_;
   env::Executor& main_executor = backend->main_thread_.executor();
@@ -38,7 +39,8 @@ void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_p
 void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command command,
                             std::function<void(Result<coord::CommandOutcome>)> done) {
   proposals_.Start({context, std::move(command)}, std::move(done), [this](auto& call) {
-    // A put is cheaper to copy than to free here, where the allocator would have to hand its memory back to the edge.
+    // Copying a put is cheaper than freeing it here, because the allocator would have to return its memory to the
+    // worker.
     auto& [request_context, proposal] = call.request;
     const bool is_put = std::holds_alternative<coord::PutRequest>(proposal.body);
     group_.Propose(request_context, is_put ? proposal : std::move(proposal), call.ReplyCallback());

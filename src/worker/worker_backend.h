@@ -1,11 +1,13 @@
-// EdgeBackend: a group as a frontend sees it from another thread. Questions cross to home and answers back, as values;
-// commands, queries and contexts are carried whole, whatever is in them.
+// WorkerBackend is the coord::Backend through which a frontend on a worker thread uses a group on another thread. It
+// passes requests to the group's executor and replies back, by value.
 //
-// Made by server/reactors, one for each edge. Thread rule: the edge's thread. It is made and destroyed on home's, while
-// the edge does not run and the group is there; afterwards neither executor runs again.
+// Runs on the worker thread. Destroy it either through Retire, or on the main thread while the group still exists and
+// neither executor will run another task.
+//
 // Invariants:
-//  1. The group is asked in the order of the calls. Events and answers come in the order in which the group gave them.
-//  2. Nothing is answered from inside a call.
+//  1. The group receives requests in call order. Events and replies arrive in the order in which the group produced
+//     them.
+//  2. No callback runs before its call has returned.
 #pragma once
 
 #include <cstdint>
@@ -25,11 +27,13 @@ namespace quorate::worker {
 
 class WorkerBackend final : public coord::Backend, public FastPath {
  public:
+  // Creates a worker's backend for the system group, with its own SendWindow. Call this before the worker runs.
   WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, SocketHooks socket_hooks = {});
-  // Of a space, within the edge's one window, if it has any. It is made on the edge's thread.
+  // Creates a backend for a space, on the worker thread. It shares the worker's `window`, which may be null.
   WorkerBackend(MainThreadHub& main_thread, FastPath& fast_path, env::Executor& executor, SendWindow* window);
   ~WorkerBackend() override;
-  // Destroys one that is idle(), and then `group`, behind all that is under way for it.
+  // Destroys `backend` and then releases `group`, after all tasks in flight have run. REQUIRES that `backend` is
+  // idle().
   static void Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group);
 
   void Propose(const coord::RequestContext& context, coord::Command command,
@@ -45,7 +49,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   void ResumeWatches() override { watches_.Resume(); }
   coord::ClusterView cluster() const override;
   void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
-  // Why it could not be opened is told by the download's first piece.
+  // Always succeeds. If the snapshot cannot be opened, the download's first Next call reports the error.
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
 
   void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
@@ -53,7 +57,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                       std::function<void(SmallProposeResult)> done) override;
 
-  bool HasEventBacklog() { return watches_.feed().HasBacklog(); }  // asked on home's thread
+  bool HasEventBacklog() { return watches_.feed().HasBacklog(); }  // Call this on the group's executor.
   ThreadBridge& bridge() { return bridge_; }
   bool idle() const;
 
@@ -71,17 +75,17 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   };
   using SmallReads = PendingCalls<SmallRead, SmallReadResult>;
 
-  void EstimateAndRead(SmallReads::Call& call);  // at home
+  void EstimateAndRead(SmallReads::Call& call);  // Runs on the group's executor.
 
   const std::unique_ptr<SendWindow> own_window_;
   ThreadBridge bridge_;
   MainThreadHub& main_thread_;
-  coord::Backend& group_;                // touched at home only
-  FastPath* const fast_path_ = nullptr;  // the same; of a group that may be on another node
+  coord::Backend& group_;                // Used on the group's executor only.
+  FastPath* const fast_path_ = nullptr;  // Likewise. Set for a space, whose replica may be on another node.
   mutable MainThreadHub::View view_;
   WorkerWatches watches_;
   SnapshotDownloads downloads_{group_, bridge_};
-  // Last, for what waits for an answer may hold a watch or a download.
+  // Declared last, so that they are destroyed first: a pending callback may own a watch or a download.
   PendingCalls<Request<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
   PendingCalls<Request<coord::Query>, Result<coord::Answer>> reads_{bridge_};
   PendingCalls<coord::RequestContext, Status> checks_{bridge_};

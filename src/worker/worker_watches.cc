@@ -46,7 +46,7 @@ void WorkerWatches::Cancel(coord::WatchHandle handle) {
   watches_.erase(found);
   bridge_.PostToMain([this, handle] { feed_.Cancel(handle); });
   if (--sink.watches > 0) return;
-  // The stream goes home and back, behind all that names it.
+  // The stream makes a round trip, so that it outlives every task in flight that refers to it.
   bridge_.PostToMain([this, stream = std::move(sink.stream)] { bridge_.PostToWorker([stream] {}); });
   full_sinks_.erase(&sink);
   sinks_.erase(sinks_.find(sink.client_sink));
@@ -74,11 +74,12 @@ void WorkerWatches::OnEvents(coord::WatchHandle handle, Revision revision, std::
   if (!CheckCapacity(*watch->sink)) {
     watch->request.start_revision = events.front().event.kv.mod_revision;
     coord::RequestContext context;
-    context.who = coord::ServerIdentity();  // rights are judged once, when a watch is created
-    return StartWatch(handle, std::move(context), [](const Result<Revision>&) {});  // only a deleted space refuses
+    context.who = coord::ServerIdentity();  // The watch was authorized when it was created.
+    // Fails only if the space is deleted.
+    return StartWatch(handle, std::move(context), [](const Result<Revision>&) {});
   }
   watch->sink->client_sink->OnEvents(watch->request.id, revision, std::move(events));
-  watch = FindConfirmed(handle);  // the sink may have cancelled it
+  watch = FindConfirmed(handle);  // The sink may have cancelled the watch.
   if (watch != nullptr) CheckCapacity(*watch->sink);
 }
 
@@ -112,7 +113,7 @@ void WorkerWatches::Resume() {
   });
 }
 
-// A sink that was full by what others on its connection hold is not told when they have let go.
+// A sink is not notified when other streams on its connection release their buffers, so full sinks are polled.
 void WorkerWatches::SchedulePoll() {
   if (std::exchange(poll_timer_armed_, true)) return;
   executor_.After(kPollIntervalNs, [this] {

@@ -1,9 +1,10 @@
-// Watches: the edge's half of its clients' watches. The hub stays at home, where WatchFeed speaks to it.
+// WorkerWatches is the worker thread's side of its clients' watches. WatchFeed is the other side, and talks to the
+// group's watch hub.
 //
-// Owned by EdgeBackend, whose thread rule it has. Invariants, besides those of coord/watch.h:
-//  1. A sink that cannot take is given nothing, and nothing is kept for it. Events that were under way when it became
-//  full are dropped, and their watch begins anew at home with the first of them.
-//  2. Until home has confirmed that, what comes for the watch is of its former life: it is dropped, progress too.
+// Runs on the worker thread. Invariants, in addition to those of coord/watch.h:
+//  1. No events are delivered to or buffered for a full sink. Events that were already in flight are discarded, and
+//     their watch restarts at the first discarded revision. The client misses no event.
+//  2. Until the group confirms the restart, all events and progress for that watch are stale and are dropped.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +25,7 @@ class WorkerWatches final : private WatchFeed::Receiver {
   WorkerWatches(coord::Backend& group, ThreadBridge& bridge, env::Executor& executor)
       : bridge_(bridge), executor_(executor), feed_(group, bridge, *this) {}
 
-  // All as of coord::Backend.
+  // These implement the watch methods of coord::Backend.
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
@@ -45,7 +46,7 @@ class WorkerWatches final : private WatchFeed::Receiver {
   struct Watch {
     coord::WatchRequest request;
     Sink* sink = nullptr;
-    bool confirmed = false;  // home has confirmed it
+    bool confirmed = false;  // The group has confirmed the latest start of the watch.
   };
 
   void OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) override;
@@ -53,7 +54,7 @@ class WorkerWatches final : private WatchFeed::Receiver {
   Watch* FindConfirmed(coord::WatchHandle handle);
   void StartWatch(coord::WatchHandle handle, coord::RequestContext context,
                   std::function<void(Result<Revision>)> created);
-  bool CheckCapacity(Sink& sink);  // if not, home is told
+  bool CheckCapacity(Sink& sink);  // If the sink is full, marks its stream as full and returns false.
   void SchedulePoll();
 
   ThreadBridge& bridge_;

@@ -1,5 +1,5 @@
-// quorate/locks.h against three real members. tests/process/lock_clients_test.py starts them, and names them and their
-// processes in QUORATE_ENDPOINTS and MEMBER_PIDS.
+// Tests quorate/locks.h against a real three-node cluster. tests/process/lock_clients_test.py starts the nodes, and
+// passes their addresses and process ids in QUORATE_ENDPOINTS and MEMBER_PIDS.
 #include <gtest/gtest.h>
 #include <quorate/locks.h>
 
@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 template <class Condition>
 void Until(Condition condition) {
-  while (!condition()) std::this_thread::sleep_for(10ms);  // the caller of this program has the time limit
+  while (!condition()) std::this_thread::sleep_for(10ms);  // The Python test enforces the timeout.
 }
 
 template <class T>
@@ -66,7 +66,7 @@ TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
   EXPECT_EQ(mutex.TryLock().error().code, ErrorCode::kAlreadyExists);
   EXPECT_EQ(mutex.TryLockFor(20ms).error().code, ErrorCode::kAlreadyExists);
   EXPECT_EQ(mutex.Lock({.timeout = 20ms}).error().code, ErrorCode::kDeadlineExceeded);
-  for (int i = 0; i < 100; ++i) {  // at every stage of the way
+  for (int i = 0; i < 100; ++i) {  // Cancel at many different stages of the request.
     std::stop_source cancel;
     auto waiter = mutex.LockAsync({.stop = cancel.get_token()});
     std::this_thread::sleep_for(i * 20us);
@@ -79,7 +79,7 @@ TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
     (void)Mutex(other, name, patient).LockAsync();
     AwaitWaiters(1);
   }
-  (void)mutex.LockAsync();  // granted to nobody
+  (void)mutex.LockAsync();  // The future is dropped, so its Grant is released at once.
   grant.Release().value();
   EXPECT_TRUE(mutex.Lock().ok());
 }

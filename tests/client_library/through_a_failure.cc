@@ -1,5 +1,5 @@
-// Writes, watches and stands in a line while the member that it speaks to is killed (client_library_test.py). Each key
-// must be seen once, in order, and the lock go from one to the other.
+// Writes, watches and waits for a lock while client_library_test.py kills the connected member. The watch must deliver
+// each key once and in order, and the lock must pass from the first client to the second.
 #include <quorate/client.h>
 
 #include <cstdio>
@@ -8,7 +8,7 @@
 
 namespace {
 
-// A write whose outcome is unknown is looked up before it is done again.
+// The Missing condition makes it safe to retry a write whose outcome is unknown.
 void Write(quorate::Client& client, const std::string& key) {
   for (;;) {
     const auto put = client.Do(quorate::Txn().If(quorate::Missing(key)).Then(quorate::Put{key}));
@@ -32,7 +32,7 @@ int main(int, char** arguments) {
   for (int i = 0; i < kKeys; ++i) {
     if (i == kKeys / 2) {
       std::cout << "half" << std::endl;
-      std::getchar();  // the member is dead now
+      std::getchar();  // The test kills the member in the meantime.
     }
     Write(client, "count/" + std::to_string(i));
   }

@@ -1,5 +1,6 @@
-// What clients send to Consul's HTTP API, down to the state. The first byte: whether there are ACLs. Then a request in
-// each line: method, path behind /v1/, body. @ stands for the id that was given out last.
+// Fuzzes Consul's HTTP API, down to the state machine. The first byte of the input selects whether ACLs are enabled.
+// Each following line is a request: the method, the path after /v1/, and the body. '@' stands for the id that the
+// server returned most recently.
 #include <list>
 
 #include "frontend/consul/api.h"

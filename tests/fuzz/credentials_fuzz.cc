@@ -1,5 +1,5 @@
-// Credentials and the files that hold them: SASL's DIGEST-MD5, JAAS, key stores (PEM, JKS, PKCS #12) and the
-// certificate chains that a TLS peer presents. Kerberos tickets are left out: MIT's library parses those.
+// Fuzzes the parsers of credentials and their files: SASL DIGEST-MD5, JAAS, key stores (PEM, JKS, PKCS #12), and the
+// certificate chain of a TLS peer. Kerberos tickets are not covered, because MIT's library parses them.
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
@@ -142,8 +142,8 @@ Inputs ChainSeeds() {
   return {"-" + presented + chain.root.der(), "s" + presented, "i" + presented};
 }
 
-// One letter, then the peer's certificates in DER, its own first. Mutations break signatures, so the letter may ask for
-// new ones: "s" signs the peer's certificate again, and "i" the intermediate CA's.
+// The input is one letter, followed by the peer's DER certificates with the leaf first. Mutations break signatures, so
+// the letter can request a new one: "s" signs the leaf again, and "i" the intermediate CA.
 bool RunChain(std::string_view input) {
   if (input.empty()) return false;
   std::vector<env::CertificatePtr> presented;
@@ -186,7 +186,7 @@ bool RunChain(std::string_view input) {
 constexpr char kPassword[] = "p";
 
 std::string EncodeJks(const Identity& identity) {
-  const std::string password("\0p", 2);  // UTF-16
+  const std::string password("\0p", 2);  // UTF-16.
   const std::string salt(SHA_DIGEST_LENGTH, 's'), plain = Der(i2d_PrivateKey, identity.key.get());
   std::string sealed = salt, pad = salt;
   for (std::size_t i = 0; i < plain.size(); ++i) {
@@ -194,14 +194,14 @@ std::string EncodeJks(const Identity& identity) {
     sealed += static_cast<char>(plain[i] ^ pad[i % pad.size()]);
   }
   sealed += Digest(EVP_sha1(), password + plain);
-  const auto tagged = [](char tag, const std::string& body) {  // DER, below 128 bytes
+  const auto tagged = [](char tag, const std::string& body) {  // DER, for fewer than 128 bytes.
     return std::string{tag, static_cast<char>(body.size())} + body;
   };
   const std::string key = tagged(0x30, tagged(0x30, tagged(0x06, "\x2b\x06")) + tagged(0x04, sealed));
   const std::string alias("\0\1a", 3), type("\0\5X.509", 7);
   std::string file("\xfe\xed\xfe\xed", 4);
-  frontend::zookeeper::JuteWriter out(&file);  // big-endian, like Java's streams
-  out.Int(2).Int(2).Int(1);                    // the version, two entries, and the kind of the first
+  frontend::zookeeper::JuteWriter out(&file);  // Big-endian, like Java's streams.
+  out.Int(2).Int(2).Int(1);                    // The version, the entry count, and the first entry's kind.
   file += alias;
   out.Long(0).Buffer(key).Int(1);
   file += type;
@@ -221,13 +221,13 @@ Inputs KeyStoreSeeds() {
   PEM_write_bio_PrivateKey(pem.get(), leaf.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   char* text = nullptr;
   const long length = BIO_get_mem_data(pem.get(), &text);
-  // Without encryption and MAC, which would draw salts and hide all mutations behind one check.
+  // Use no encryption or MAC. They would add random salts, and every mutation would fail the same check.
   const std::unique_ptr<PKCS12, void (*)(PKCS12*)> pkcs12(
       PKCS12_create(nullptr, nullptr, leaf.key.get(), leaf.certificate.get(), nullptr, -1, -1, 1, -1, 0), PKCS12_free);
   return {"-" + std::string(text, length), "p" + EncodeJks(leaf), "-" + Der(i2d_PKCS12, pkcs12.get())};
 }
 
-// "p" if a password is given, then the file.
+// The input is one letter, followed by the file. The letter "p" supplies the password.
 bool RunKeyStore(std::string_view input) {
   if (input.empty()) return false;
   const MemoryFile file(input.substr(1));

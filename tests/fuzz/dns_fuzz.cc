@@ -1,4 +1,4 @@
-// DNS messages, over UDP and TCP; and the same bytes as names and addresses in the catalogue.
+// Fuzzes the DNS responder. Each input is used as a query over UDP and TCP, and as a name and address in the catalog.
 #include "frontend/dns/directory_testing.h"
 #include "frontend/dns/responder.h"
 #include "fuzz/target.h"
@@ -8,7 +8,7 @@ namespace {
 
 using namespace frontend::dns;
 
-// Where the name at `at` ends.
+// Returns the offset after the name that starts at `at`.
 std::size_t SkipName(std::string_view message, std::size_t at) {
   for (;;) {
     const auto size = static_cast<unsigned char>(message.at(at));
@@ -72,7 +72,7 @@ void Run(std::string_view input) {
       CheckAnswer(answer, kPlainUdpBytes);
     }
   }
-  responder.AnswerDatagram(input, from, 0, &answer);  // those have used up the rate
+  responder.AnswerDatagram(input, from, 0, &answer);  // The queries above have used up the rate limit.
   CheckAnswer(answer, input.size());
 }
 

@@ -1,6 +1,6 @@
-// Small formats that need no running server: zoo.cfg, the values of flags, ZooKeeper's snapshots and logs, Consul's
-// archive, backups of spaces, the files of a data directory, health reports, the names and reports of SQL recovery, and
-// the replies that the client library reads.
+// Fuzzes the small parsers that need no running server: zoo.cfg, flag values, ZooKeeper snapshots and logs, Consul
+// archives, space backups, data directory files, health reports, the branch names and reports of SQL recovery, and the
+// client library's response decoders.
 #include <zlib.h>
 
 #include <algorithm>
@@ -85,7 +85,7 @@ std::int64_t Adler32(std::string_view bytes) {
 std::string SnapshotBody() {
   std::string body;
   JuteWriter out(&body);
-  out.Int(1).Long(7).Int(4000).Int(1).Long(1).Acl({});  // one session, one ACL
+  out.Int(1).Long(7).Int(4000).Int(1).Long(1).Acl({});  // One session and one ACL.
   for (const char* const path : {"", "/a", "/a/e", "/zookeeper/quota/a/zookeeper_stats"}) {
     out.Buffer(path).Buffer("data").Long(1).Long(1).Long(1).Long(0).Long(0).Int(0).Int(0).Int(0);
     out.Long(std::string_view(path) == "/a/e" ? 7 : 0).Long(1);
@@ -103,7 +103,7 @@ std::string MakeSnapshotFile(std::string_view body) {
 Inputs ZkSnapshotSeeds() {
   std::string snappy("\x82SNAPPY\0\0\0\0\1\0\0\0\1", 16);
   const std::string plain = MakeSnapshotFile(SnapshotBody());
-  for (std::size_t at = 0; at < plain.size(); at += 60) {  // blocks of one literal each
+  for (std::size_t at = 0; at < plain.size(); at += 60) {  // Each block is one literal.
     const std::string chunk = plain.substr(at, 60);
     JuteWriter(&snappy).Buffer(
         std::string{static_cast<char>(chunk.size()), static_cast<char>((chunk.size() - 1) << 2)} + chunk);
@@ -111,7 +111,8 @@ Inputs ZkSnapshotSeeds() {
   return {SnapshotBody(), snappy};
 }
 
-// A snappy stream is the file as it is. Anything else is the body, and gets a header and a checksum.
+// An input that starts like a snappy stream is the whole file. Any other input is the body, and gets a header and a
+// checksum.
 bool RunZkSnapshot(std::string_view input) {
   const MemoryFile file(input.starts_with('\x82') ? std::string(input) : MakeSnapshotFile(input));
   Result<cli::zookeeper::Image> image = cli::zookeeper::ReadSnapshotFile(file.path());
@@ -133,7 +134,8 @@ Inputs ZkLogSeeds() {
   return {log};
 }
 
-// Records with their lengths, which get checksums. What cannot be split into records is the log's torn tail.
+// The input is a series of length-prefixed records, which get valid checksums. The remainder becomes the log's torn
+// tail.
 bool RunZkLog(std::string_view input) {
   std::string log = std::string("ZKLG\0\0\0\2", 8).append(8, '\0');
   for (frontend::zookeeper::JuteReader in(input); !input.empty(); input = in.rest()) {
@@ -153,7 +155,7 @@ bool RunZkLog(std::string_view input) {
 
 // ---- backups and the data directory
 
-// Gzip's header, one stored block, and its trailer.
+// The sizes of the gzip header plus one stored block's header, and of the gzip trailer.
 constexpr std::size_t kGzipPrefixBytes = 15, kGzipTrailerBytes = 8;
 
 Inputs ConsulArchiveSeeds() {
@@ -173,7 +175,7 @@ bool RunConsulArchive(std::string_view input) {
   return frontend::consul::ReadArchive(gzip.str()).has_value();
 }
 
-constexpr std::size_t kPartTrailerBytes = 16;  // length and checksum of the footer, and the magic
+constexpr std::size_t kPartTrailerBytes = 16;  // The footer's length and checksum, and the magic.
 
 Inputs SpaceFileSeeds() {
   consensus::Entry entry;
@@ -188,7 +190,7 @@ Inputs SpaceFileSeeds() {
           server::EncodePartFooter({space, 0, 4, log.size()})};
 }
 
-// The last footer gets the checksum that it should have.
+// Corrects the checksum of the last footer, so that mutations reach the parser.
 bool RunSpaceFile(std::string_view input) {
   std::string bytes(input);
   if (input.size() >= kPartTrailerBytes) {
@@ -257,7 +259,7 @@ bool RunRecovery(std::string_view input) {
   return txn::ParsePostgresName(input) || !txn::ParseReport(input).databases.empty();
 }
 
-// ---- the client library's own reader of protobuf
+// ---- the client library's protobuf decoder
 
 Inputs ClientReplySeeds() {
   const auto field = [](char number, const std::string& body) {

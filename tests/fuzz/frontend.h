@@ -1,5 +1,6 @@
-// etcd's frontend over a cluster of one member, for the targets that speak as clients do. Auth is on: `root` may do
-// everything, `ann` reads and writes what begins with "a/". There are a key of hers, a key of nobody's, and a lease.
+// Frontend sets up an etcd frontend on a fake one-member backend, for fuzz targets that act as clients. Auth is
+// enabled: `root` may do anything, and `ann` may read and write the prefix "a/". The store has the keys "a/1" and "b",
+// both attached to the lease kLease. Not thread-safe.
 #pragma once
 
 #include <openssl/sha.h>
@@ -17,7 +18,7 @@ namespace quorate::fuzz {
 
 class Frontend {
  public:
-  // Their tokens: the same in every run, so that seeds can show them.
+  // The auth tokens are fixed, so that seeds can contain them.
   static constexpr std::string_view kRootToken = "rootrootrootroot.12";
   static constexpr std::string_view kAnnToken = "annannannannanna.13";
   static constexpr std::int64_t kLease = 7;
@@ -44,7 +45,7 @@ class Frontend {
   }
 
   frontend::etcd::EtcdFrontend& etcd() { return etcd_; }
-  // A turn of the loop, for what was asked to be answered.
+  // Runs the pending callbacks, so that outstanding requests are answered.
   void RunReady() { executor_.RunReady(); }
   void AdvanceTime(std::uint64_t ns) { executor_.Advance(ns); }
 
@@ -57,7 +58,7 @@ class Frontend {
     return options;
   }
   static std::string HashOf(const std::string& password) {
-    static std::map<std::string, std::string> cache;  // a hash takes longer than most runs
+    static std::map<std::string, std::string> cache;  // bcrypt takes longer than most fuzz runs.
     std::string& hash = cache[password];
     if (hash.empty()) {
       hash = frontend::etcd::HashPassword(password, frontend::etcd::kBcryptCostMin, std::string(16, 's'));

@@ -1,5 +1,5 @@
-// What a client sends to ZooKeeper's port, down to the tree, while another watches everything. The first byte: how much
-// arrives at a time.
+// Fuzzes the ZooKeeper client protocol, down to the znode tree, while a second client watches all znodes. The first
+// byte of the input selects how many bytes arrive at a time.
 #include "frontend/zookeeper/port_testing.h"
 #include "fuzz/target.h"
 

@@ -1,9 +1,10 @@
-// A member and a hostile one behind a good handshake. Both are the shipped group, log and snapshots; the honest one has
-// the real state machine, the other executes nothing and believes everything, so that its commands enter the log
-// unread. What it sends besides is the input's: whole frames, changed ones, snapshots of any rows with a good hash.
+// Fuzzes an honest member with a hostile peer that has passed the handshake. Both run the production group, log and
+// snapshot code. The honest member has the real state machine. The hostile member has a no-op one, so that its commands
+// enter the log unchecked. The input also makes it inject frames, corrupt frames, and send snapshots with arbitrary
+// rows and a valid hash.
 //
-// The honest member must not end but for an entry that only a newer build knows; it answers its own clients, and starts
-// again from what it has written.
+// The honest member may halt only on an entry that requires a newer version. It must answer its own clients, and must
+// be able to restart from its disk.
 #include <map>
 #include <optional>
 #include <utility>
@@ -35,18 +36,18 @@ constexpr std::size_t kStepsMax = 40;
 constexpr std::uint8_t kPeerMessageVersion = 1;
 
 enum Step : std::uint8_t {
-  kAdvanceTime,       // some ticks
-  kInjectFrame,       // the hostile member says this
-  kCorruptNextFrame,  // its next frame has these bytes at this place
-  kPropose,           // a command, by way of its own group
-  kChangeMembers,     // a change of the members
-  kSendSnapshot,      // rows, as a snapshot that reaches so much further
-  kClientRequests,    // the honest member is asked to put and to read
+  kAdvanceTime,       // Advance the clock by some ticks.
+  kInjectFrame,       // Deliver a frame as if the hostile member had sent it.
+  kCorruptNextFrame,  // Overwrite bytes in the hostile member's next frame.
+  kPropose,           // Propose a command through the hostile member's group.
+  kChangeMembers,     // Propose a membership change.
+  kSendSnapshot,      // Send rows as a snapshot, at some distance past the commit index.
+  kClientRequests,    // Send a put and a read to the honest member.
   kReconnect,
   kStepCount,
 };
 
-// Applies without looking.
+// Accepts every entry without decoding it.
 class NoOpStateMachine final : public replica::StateMachine {
  public:
   explicit NoOpStateMachine(replica::VirtualLoop& loop) : loop_(loop) {}
@@ -82,7 +83,7 @@ class NoOpStateMachine final : public replica::StateMachine {
   LogIndex applied_;
 };
 
-// One end of the link between the two.
+// One end of the link between the two members.
 class FakeTransport final : public env::Transport {
  public:
   FakeTransport(replica::VirtualLoop& loop, ReplicaId self) : loop_(loop), self_(self) {}
@@ -108,7 +109,7 @@ class FakeTransport final : public env::Transport {
   const ReplicaId self_;
 };
 
-// One process: what it has in memory goes with it.
+// One incarnation of a member. Destroying it discards the member's in-memory log and group state.
 class Node {
  public:
   Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, FakeTransport& transport, ReplicaId self,
@@ -195,7 +196,7 @@ class Cluster {
     }
   }
 
-  // The honest member's clients have their answers, and a new life finds what the old one had.
+  // Checks that all client requests were answered, and that the honest member has the same state after a restart.
   void CheckAndRestart() {
     loop_.RunFor(2 * kTimeoutNs);
     CHECK(pending_requests_ == 0 || honest_node_->failed) << pending_requests_ << " calls without an answer";
@@ -223,8 +224,7 @@ class Cluster {
   void StartHonest() {
     engine_.emplace(storage_, loop_);
     Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open({}, *engine_);
-    if (machine.status().code() ==
-        StatusCode::kDataLoss) {  // as node/directory/keyspace.h: moved aside, and built anew
+    if (machine.status().code() == StatusCode::kDataLoss) {  // Discard and rebuild it, like node/directory/keyspace.h.
       keyspace_lost_ = true;
       engine_.reset();
       storage_.Replace({});
@@ -297,7 +297,7 @@ class Cluster {
     file += writer.Rows(sent);
     file += writer.End();
     InjectSnapshotMessage(replica::SnapshotOffer{header.meta, status.leadership.ballot.number, file.size(), false});
-    // At once: asked for the rest, the other member would say that it sends none.
+    // Send all data immediately. If the honest member requested more, the hostile group would deny sending a snapshot.
     InjectSnapshotMessage(replica::SnapshotData{header.meta.id, 0, true, Bytes(file)});
     loop_.RunFor(3 * kTickNs);
   }
@@ -326,12 +326,12 @@ class Cluster {
   LinkId link_;
   std::uint64_t links_ = 0, snapshots_ = 0;
   int pending_requests_ = 0;
-  bool keyspace_lost_ = false;  // the keyspace was, to a snapshot of damaged rows
+  bool keyspace_lost_ = false;  // A snapshot with damaged rows made the keyspace unreadable.
 };
 
 }  // namespace
 
-// The first byte: the protocol, and who leads. Then steps.
+// The first byte of an input selects the protocol and the leader. A series of steps follows.
 std::vector<std::string> Seeds() {
   std::vector<std::string> seeds;
   const auto add_seeds = [&seeds](auto write) {

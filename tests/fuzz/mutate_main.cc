@@ -1,7 +1,9 @@
-// A fuzz target without libFuzzer, linked with the libraries as they are shipped: its seeds, what once crashed it, and
-// changed seeds. They are the same in every run, so a failure comes again under a debugger.
+// Runs a fuzz target without libFuzzer, linked with the production libraries. It runs the seeds, the saved crash
+// inputs, and mutated seeds. The mutations are deterministic, so a failure reproduces in a debugger.
 //
-//   x_fuzz COUNT FOLDER     so many changed inputs; FOLDER, if it is there, holds what once crashed
+// Usage: x_fuzz COUNT FOLDER
+//
+// COUNT is the number of mutated inputs. FOLDER holds the saved crash inputs, and need not exist.
 #include <malloc.h>
 
 #include <filesystem>
@@ -18,7 +20,7 @@ namespace {
 
 using namespace std::string_view_literals;
 
-// Ends of ranges, as fixed numbers, as varints and as text.
+// Boundary values as fixed-width integers, varints and text.
 constexpr std::string_view kBoundaryValues[] = {"\0"sv,
                                                 "\x7f",
                                                 "\x80",
@@ -47,7 +49,7 @@ class Mutator {
   std::size_t RandomBelow(std::size_t end) { return random_() % end; }
   const std::string& RandomInput() { return inputs_[RandomBelow(inputs_.size())]; }
 
-  // Mostly in place: what shifts the rest seldom gets past the next length.
+  // Most mutations keep the length, because an input with shifted bytes rarely passes the next length check.
   void Mutate(std::string& input) {
     const std::size_t at = RandomBelow(input.size() + 1);
     const std::string chunk = RandomChunk(input[at]);
@@ -97,6 +99,6 @@ int main(int argc, char** argv) {
     std::cerr << "usage: " << argv[0] << " COUNT FOLDER\n";
     return 2;
   }
-  mallopt(M_PERTURB, 0xa5);  // memory that is new or freed holds nothing that could pass for a value
+  mallopt(M_PERTURB, 0xa5);  // Fill new and freed memory with garbage, to expose invalid reads.
   quorate::fuzz::RunAll(std::stoi(argv[1]), argv[2]);
 }

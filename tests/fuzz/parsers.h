@@ -13,7 +13,7 @@ namespace quorate::fuzz {
 
 struct Parser {
   std::vector<std::string> (*seeds)();
-  bool (*run)(std::string_view input);  // returns whether the parser accepted the input
+  bool (*run)(std::string_view input);  // Returns whether the parser accepted the input.
 };
 
 // CHECKs that each seed is accepted. Mutations of a refused seed would test little more than the first refusal.

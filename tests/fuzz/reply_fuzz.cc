@@ -1,4 +1,4 @@
-// What a server that is being checked answers over HTTP/1.1: it means the same however it is split.
+// Fuzzes the HTTP/1.1 response parser that health checks use. The result must not depend on how the input is split.
 #include "fuzz/target.h"
 #include "net/client/h1_response_parser.h"
 

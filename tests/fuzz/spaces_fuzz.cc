@@ -1,5 +1,5 @@
-// What a linked node sends about spaces. Forwarded requests and raw frames go to a whole node that holds one space,
-// down to the space's state. Replies to forwarded requests go to their decoders.
+// Fuzzes the peer messages that concern spaces. Forwarded requests and raw frames go to a complete node with one space,
+// and can reach the space's state machine. Replies to forwarded requests go only to their decoders.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -28,7 +28,7 @@ constexpr ClusterId kCluster(7);
 constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::size_t kStepsMax = 16;
 
-// An input is a list of steps. Each is one of these and a byte string.
+// An input is a list of steps. Each step is a Step value followed by a byte string.
 enum Step : std::uint8_t { kMessage, kReplicasFrame, kStatusFrame, kForwardingFrame, kReconnect, kStepCount };
 
 std::string EncodeStep(Step step, std::string_view bytes) {
@@ -95,7 +95,7 @@ class Node final : private env::Transport, private env::Random {
   }
 
  private:
-  struct NoDownload final : coord::SnapshotDownload {  // etcd's file format belongs to server/
+  struct NoDownload final : coord::SnapshotDownload {  // The etcd file format is not needed here.
     std::uint64_t size_estimate_bytes() const override { return 0; }
     void Next(std::function<void(Result<Piece>)> done) override { done(Status::Unavailable("there is no file")); }
   };
@@ -107,7 +107,7 @@ class Node final : private env::Transport, private env::Random {
     options.startup_members = {{kSelf, "n1", {"http://n1:2380"}, {}, false}};
     options.group.core.self = kSelf;
     options.group.core.initial.voters = {kSelf};
-    options.group.on_failure = [this](const Status& status) {  // only for an entry that needs a newer build
+    options.group.on_failure = [this](const Status& status) {  // Allowed only for an entry that needs a newer version.
       CHECK(status.code() == StatusCode::kUnimplemented) << status.message();
       halted_ = true;
     };
@@ -134,7 +134,7 @@ class Node final : private env::Transport, private env::Random {
                                                   : step == kStatusFrame ? spaces::Channel::kStatus
                                                                          : spaces::Channel::kForwarding);
       if (step == kMessage)
-        frame.PutRaw(Encode(spaces::forwarding::kNoId, space_, true));  // one whole piece of its lane
+        frame.PutRaw(Encode(spaces::forwarding::kNoId, space_, true));  // A header for an unfragmented message.
       step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
       router().OnFrame(kPeer, link_, Bytes(std::move(frame).Take()));
     }
@@ -183,7 +183,7 @@ std::vector<Variant> OneOfEach() {
   }(std::make_index_sequence<std::variant_size_v<Variant>>());
 }
 
-// The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
+// Returns the steps of a cross-space transaction: a read, a prepare, a listing of the locked keys, and the finish.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::cross_space;
   const cross_space::AttemptSpec terms{
@@ -248,7 +248,7 @@ bool RunRequests(std::string_view input) {
   return node.machine() == nullptr || node.machine()->revision() > before;
 }
 
-// A reply does not say its type: the first byte of the input is the index of the query or command that was sent.
+// A reply does not encode its type, so the input's first byte selects the query or command that it answers.
 constexpr std::size_t kQueries = std::variant_size_v<coord::Query>;
 constexpr std::size_t kCommands = std::variant_size_v<coord::CommandBody>;
 

@@ -12,7 +12,7 @@ alignas(1 << 16) unsigned char reached[kFaultsMax];
 
 namespace {
 
-// A mapped file, because a killed process and a forked one have met faults as well.
+// A shared mapping also records the mutants that a killed or forked process reached.
 int Begin() {
   if (const char* path = std::getenv("QUORATE_MUTANTS_REACHED")) {
     const int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);

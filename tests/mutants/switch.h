@@ -1,15 +1,16 @@
-// The run-time switch behind the faults that tools/mutants plants: which one is on, and which were met.
+// The run-time switch for mutation testing. It selects which of the mutants that tools/mutants injects is active, and
+// records which mutants were reached.
 //
-// tools/mutants copies this file and switch.cc to src/base of its own copy of the sources, as mutant_switch; the
-// product never sees it. Thread rule: any thread; a race on `reached` writes the same byte.
+// tools/mutants copies this file and switch.cc into src/base of its private source tree, as mutant_switch. They are
+// never part of the product. Any thread: racing writes to `reached` store the same value.
 #pragma once
 
 namespace quorate::mutants {
 
 inline constexpr int kFaultsMax = 1 << 16;
-// By number; a file that outlives the process where QUORATE_MUTANTS_REACHED names one.
+// Indexed by mutant number. If QUORATE_MUTANTS_REACHED is set, the array is mapped to that file.
 extern unsigned char reached[kFaultsMax];
-extern const int active;  // from QUORATE_MUTANT when the process starts; 0 = none
+extern const int active;  // Read from QUORATE_MUTANT at startup. Zero means none.
 
 inline bool On(int number) {
   reached[number] = 1;

@@ -1,4 +1,5 @@
-// quorate/across.h against real members with the spaces eu, us and asia. Started by across_test.py: WHAT ENDPOINTS.
+// Tests quorate/across.h against a real cluster with the spaces eu, us and asia. across_test.py runs it with two
+// arguments: the case and the endpoints.
 #include <quorate/across.h>
 
 #include <cstdio>
@@ -33,7 +34,7 @@ std::string ListedIn(Client& client, const std::string& space, const Keys& keys)
 }
 
 void WhatHasChangedComeOrGoneIsReadAgain(Client& client) {
-  for (int from = 100; from < 300; from += 100) {  // more keys than a transaction has compares
+  for (int from = 100; from < 300; from += 100) {  // More keys than a transaction may have compares.
     const auto fill = [from](Draft& draft) {
       for (int i = from; i < from + 100; ++i) draft.Put("eu", "r/" + std::to_string(i), "1");
     };
@@ -128,7 +129,7 @@ void ThreadsLoseNoUpdate(Client& client) {
     Expect(ListedIn(client, space, "n") == "n=" + std::string(30, 'x') + " ");
 }
 
-// The first endpoint breaks the connection in place of an answer that has the key "mute".
+// The first endpoint drops the connection instead of delivering a response that contains the key "mute".
 void ALostAnswerIsAskedForAgain(Client& client) {
   const Across once{{{"eu", Txn().Then(Get{"mute"})}, {"us", Txn().If(Missing("once")).Then(Put{"once"})}}};
   Expect(client.Do(once).value().succeeded);
@@ -142,7 +143,7 @@ void EachSpaceIsSignedInTo(Client& client) {
   for (const char* space : {"us", "asia"}) client.Do(SignInTo{space, "ann", "secret"}).value();
   std::puts("signed in");
   std::fflush(stdout);
-  std::getchar();  // meanwhile the tokens end
+  std::getchar();  // The test invalidates the auth tokens in the meantime.
   Transact(client, copy, kPatient).value();
   Expect(ListedIn(client, "us", "ann/copy") == "ann/copy=ann/k=1  ");
 }

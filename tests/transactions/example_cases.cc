@@ -1,9 +1,9 @@
-// Programs as people write them with quorate/transaction.h, for examples_test.py:
+// Example applications of quorate/transaction.h, which the Python tests in this directory run:
 //
-//   example_cases once STORE POSTGRESQL MARIADB_PORT ID       one transfer under an id of its own
-//   example_cases many STORE POSTGRESQL MARIADB_PORT COUNT    says what became of each transfer; its key is its id
-//   example_cases cases STORE POSTGRESQL MARIADB_PORT         what else the library promises
-//   example_cases hangs STORE POSTGRESQL MARIADB_PORT OF      prepares, with timeouts of its session or transaction
+//   example_cases once STORE POSTGRESQL MARIADB_PORT ID      Runs one transfer with the given id.
+//   example_cases many STORE POSTGRESQL MARIADB_PORT COUNT   Runs COUNT transfers, and prints each id and outcome.
+//   example_cases cases STORE POSTGRESQL MARIADB_PORT        Checks the library's other guarantees.
+//   example_cases hangs STORE POSTGRESQL MARIADB_PORT OF     Prepares and hangs. OF is "session" or "transaction".
 #include <quorate/mariadb.h>
 #include <quorate/postgresql.h>
 
@@ -24,7 +24,7 @@ void Expect(bool good, const std::string& what) {
   if (!good) throw std::runtime_error(what);
 }
 
-// A database that somebody else has taught to take part: it keeps a log.
+// A user-defined Database that logs its calls and votes as configured.
 class Diary : public Database {
  public:
   explicit Diary(std::string vote) : vote_(std::move(vote)) {}
@@ -62,12 +62,12 @@ struct Shop {
   Shop(const Shop&) = delete;
   Shop& operator=(const Shop&) = delete;
 
-  bool Move() {  // PostgreSQL's failure is seen by Commit
+  bool Move() {  // Commit detects a PostgreSQL failure.
     PQclear(PQexec(pg, "UPDATE account SET amount = amount - 1 WHERE id = 1"));
     return mysql_query(my, "UPDATE account SET amount = amount + 1 WHERE id = 1") == 0;
   }
   std::vector<Participant> both() { return {{"orders", orders}, {"stock", stock}}; }
-  // A statement of the program's own, outside of transactions.
+  // Runs a query directly on the MariaDB connection, and returns the first value.
   std::string Ask(const char* sql) {
     const bool good = mysql_query(my, sql) == 0;
     Expect(good, mysql_error(my));
@@ -108,7 +108,7 @@ void Many(Shop& shop, int count) {
   }
 }
 
-// A database that waits for something before it votes.
+// A Database that calls `wait` before it votes.
 class Slow final : public Diary {
  public:
   Slow(std::string vote, std::function<void()> wait) : Diary(std::move(vote)), wait_(std::move(wait)) {}
@@ -121,7 +121,8 @@ class Slow final : public Diary {
   const std::function<void()> wait_;
 };
 
-// Decisions wait for those of others that prepare, but not for ever: these prepare until the rest has committed.
+// A decision waits to be batched with transactions that are still preparing, but only for a bounded time. Here, half of
+// the threads stay in Prepare until the other half has committed.
 void BesideSlowOnes(Shop& shop) {
   constexpr int kEach = 20;
   std::latch preparing(kEach);
@@ -178,7 +179,7 @@ void TimeoutsOfSession(Shop& shop) {
   Expect(shop.Ask("SELECT @@wait_timeout") == rests, "a connection that rests would be ended");
 }
 
-// Whether a branch only read is known of each by itself, whatever the answers to its statements are called.
+// Read-only detection must work for each branch separately, whatever the command tags of its statements are.
 void WhoOnlyRead(Shop& shop) {
   const auto wrote = [&shop](const char* sql) {
     shop.orders.Start({.postgresql_name = "by-hand", .limit = std::chrono::seconds(60)})();
@@ -243,7 +244,7 @@ void Cases(Shop& shop) {
   Expect(looks.Commit().committed() && shop.Ask(prepares.c_str()) == prepared, "who only read has prepared");
   Expect(shop.Ask(timeouts.c_str()) == before, "the session's timeouts are others now");
 
-  // Who only reads has no second phase; a transaction that goes on after a failure is refused by the database itself.
+  // A read-only branch has no second phase. After a failed statement, PostgreSQL itself refuses to commit.
   Transaction reads = Transaction::Begin(shop.store, {{"orders", shop.orders}}).value();
   PQclear(PQexec(shop.pg, "SELECT * FROM account"));
   Expect(reads.Commit().committed(), "reading did not commit");
@@ -252,7 +253,7 @@ void Cases(Shop& shop) {
   PQclear(PQexec(shop.pg, "UPDATE nothing SET nothing = 1"));
   Expect(fails.Commit().why.find("\"nothing\" does not exist") != std::string::npos, "no word of the statement");
 
-  // The same database twice is one branch; two under one name are a mistake.
+  // A database that is listed twice gets one branch. Two databases with the same name are an error.
   Diary diary("yes");
   Diary other("yes");
   Expect(Transaction::Begin(shop.store, {{"diary", diary}, {"diary", diary}}).value().Commit().committed(), "twice");
@@ -273,7 +274,7 @@ void Cases(Shop& shop) {
     Expect(Transaction::OutcomeOf(shop.store, refused.id()).value() == Outcome::kAborted, "the store has another word");
   }
 
-  // What the store refuses is rolled back at once, and nothing stays prepared.
+  // If the store rejects the keys, the transaction is rolled back immediately and no branch stays prepared.
   Transaction twice = Transaction::Begin(shop.store, shop.both()).value();
   shop.Move();
   Expect(twice.Commit(Txn().Then(Put{"a"}, Put{"a"})).outcome == Outcome::kAborted, "a key was written twice");

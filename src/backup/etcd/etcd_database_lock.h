@@ -1,7 +1,5 @@
-// DatabaseLock: keeps an etcd off its database file while that is read, with the lock that etcd itself takes. Nothing
-// is written for it.
-//
-// Used by EtcdDirectory and restore.cc. Thread rule: one thread; the lock lives as long as the object.
+// DatabaseLock keeps etcd from opening its database file while we read it. It holds a shared flock(2), which conflicts
+// with the lock that etcd takes, until the object is destroyed. It writes nothing.
 #pragma once
 
 #include <string>
@@ -13,7 +11,8 @@ namespace quorate::server::etcd_file {
 
 class DatabaseLock {
  public:
-  // FAILED_PRECONDITION: an etcd runs on it. A file that is not there, or that cannot be locked where it is, is fine.
+  // Returns FAILED_PRECONDITION if an etcd has the file open. Succeeds without a lock if the file cannot be opened, or
+  // if its file system does not support locks.
   static Result<DatabaseLock> Acquire(const std::string& path);
 
   DatabaseLock(DatabaseLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}

@@ -15,14 +15,14 @@ namespace quorate::server::etcd_file {
 namespace {
 
 constexpr std::string_view kAlarmBucket = "alarm";
-constexpr std::string_view kMemberBucket = "members";  // id -> JSON
+constexpr std::string_view kMemberBucket = "members";  // Maps a member id to JSON.
 
 bool Exists(const std::string& path) {
   std::error_code ignored;
   return std::filesystem::exists(path, ignored);
 }
 
-// The state that a leader sent to this member, until it has taken the database's place.
+// etcd stores a snapshot received from the leader under this name, until the snapshot replaces the database.
 std::string ReceivedSnapshotName(std::uint64_t index) {
   char name[32];
   std::snprintf(name, sizeof name, "%016llx.snap.db", static_cast<unsigned long long>(index));
@@ -86,7 +86,7 @@ Status EtcdDirectory::ReadDatabase(const std::string& file) {
   });
 }
 
-// The database may have what the log lost in a crash: other members had it.
+// The database may be ahead of the log, if a crash lost entries that other members had already committed.
 LogEnd EtcdDirectory::end() const {
   LogEnd end = log_->end();
   end.index = std::max(end.index, applied_);

@@ -1,7 +1,8 @@
-// EtcdDirectory: the data directory of an etcd that does not run: which database its log goes on from, and how far.
+// EtcdDirectory reads the data directory of a stopped etcd. It opens the log, and finds the database file that the log
+// continues from.
 //
-// Used by restore_etcd. Thread rule: one thread; blocks on the disk. Nothing in the directory is ever written, and no
-// etcd can start on it meanwhile.
+// It never writes to the directory, and it locks the database so that no etcd can start meanwhile. The methods block on
+// disk I/O. Not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -20,13 +21,14 @@ namespace quorate::server::etcd_file {
 
 class EtcdDirectory {
  public:
-  // Reads its log. `log_directory`: where that is, for an etcd with --wal-dir; empty: where it is without.
+  // Reads the whole log. `log_directory` is etcd's --wal-dir, or empty for the default location. Returns NOT_FOUND if
+  // the log or the database is missing, and DATA_LOSS if there is a gap between them.
   static Result<std::unique_ptr<EtcdDirectory>> Open(const std::string& path, const std::string& log_directory);
 
   const std::string& path() const { return path_; }
-  const std::string& database() const { return database_; }  // the file
-  std::uint64_t applied() const { return applied_; }         // the last entry that the database has
-  std::size_t voters() const { return voters_; }             // of that cluster; 0: not known
+  const std::string& database() const { return database_; }  // The path of the database file.
+  std::uint64_t applied() const { return applied_; }         // The last entry applied to the database.
+  std::size_t voters() const { return voters_; }             // In the etcd cluster. Zero if unknown.
   const std::vector<coord::Alarm>& alarms() const { return alarms_; }
   LogEnd end() const;
   EtcdLog& log() { return *log_; }

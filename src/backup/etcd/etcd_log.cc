@@ -11,14 +11,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kNumberDigits = 16;  // of a name like 0000000000000002-00000000000186a1.wal
+constexpr std::size_t kNumberDigits = 16;  // Per number in 0000000000000002-00000000000186a1.wal.
 
 struct WalFile {
   std::uint64_t number = 0;
   std::string path;
 };
 
-// The files of the log in their order.
+// Returns the log's files, sorted by sequence number.
 std::vector<WalFile> ListWalFiles(const fs::path& directory) {
   std::vector<WalFile> files;
   std::error_code error;
@@ -94,11 +94,11 @@ Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
   }
 }
 
-// A new leader's entries replace the tail that it does not have.
+// An entry with an existing index comes from a new leader, and replaces the tail of the log from that index on.
 Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
   if (entry.index() == 0) return files_[file]->CorruptionError("an entry without a number");
   const std::uint64_t previous_index = entry.index() - 1;
-  if (previous_index < begin_ || !has_entries_) {  // etcd deletes its oldest files in time
+  if (previous_index < begin_ || !has_entries_) {  // etcd purges its oldest files.
     begin_term_ = previous_index == begin_ ? begin_term_ : 0;
     begin_ = previous_index;
     has_entries_ = true;
@@ -113,8 +113,8 @@ Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
   return Status::Ok();
 }
 
-// A member that was far behind was sent a state by the leader: nothing that it had before counts. Its own snapshots are
-// of entries that it has.
+// A snapshot that matches an entry of the log was taken locally, and changes nothing. Any other newer snapshot was
+// received from the leader, and replaces all earlier entries.
 void EtcdLog::AddSnapshot(const walpb::Snapshot& snapshot) {
   const std::uint64_t index = snapshot.index();
   if (index < begin_) return;

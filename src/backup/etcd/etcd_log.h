@@ -1,7 +1,8 @@
-// EtcdLog: the log of an etcd member (member/wal): which entries it ends with, after all that a later leader replaced.
+// EtcdLog reads the write-ahead log of an etcd member (member/wal). It presents the final sequence of entries, without
+// those that a later leader overwrote.
 //
-// Used by EtcdDirectory and log_beside. Thread rule: one thread; blocks on the disk. Memory: some 24 bytes for each
-// entry, and one record.
+// It keeps about 24 bytes per entry in memory, and reads the payloads from disk on demand. The methods block on disk
+// I/O. Not thread-safe.
 #pragma once
 
 #include <compare>
@@ -18,7 +19,7 @@
 
 namespace quorate::server::etcd_file {
 
-// How far a log goes. Of two, the one with the later end wins an election.
+// The position of a log's last entry. The order is Raft's: the greater log is more up to date.
 struct LogEnd {
   std::uint64_t term = 0;
   std::uint64_t index = 0;
@@ -27,20 +28,19 @@ struct LogEnd {
 
 class EtcdLog {
  public:
-  // `request` is empty for what is none: a leader's first entry, a change of the members.
+  // `request` is empty for an entry that carries no request, such as a leader's first entry or a membership change.
   using Visit = std::function<Status(std::uint64_t index, std::string_view request)>;
 
-  // Reads all of it. NOT_FOUND: there is none.
+  // Reads and verifies all files. Returns NOT_FOUND if there are none, and DATA_LOSS if one is damaged or missing.
   static Result<std::unique_ptr<EtcdLog>> Open(const std::string& directory);
 
   std::uint64_t cluster() const { return metadata_.cluster_id(); }
-  std::uint64_t begin() const { return begin_; }  // the entry before the first that is there
+  std::uint64_t begin() const { return begin_; }  // The index before the first entry.
   LogEnd end() const;
-  const std::string& torn_location() const {
-    return torn_location_;
-  }  // where a crash cut the last record; empty: nowhere
+  // Returns the file and offset of a last record that a crash tore, or an empty string.
+  const std::string& torn_location() const { return torn_location_; }
 
-  // All entries after `index`, in their order. REQUIRES begin() <= index.
+  // Visits all entries after `index`, in order. REQUIRES: begin() <= index.
   Status Read(std::uint64_t index, const Visit& visit);
 
  private:
@@ -57,8 +57,8 @@ class EtcdLog {
 
   std::vector<std::unique_ptr<LogFileReader>> files_;
   walpb::Metadata metadata_;
-  bool has_metadata_ = false;  // metadata_ was there
-  bool has_entries_ = false;   // an entry was
+  bool has_metadata_ = false;
+  bool has_entries_ = false;  // An entry has been read, even if it was later discarded.
   std::uint64_t begin_ = 0;
   std::uint64_t begin_term_ = 0;
   std::vector<EntryLocation> entries_;

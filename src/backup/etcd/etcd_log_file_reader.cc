@@ -12,9 +12,9 @@ namespace quorate::server::etcd_file {
 namespace {
 
 constexpr std::size_t kLengthBytes = 8;
-constexpr std::uint64_t kLengthMask = (std::uint64_t{1} << 56) - 1;  // above it: how much padding follows
-constexpr std::uint64_t kFrameBytesMax = 1 << 30;                    // of requests that may have 2 GiB at most
-constexpr std::uint64_t kSectorBytes = 512;                          // that a disk writes whole or not at all
+constexpr std::uint64_t kLengthMask = (std::uint64_t{1} << 56) - 1;  // The top byte encodes the padding.
+constexpr std::uint64_t kFrameBytesMax = 1 << 30;                    // A longer record is treated as torn.
+constexpr std::uint64_t kSectorBytes = 512;                          // A disk writes a sector atomically.
 
 }  // namespace
 
@@ -27,7 +27,7 @@ Status LogFileReader::CorruptionError(const std::string& message) const {
   return Status::DataLoss(path_ + ": damaged at offset " + std::to_string(offset_) + ": " + message);
 }
 
-// Of what a crash left half written the rest is zeros, in whole sectors.
+// A sector of zeros marks a write that a crash interrupted, as opposed to corruption.
 bool LogFileReader::HasEmptySector(std::string_view frame) const {
   for (std::uint64_t from = offset_ + kLengthBytes; !frame.empty();) {
     const std::string_view sector = frame.substr(0, kSectorBytes - from % kSectorBytes);
@@ -76,7 +76,7 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   if (!record->ParseFromArray(frame->data(), static_cast<int>(length))) {
     return HasEmptySector(*frame) ? OnTornRecord("a record is cut off") : CorruptionError("this is no record");
   }
-  if (record->type() == kCrcRecord) {  // says what the records before it came to
+  if (record->type() == kCrcRecord) {  // Holds the running checksum of all earlier records.
     if (*crc != 0 && record->crc() != *crc) return CorruptionError("what was before it is not what was written");
     *crc = record->crc();
     return true;

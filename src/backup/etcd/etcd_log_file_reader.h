@@ -1,8 +1,9 @@
-// LogRecords: the records of one file of etcd's log (member/wal), as they were written.
+// LogFileReader reads the records of one file of etcd's write-ahead log (member/wal). The methods block on disk I/O.
+// Not thread-safe.
 //
-// Used by EtcdLog. Thread rule: one thread; blocks on the disk. Each record carries the CRC-32C of the data of all
-// before it, those of earlier files included. The file is longer than what is in it: zeros follow. A record that a
-// crash cut short ends the log, as it does for etcd; any other damage is DATA_LOSS with file and offset.
+// Each record carries a running CRC-32C of all record data so far, including that of earlier files. The file may be
+// padded with zeros after the last record. As in etcd, a record that a crash tore ends the log. Any other damage is
+// reported as DATA_LOSS, with the file and the offset.
 #pragma once
 
 #include <cstdint>
@@ -23,21 +24,23 @@ inline constexpr std::int64_t kSnapshotRecord = 5;
 
 class LogFileReader {
  public:
-  // `last`: no file follows, so that it may end in the middle of a record.
+  // Only the last file of a log may end with a torn record.
   LogFileReader(std::string path, bool is_last_file);
 
-  // From the beginning, with the CRC of the file before. False: there are no more.
+  // Reads the next record, or returns false at the end of the file. `crc` is the running checksum, which the caller
+  // carries over from the previous file.
   Result<bool> Next(std::uint32_t* crc, walpb::Record* record);
-  // Of the record that Next gave.
+  // Returns the offset of the record that was last read.
   std::uint64_t offset() const { return offset_; }
-  // A record that was whole before.
+  // Rereads a record that Next() has already verified.
   Result<walpb::Record> ReadAt(std::uint64_t offset);
-  bool torn() const { return torn_; }  // a crash cut the last record
+  bool torn() const { return torn_; }  // A crash tore the last record.
   const std::string& path() const { return path_; }
-  Status CorruptionError(const std::string& message) const;  // with the place of the record at hand
+  Status CorruptionError(const std::string& message) const;  // Includes the path and the current offset.
 
  private:
-  // The record's bytes and the padding behind them; empty: there is none.
+  // Returns the record at offset_ with its padding, and sets `length` to its size without the padding. Returns an empty
+  // view at the end of the file, and also sets torn_ if the record extends past the end.
   Result<std::string_view> ReadFrame(std::size_t* length);
   Result<bool> OnTornRecord(const std::string& message);
   bool HasEmptySector(std::string_view frame) const;

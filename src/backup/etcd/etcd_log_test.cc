@@ -1,5 +1,5 @@
-// etcd's log as its files tell it, written by a small encoder with etcd's rules: what stands, what was replaced, what a
-// crash cut, and what is damaged; and the requests in it.
+// Tests reading etcd's log: overwritten entries, snapshots, torn records, corruption, and the decoding of requests. A
+// small encoder writes the files in etcd's format.
 #include "backup/etcd/etcd_log.h"
 
 #include <gtest/gtest.h>
@@ -28,7 +28,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kSpareBytes = 4096;  // that a file has behind its records
+constexpr std::size_t kSpareBytes = 4096;  // Zeros after the records of the last file.
 
 class LogWriter {
  public:
@@ -47,7 +47,7 @@ class LogWriter {
     snapshot.set_term(term);
     return Record(kSnapshotRecord, snapshot.SerializeAsString());
   }
-  // The next file, whose first entry will be `index`.
+  // Starts a new file, whose first entry will be `index`.
   LogWriter& Cut(std::uint64_t index) {
     char name[48];
     std::snprintf(name, sizeof name, "%016zx-%016llx.wal", files_.size(), static_cast<unsigned long long>(index));
@@ -60,7 +60,7 @@ class LogWriter {
   std::string& last() { return files_.back().second; }
   std::vector<std::pair<std::string, std::string>>& files() { return files_; }
 
-  // A directory of its own for each call.
+  // Writes the files to a new directory, and returns its path.
   std::string Write() const {
     static int count = 0;
     std::string directory = ::testing::TempDir() + "etcd_log_" + std::to_string(count++);
@@ -146,7 +146,7 @@ TEST(EtcdLogTest, SnapshotFromLeaderDiscardsEarlierEntries) {
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(writer.Entry(51, 3, "a").Write());
   EXPECT_EQ((*log)->begin(), 50u);
   EXPECT_EQ(Entries(**log), (EntryMap{{51, "a"}}));
-  writer.Entry(52, 3).Snapshot(52, 4);  // entry 52 was another's
+  writer.Entry(52, 3).Snapshot(52, 4);  // The snapshot's term differs from that of entry 52.
   EXPECT_EQ((*EtcdLog::Open(writer.Write()))->begin(), 52u);
 }
 
@@ -163,7 +163,7 @@ TEST(EtcdLogTest, TornRecordIsIgnoredOnlyInLastFile) {
   EXPECT_NE((*log)->torn_location().find("offset " + std::to_string(before)), std::string::npos)
       << (*log)->torn_location();
   writer.last() = intact.substr(0, before + 1024);
-  writer.Cut(2).Entry(2, 1);  // but a file that another follows was whole
+  writer.Cut(2).Entry(2, 1);  // Only the last file may be torn.
   EXPECT_FALSE(EtcdLog::Open(writer.Write()).ok());
 }
 
@@ -173,7 +173,8 @@ TEST(EtcdLogTest, CorruptRecordReturnsDataLossWithOffset) {
   const std::size_t at = writer.last().size();
   writer.Entry(2, 1, std::string(100, 'b')).Entry(3, 1, "c");
   const std::string intact = writer.last();
-  for (std::size_t i = at + 8; i < at + 100; ++i) {  // the length is what finds the end: etcd cannot tell either
+  // Skip the length field. As in etcd, damage there cannot be told apart from the end of the log.
+  for (std::size_t i = at + 8; i < at + 100; ++i) {
     writer.last() = intact;
     writer.last()[i] = static_cast<char>(writer.last()[i] ^ 2);
     const Status status = EtcdLog::Open(writer.Write()).status();
@@ -185,7 +186,8 @@ TEST(EtcdLogTest, CorruptRecordReturnsDataLossWithOffset) {
   EXPECT_FALSE(EtcdLog::Open(gap.Entry(1, 1).Entry(3, 1).Write()).ok());
 }
 
-// A directory with a log that goes on behind entry 50, which the leader sent, and databases up to `indices`, by name.
+// Creates a directory whose log continues after a snapshot at index 50 that was received from the leader. `indices`
+// maps the name of each database file to its applied index.
 std::string MakeMember(const std::map<std::string, std::uint64_t>& indices) {
   std::string path = LogWriter().Entry(1, 1).Snapshot(50, 3).Entry(51, 3).Write();
   fs::create_directories(path + "/member/snap");

@@ -16,7 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// How many requests behind `applied` change something.
+// Counts the write requests in the log after the index `applied`.
 Result<std::uint64_t> CountWrites(const std::string& directory, std::uint64_t applied) {
   const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(directory);
   if (!log.ok()) return log.status();

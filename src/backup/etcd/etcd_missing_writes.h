@@ -1,8 +1,6 @@
-// What a member's own database file lacks: etcd commits its database ten times a second, or after many writes, so that
-// the last ones of a killed member stand in its log (member/wal) alone. A saved snapshot, with a digest, lacks nothing.
-//
-// Used by server/restore/restore. Thread rule: any thread; blocks on the disk. A log that cannot be read counts as
-// none.
+// Warns that an etcd member's database file may lack the latest writes. etcd commits its database only every 100 ms or
+// after many writes, so the last writes of a killed member exist only in its log (member/wal). A saved snapshot, which
+// has a digest, does not have this problem.
 #pragma once
 
 #include <string>
@@ -11,8 +9,9 @@
 
 namespace quorate::server::etcd_file {
 
-// A sentence that says what is missing from the file at `path`, whose state is that after the entry `applied`, and how
-// to have it; empty: nothing.
+// Returns a message that says how many writes the database at `path` lacks, and how to restore them. `applied` is the
+// last entry in that database. Returns an empty string if nothing is missing, and a general warning if the log cannot
+// be read. Blocks on disk I/O.
 std::string DescribeMissingWrites(const std::string& path, LogIndex applied);
 
 }  // namespace quorate::server::etcd_file

@@ -16,13 +16,14 @@ bool ParseMessage(std::string_view bytes, google::protobuf::MessageLite* message
   return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Nobody waits for what a transaction reads: it need not be read again. That its revision is there still counts.
+// No client waits for the results, so avoid reading them. Range operations remain as count-only, because they still
+// fail the transaction if their revision is unavailable.
 void StripUnusedResults(bool keep_prev_kv, etcdserverpb::TxnRequest* txn);
 void StripUnusedResults(bool keep_prev_kv, RepeatedPtrField<etcdserverpb::RequestOp>* operations) {
   for (etcdserverpb::RequestOp& operation : *operations) {
     if (operation.has_request_range()) operation.mutable_request_range()->set_count_only(true);
     if (operation.has_request_txn()) StripUnusedResults(keep_prev_kv, operation.mutable_request_txn());
-    if (keep_prev_kv) continue;  // to read the value before, which the user may lack
+    if (keep_prev_kv) continue;  // prev_kv needs read permission, which the user may lack.
     if (operation.has_request_put()) operation.mutable_request_put()->set_prev_kv(false);
     if (operation.has_request_delete_range()) operation.mutable_request_delete_range()->set_prev_kv(false);
   }
@@ -46,7 +47,7 @@ coord::CommandBody ToKvCommand(InternalRaftRequest* request) {
   return frontend::etcd::FromWire(request->mutable_txn());
 }
 
-// Since 3.5 the member that was asked hashes it.
+// Since etcd 3.5, the member that receives the request hashes the password, and logs the hash in base64.
 Result<std::string> ResolvePasswordHash(const std::string& password, const std::string& hashed,
                                         const PasswordHasher& hash) {
   if (hashed.empty()) return password.empty() ? std::string() : hash(password);
@@ -104,7 +105,7 @@ bool ChangesRoles(const InternalRaftRequest& request) {
          request.has_auth_role_revoke_permission();
 }
 
-// What etcd executes whoever asked: its servers compact and grant without a user.
+// Converts the requests that etcd applies without a permission check: compactions, lease grants and alarms.
 std::optional<coord::CommandBody> ToServerCommand(const InternalRaftRequest& request) {
   if (request.has_compaction()) return coord::CompactRequest{request.compaction().revision()};
   if (request.has_lease_grant()) {
@@ -135,7 +136,7 @@ Result<std::optional<coord::CommandBody>> ToAuthorizedCommand(InternalRaftReques
 Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHasher& hash) {
   LoggedRequest logged;
   etcdserverpb::AnyRaftRequest any;
-  if (encoded.empty() || !ParseMessage(encoded, &any) || !any.has_header()) return logged;  // of the v2 store
+  if (encoded.empty() || !ParseMessage(encoded, &any) || !any.has_header()) return logged;  // Empty, or a v2 request.
   InternalRaftRequest request;
   if (!ParseMessage(encoded, &request)) return Status::DataLoss("a request in etcd's log is damaged");
   if (!request.GetReflection()->GetUnknownFields(request).empty()) {

@@ -1,8 +1,8 @@
-// What etcd's log asks for, as a command of ours: so that it is executed by the one state machine that has etcd's
-// rules.
+// Translates the requests in etcd's log into Quorate commands, so that a restore can apply them with the regular state
+// machine, which implements etcd's semantics.
 //
-// Used by restore_etcd and log_beside. Plain functions, any thread. A request is executed for the user who made it, as
-// etcd does; what etcd's servers ask for themselves needs no user.
+// As in etcd, a command runs with the permissions of the user who sent the request. Requests that etcd's servers may
+// issue themselves run without a user. The functions may be called from any thread.
 #pragma once
 
 #include <cstdint>
@@ -17,21 +17,21 @@
 
 namespace quorate::server::etcd_file {
 
-// What a lease has left, noted by the leader now and then; no command of ours can say it.
+// The remaining time of a lease, which etcd's leader logs periodically. Quorate has no equivalent command.
 struct LeaseCheckpoint {
   std::int64_t id = 0;
-  std::int64_t seconds = 0;  // 0: all of it
+  std::int64_t seconds = 0;  // Zero means the full TTL.
 };
 
 struct LoggedRequest {
-  std::optional<coord::Command> command;  // none: it changes neither keys nor leases nor users
+  std::optional<coord::Command> command;  // Unset if the request changes no state, or only checkpoints leases.
   std::vector<LeaseCheckpoint> leases;
 };
 
-// `hash`: makes of a password what is kept of it. etcd 3.4 logs passwords as they were typed.
+// Hashes a plaintext password. This is needed because etcd 3.4 logs passwords unhashed.
 using PasswordHasher = std::function<std::string(const std::string& password)>;
 
-// DATA_LOSS: it is damaged, or of an etcd newer than this knows.
+// Returns DATA_LOSS if the request is damaged, or has fields that this version does not know.
 Result<LoggedRequest> DecodeRequest(std::string_view request, const PasswordHasher& hash);
 
 }  // namespace quorate::server::etcd_file

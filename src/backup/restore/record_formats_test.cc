@@ -1,5 +1,5 @@
-// Records of several models, as tests/formats/record-2.snap holds them: this build writes the same bytes, and a machine
-// takes them in and gives them on.
+// Checks the record formats of several data models against the golden file tests/formats/record-2.snap. This build must
+// write the same bytes, and must install the snapshot and export it unchanged.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -37,16 +37,16 @@ void Fill(store::Harness& h) {
     h.keyspace(model).Put(key, Bytes(value), 0, own);
     h.Commit();
   };
-  h.Put("a", "etcd's");                       // 2
-  put(Model::kLock, "a", "a lock's", "own");  // 3
-  put(Model::kZnode, "/a", large, "stat");    // 4
-  h.timeline().Begin();                       // 5
+  h.Put("a", "etcd's");                       // Revision 2
+  put(Model::kLock, "a", "a lock's", "own");  // Revision 3
+  put(Model::kZnode, "/a", large, "stat");    // Revision 4
+  h.timeline().Begin();                       // Revision 5
   h->Put("b", Bytes(large), 0);
   h.keyspace(Model::kLock).Delete("a", "released");
   h.keyspace(Model::kConsul).Put("a", Bytes(large), 0);
   h.Commit();
-  put(Model::kLock, "a", "another's");  // 6
-  h.Put("a", "etcd's again");           // 7
+  put(Model::kLock, "a", "another's");  // Revision 6
+  h.Put("a", "etcd's again");           // Revision 7
   h.keyspace(Model::kZnode).Compact(4);
   h.End();
 }

@@ -32,7 +32,7 @@ constexpr GroupId kSystemGroup{1};
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
 constexpr std::int64_t kMinuteNs = 60'000'000'000;
 
-// The engine never changes its tables, so they need no room a second time.
+// Copies a keyspace. Table files are immutable, so they are hard-linked where possible to save disk space.
 Status CloneKeyspace(const std::string& from, const std::string& to) {
   std::error_code error;
   fs::create_directory(to, error);
@@ -46,7 +46,7 @@ Status CloneKeyspace(const std::string& from, const std::string& to) {
   return error ? Status::Internal("cannot copy " + from + ": " + error.message()) : Status::Ok();
 }
 
-// All that a stopped member has of one group, over what its keyspace has.
+// Rebuilds the latest state of one group, by applying newer snapshots and the log on top of the keyspace.
 class GroupRecovery {
  public:
   struct Files {
@@ -88,7 +88,7 @@ class GroupRecovery {
   coord::Machine& machine() { return state_->machine(); }
 
  private:
-  // As a start: a snapshot that the log has installed since.
+  // As in a normal start, install a snapshot that the log refers to if the keyspace is older.
   Status InstallNewerSnapshots() {
     for (const std::uint64_t id : replica::ListSnapshots(disk_, group_)) {
       if (machine().applied() >= range_.snapshot.last) break;
@@ -101,7 +101,7 @@ class GroupRecovery {
     return Status::Ok();
   }
 
-  // Entries that the state has already are read for their times.
+  // Applies the rest of the log. Entries that are already applied are read too, for their timestamps.
   Status Replay(replica::SnapshotHeader* header) {
     LogIndex next = machine().applied().Next();
     if (range_.first) next = std::min(next, range_.first);
@@ -127,16 +127,16 @@ class GroupRecovery {
   const GroupId group_;
   const wal::ArchiveRange range_;
   const std::shared_ptr<ReplayMachine> state_;
-  std::deque<std::int64_t> last_minute_wall_ns_;  // when the commands of the last one were made
+  std::deque<std::int64_t> last_minute_wall_ns_;  // The timestamps of the commands in the log's last minute.
 };
 
-// All that a stopped member has, in machines of its own below `scratch`.
+// Rebuilds the groups of a stopped member in temporary state machines under `scratch`.
 class NodeRecovery {
  public:
   NodeRecovery(env::Disk& disk, std::string directory, std::string scratch)
       : files_{disk, std::move(directory)}, scratch_(std::move(scratch)) {}
 
-  // Of group 1, and before all else.
+  // Loads the system group. Must be called before the other methods.
   Result<SourceState> LoadState(RecoverReport* report) {
     Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(files_.disk);
     if (!log.ok()) return log.status();
@@ -154,7 +154,7 @@ class NodeRecovery {
   }
   coord::Machine& machine() { return state_->machine(); }
 
-  // DATA_LOSS: it has no copy, or none of any use.
+  // Returns DATA_LOSS if the member has no usable replica of the space.
   Result<SourceState> LoadSpace(GroupId group) {
     Result<std::unique_ptr<ReplayMachine>> state = state_->Beside(group);
     if (!state.ok()) return state.status();
@@ -203,7 +203,7 @@ void ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* repo
   report->has_majority = 2 * reachable_voters > voters;
 }
 
-// Root may mend a service's directory, and must leave nothing in it that the service cannot open.
+// If root recovers a service's directory, the new files must still belong to the service's user.
 Status BecomeOwnerOf(const std::string& path) {
   struct stat owner {};
   if (::geteuid() != 0 || ::stat(path.c_str(), &owner) != 0 || owner.st_uid == 0) return Status::Ok();
@@ -211,7 +211,7 @@ Status BecomeOwnerOf(const std::string& path) {
   return Status::FailedPrecondition(path + " is another user's: run this command as that one");
 }
 
-// Up to the durable mark.
+// Builds the recovered directory, up to the commit point. FinishRecovery() then moves it into place.
 Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
   const Result<ClusterFile> cluster = ReadClusterFile(disk);
   if (!cluster.ok()) return cluster.status();

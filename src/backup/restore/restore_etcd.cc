@@ -28,7 +28,7 @@ using replica::SnapshotRow;
 constexpr std::size_t kSaltBytes = 16;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 
-// The same whoever restores the log, so that all members come to one state.
+// The salt is deterministic, so that all members that restore the same log reach the same state.
 std::string HashLoggedPassword(const std::string& password, std::uint64_t cluster, std::uint64_t index, int cost) {
   Writer w;
   w.PutBytes("password in etcd's log");
@@ -39,14 +39,14 @@ std::string HashLoggedPassword(const std::string& password, std::uint64_t cluste
   return frontend::etcd::HashPassword(password, cost, sha.Digest().substr(0, kSaltBytes));
 }
 
-// What leases have left after their leader's notes. No command can say it, so it is put into their rows.
+// Collects etcd's lease checkpoints. No command sets a lease's remaining time, so they are patched into the rows.
 class LeaseCheckpoints {
  public:
   void Set(std::int64_t lease, std::int64_t seconds) { remaining_seconds_[lease] = seconds; }
   void Erase(std::int64_t lease) { remaining_seconds_.erase(lease); }
   bool empty() const { return remaining_seconds_.empty(); }
 
-  // Returns what that adds to the state's hash, modulo 2^64.
+  // Patches the lease rows, and returns the change of the state hash, modulo 2^64.
   std::uint64_t ApplyTo(std::vector<SnapshotRow>* rows) const {
     std::uint64_t hash_delta = 0;
     for (SnapshotRow& row : *rows) {
@@ -65,10 +65,11 @@ class LeaseCheckpoints {
   }
 
  private:
-  std::map<std::int64_t, std::int64_t> remaining_seconds_;  // seconds; 0: all of it
+  std::map<std::int64_t, std::int64_t> remaining_seconds_;  // By lease id. Zero means the full TTL.
 };
 
-// Executes the log on the database's state. As long as nothing in the log changes that, it is what it was.
+// Applies the log's requests to the state of the database. The state machine is opened only when a request needs it. If
+// none does, the database's state is used directly.
 class LogReplay {
  public:
   LogReplay(const RestoreOptions& options, std::shared_ptr<const EtcdDirectory> directory,
@@ -128,7 +129,7 @@ class LogReplay {
     last_index_ = state_->header().meta.last;
     RETURN_IF_ERROR(machine_->Install(last_index_, state_->header().state_hash,
                                       [this](const Visit& visit) { return state_->Walk(visit); }));
-    for (const coord::Alarm& alarm : directory_->alarms()) {  // an etcd without room refuses to write
+    for (const coord::Alarm& alarm : directory_->alarms()) {  // Replay must refuse the writes that etcd refused.
       coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
       raise.envelope.auth_revision = coord::kServerAuthRevision;
       RETURN_IF_ERROR(Apply(raise));
@@ -136,7 +137,7 @@ class LogReplay {
     return Status::Ok();
   }
 
-  // Numbered anew: only what changes something is executed.
+  // Entries are renumbered, because requests that change nothing are skipped.
   Status Apply(const coord::Command& command) {
     last_index_ = last_index_.Next();
     consensus::Entry entry;
@@ -180,7 +181,7 @@ Result<Directories> OpenDirectories(const RestoreOptions& options) {
   return directories;
 }
 
-// What clients have seen a majority has, so that any majority has all of it.
+// Every acknowledged write is on a majority of the members, so any majority of the directories contains it.
 bool IncludesMajority(const Directories& directories, const EtcdDirectory& chosen) {
   return chosen.voters() > 0 && directories.size() > chosen.voters() / 2;
 }

@@ -1,6 +1,6 @@
-// The state of an etcd from the data directories of its members, none of which runs: the database, and on top of it
-// what only the log holds. Of several directories the one counts whose log would win an election; all of that log is
-// executed, also what was not known to be committed. Called by restore.cc; blocking, one thread.
+// Rebuilds the state of a stopped etcd cluster from the data directories of its members. It chooses the directory with
+// the most up-to-date log, as a Raft election would, and replays that log on top of the database. Entries not known to
+// be committed are applied too.
 #pragma once
 
 #include <string>
@@ -11,7 +11,8 @@
 
 namespace quorate::server {
 
-// `scratch`: a directory for what does not fit into memory; the caller removes it, and keeps it while the state lives.
+// Blocks. `scratch` is a directory for data that does not fit in memory. The caller keeps it for as long as the result
+// is in use, and then removes it.
 Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::string& scratch);
 
 }  // namespace quorate::server

@@ -48,7 +48,8 @@ void RestoreRows::InsertSpaces(std::vector<SnapshotRow>* out) {
   for (SnapshotRow& row : std::exchange(spaces_, {})) hash_change_ += HashOf(out->emplace_back(std::move(row)));
 }
 
-// The first row of its table: all locks are forgotten, and no token of the old cluster is above the new revision.
+// Inserts the first row of the lock table. A restore drops all lock holders, and this row records that no fencing token
+// of the old cluster exceeds the new revision.
 void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   has_locks_ = true;
   out->push_back({static_cast<std::uint8_t>(Table::kLock),
@@ -80,8 +81,8 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
     if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
     const bool replaced =
         IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
-    const bool leader =
-        IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
+    // The recorded leader belongs to the old cluster.
+    const bool leader = IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;
     if (replaced || leader || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) ||
         IsInTable(row, Table::kAlarm) || IsInTable(row, Table::kToken) || IsInTable(row, Table::kIntent)) {
       hash_change_ -= HashOf(row);

@@ -1,5 +1,5 @@
-// OldState: what a restore makes the new cluster's members of, wherever it was read. Made by restore.cc,
-// restore_etcd.cc and recover.cc. Plain values, one thread.
+// SourceState is the state that a restore builds a new member from. It may come from a snapshot file, from etcd's data
+// directories or from a recovery. The functions block, and the types are not thread-safe.
 #pragma once
 
 #include <functional>
@@ -17,28 +17,29 @@ using Visit = ReplayMachine::Visit;
 struct SourceState;
 struct SourceSpace {
   coord::Space row;
-  std::function<Result<SourceState>()> open;  // one of it at a time
+  std::function<Result<SourceState>()> open;  // Loads the state. Keep only one space open at a time.
 };
 
 struct SourceState {
   replica::SnapshotHeader header;
-  std::function<Status(const Visit&)> walk;  // all rows in order, as often as it is called
-  bool is_complete = false;                  // no client of the old cluster can have seen more
+  std::function<Status(const Visit&)> walk;  // Visits all rows in order. May be called repeatedly.
+  bool is_complete = false;                  // No client of the old cluster can have seen a later state.
   std::vector<SourceSpace> spaces;
 };
 
-// Of options.file, all of which was checked. Of a file of spaces the first, with the others as its `spaces`.
+// Reads and verifies options.file. For a file with several spaces, returns the first one, with the others in `spaces`.
 Result<SourceState> FromFile(const RestoreOptions& options);
-// `scratch`: a directory for replaying its log, if it has one; it goes with the state.
+// Reads one part of a file of spaces. If the part has log entries, they are replayed in the directory `scratch`, which
+// is removed when the result is destroyed.
 Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch);
-// Gives `write` the snapshot file of what restore_rows.h makes of it. Revision and hash of `header` are the old ones.
-// Returns the number of rows.
+// Transforms the rows of `old` as restore_rows.h describes, and passes the resulting snapshot file to `write` in
+// pieces. `header` must hold the old revision and hash, which this function adjusts. Returns the number of rows.
 Result<std::uint64_t> WriteRestored(const SourceState& old, replica::SnapshotHeader header, Revision bump,
                                     const std::vector<replica::SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write);
-// Makes options.config.data_dir, whole or not at all.
+// Creates options.config.data_dir from `old`, atomically.
 Result<RestoreReport> RestoreFrom(const SourceState& old, const RestoreOptions& options);
-// By the leader's clock; 0: it is no command.
+// Returns the leader's wall-clock time stamped on the entry, or 0 if the entry is not a command.
 std::int64_t WallOf(const consensus::Entry& entry);
 
 }  // namespace quorate::server

@@ -52,7 +52,7 @@ std::string AbbreviateNames(const std::vector<std::string>& names) {
   std::string text;
   for (std::size_t i = 0; i < std::min(names.size(), kNamesMax); ++i) text.append(i == 0 ? "" : ", ").append(names[i]);
   std::ranges::replace_if(
-      text, [](char c) { return c < ' ' || c > '~'; }, '?');  // they come from a file
+      text, [](char c) { return c < ' ' || c > '~'; }, '?');  // The names come from an untrusted file.
   return names.size() > kNamesMax ? text + " and " + std::to_string(names.size() - kNamesMax) + " more" : text;
 }
 

@@ -1,7 +1,8 @@
-// The spaces of a cluster that is restored or recovered: each is a new group, placed on the new members.
+// Builds the space table of a restored or recovered cluster. Each space becomes a new group, whose replicas are placed
+// on the new members.
 //
-// Called by restore.cc and cli/. Blocking; one thread. Invariants: all members that restore the same come to the same
-// table, and that has no space without its state.
+// The result is deterministic, so all members that restore the same source get the same table. The table lists only
+// spaces whose state is part of the source.
 #pragma once
 
 #include <string>
@@ -13,13 +14,15 @@ namespace quorate::server {
 
 struct SourceSpaceTable {
   coord::PlacementPolicy policy;
-  std::vector<std::string> missing_spaces;  // its table has them, and `spaces` does not
+  std::vector<std::string> missing_spaces;  // In the old table, but not in SourceState::spaces.
 };
+// Reads the placement policy from the old space table, and lists the spaces whose state the source lacks.
 Result<SourceSpaceTable> ReadSpaceTable(const SourceState& old);
-// "a, b and 12 more"
+// Joins the first 20 names, and abbreviates the rest, as in "a, b and 12 more".
 std::string AbbreviateNames(const std::vector<std::string>& names);
 
-// One for each of old.spaces. Where the members cannot give a space what it asks for, it begins with what they can.
+// Returns a row for each element of old.spaces. If the new members cannot satisfy a space's placement settings, the
+// space starts on the members that are available.
 std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coord::PlacementPolicy& policy,
                                               const ServeConfig& config);
 std::vector<replica::SnapshotRow> MakeSpaceTableRows(const std::vector<coord::Space>& spaces,

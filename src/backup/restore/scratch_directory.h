@@ -1,4 +1,5 @@
-// Part: a directory for unfinished work, which is removed however that ends. Used within restore/. One thread.
+// ScratchDirectory deletes a temporary directory when it goes out of scope. The constructor deletes any leftover from
+// an earlier run, but does not create the directory.
 #pragma once
 
 #include <filesystem>

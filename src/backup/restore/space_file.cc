@@ -15,7 +15,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::string_view kPartMagic = "QRTSPAC1";
-constexpr std::size_t kChecksumFieldBytes = 8;  // length and checksum
+constexpr std::size_t kChecksumFieldBytes = 8;  // A 32-bit length and a CRC-32C.
 constexpr std::size_t kFooterBytesMax = 1 << 20;
 
 std::string EncodeLengthAndCrc(std::string_view body) {
@@ -25,7 +25,7 @@ std::string EncodeLengthAndCrc(std::string_view body) {
   return std::move(length_and_crc).Take();
 }
 
-// Empty where the file does not have them.
+// Returns an empty string if the range cannot be read in full.
 std::string ReadBytesAt(std::ifstream& file, std::uint64_t offset, std::size_t length) {
   std::string bytes(length, '\0');
   file.seekg(static_cast<std::streamoff>(offset)).read(bytes.data(), static_cast<std::streamsize>(length));

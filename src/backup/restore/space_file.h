@@ -1,8 +1,8 @@
-// The file of spaces: one part for each, which is its snapshot, perhaps the entries of its log behind that, and a
-// footer that says what the space was (docs/reference/disk-format.md). Parts are made apart and put one behind the
-// other.
+// Encodes and reads the backup file format for spaces (docs/reference/disk-format.md). The file has one part per space.
+// A part consists of a snapshot, optionally the log entries after it, and a footer that describes the space. Parts are
+// produced independently and concatenated.
 //
-// Written by server/spaces/backup, read within restore/ and by cli/. Plain functions; those with a path block.
+// The functions that take a path block on disk I/O.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +18,11 @@
 namespace quorate::server {
 
 struct SpaceFilePart {
-  std::optional<coord::Space> space;  // none: default
+  std::optional<coord::Space> space;  // Unset for the space `default`.
   std::uint64_t parts_following = 0;
   std::uint64_t snapshot_bytes = 0;
   std::uint64_t log_bytes = 0;
-  std::uint64_t offset = 0;  // in the file; not written
+  std::uint64_t offset = 0;  // The start of the part in the file. Computed, not stored.
 
   std::string name() const { return space ? space->name : std::string(coord::kDefaultSpace); }
 };
@@ -30,8 +30,10 @@ struct SpaceFilePart {
 std::string EncodePartEntry(const consensus::Entry& entry);
 std::string EncodePartFooter(const SpaceFilePart& part);
 
-// None: it is no such file.
+// Reads the footers, and returns the parts in file order. Returns no parts if the file is missing or has another
+// format, and DATA_LOSS if a footer is damaged.
 Result<std::vector<SpaceFilePart>> ReadSpaceFileParts(const std::string& path);
+// Visits the log entries of `part` in order. Returns DATA_LOSS if an entry is damaged.
 Status WalkPartLog(const std::string& path, const SpaceFilePart& part,
                    const std::function<Status(const consensus::Entry&)>& visit);
 

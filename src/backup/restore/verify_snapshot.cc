@@ -50,7 +50,7 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
     return Status::InvalidArgument("--scratch: there is no folder " + scratch_parent);
   const ScratchDirectory scratch(scratch_parent + "/quorate-verify-" + std::to_string(env::OsRandom().Next()));
   env::AsioExecutor executor;
-  RETURN_IF_ERROR(env::PosixDisk::Open(scratch.path(), executor).status());  // made for its owner alone
+  RETURN_IF_ERROR(env::PosixDisk::Open(scratch.path(), executor).status());  // Creates it with owner-only access.
   RestoreOptions options;
   options.file = file;
   options.config = *Validate({});

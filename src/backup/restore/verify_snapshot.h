@@ -1,5 +1,5 @@
-// Verify: proves a backup by using it. It is restored into a scratch place, loaded as a starting member would load it,
-// and every key is read with its value. `quorate snapshot verify`. Blocking; one thread. Nothing is left behind.
+// Implements `quorate snapshot verify`. It restores a backup into a temporary directory, loads the result into a state
+// machine, and reads every key and value.
 #pragma once
 
 #include <cstdint>
@@ -12,14 +12,14 @@ namespace quorate::server {
 
 struct VerifiedSnapshot {
   Revision revision = 0;
-  std::int64_t created_wall_ns = 0;  // 0: the file does not say
+  std::int64_t created_wall_ns = 0;  // Zero if the file has no timestamp.
   std::uint64_t keys = 0;
   std::uint64_t value_bytes = 0;
   std::uint64_t leases = 0;
-  std::uint64_t spaces = 0;  // besides the first; the sums are of all
+  std::uint64_t spaces = 0;  // Excludes the first space. The totals above cover all spaces.
 };
 
-// The scratch place is made in the folder `below`.
+// Blocks. The temporary directory is created in `scratch_parent`, and is removed before this returns.
 Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::string& scratch_parent);
 
 }  // namespace quorate::server

@@ -17,8 +17,8 @@
 // bound is wide, and a scenario fails only if it exceeds the bound in every one of several runs. Choose N so that the
 // quadratic loop that the test guards against would take several milliseconds, and most of the time, at 10N.
 //
-// Sanitizers have their own allocator and distort CPU time. Under them the scenario runs once at size N and is not
-// judged.
+// Sanitizers have their own allocator and distort CPU time. Under them the scenario runs once at size N, and the check
+// always passes.
 #pragma once
 
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
-// Encodings that are fixed for good: tests hold them as hexadecimal digits, written by the build that was released with
-// them, not by today's encoder. Tests only.
+// Test helpers for encodings that must never change. The expected bytes are hex strings that a released build produced;
+// do not regenerate them with the current encoder.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -36,7 +36,7 @@ inline std::string Unhex(std::string_view hex) {
   return bytes;
 }
 
-// Each value is written as these digits say, and read from them.
+// Expects that each value encodes to its hex string, and that the string decodes and re-encodes to the same bytes.
 template <class Value, class Encode, class Decode>
 void ExpectGoldenBytes(const std::vector<std::pair<Value, std::string_view>>& cases, Encode encode, Decode decode) {
   for (const auto& [value, hex] : cases) {

@@ -1,11 +1,11 @@
-// Alarms taken back, as etcdctl does it: each that there is. Thread rule: one thread.
+// Disarms all alarms of a cluster, as `etcdctl alarm disarm` does. The call blocks and is not thread-safe.
 #pragma once
 
 #include "client/etcd_client.h"
 
 namespace quorate::cli {
 
-// Those that were active; the failure is that of the first that could not be taken back.
+// Returns the alarms that were disarmed. Stops at the first request that fails, and returns its error.
 Result<etcdserverpb::AlarmResponse> DisarmAll(client::EtcdClient& client);
 
 }  // namespace quorate::cli

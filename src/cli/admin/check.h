@@ -1,7 +1,6 @@
-// `quorate check perf` and `check datascale`: etcdctl's two quick judgements of a cluster, with its workloads and its
-// limits. For measurements there is `quorate bench`.
-//
-// Called by commands.cc and by the program called etcdctl. Thread rule: one thread.
+// Implements `quorate check perf` and `quorate check datascale`, etcdctl's two quick checks of a cluster, with
+// etcdctl's workloads and thresholds. Use `quorate bench` for measurements. The functions block and are not
+// thread-safe.
 #pragma once
 
 #include <string>
@@ -18,7 +17,7 @@ struct CheckArguments : ConnectionArguments {
   bool auto_defrag = false;
 };
 
-// REQUIRES a load that is s, m, l or xl.
+// Both functions print their result and return the exit status. REQUIRES: `arguments.load` is s, m, l or xl.
 int CheckPerf(const CheckArguments& arguments);
 int CheckDataScale(const CheckArguments& arguments);
 

@@ -1,4 +1,5 @@
-// `quorate recover`: go on with one member when most are lost for good.
+// Implements `quorate recover`, which turns one surviving member into a new single-member cluster after the majority is
+// permanently lost.
 #include "backup/restore/recover.h"
 
 #include <CLI/CLI.hpp>

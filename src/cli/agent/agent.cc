@@ -22,7 +22,7 @@
 namespace quorate::cli::consul {
 namespace {
 
-// What the flags come to.
+// The settings that are derived from the flags and the files they name.
 struct AgentConfig {
   coord::consul::Node node;
   std::vector<net::IpNetwork> networks;
@@ -46,7 +46,7 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   return AgentConfig{*node, *networks, *token, *files, *inherited};
 }
 
-// Each client's connection may need one to a server, and the rest is for checks and heartbeats.
+// Each client connection may need a second descriptor for a server. The last third is for checks and heartbeats.
 net::ServerLimits AgentServerLimits() {
   net::ServerLimits limits;
   limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
@@ -77,7 +77,7 @@ class Agent {
     RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
     RETURN_IF_ERROR(Bind());
     AwaitSignal();
-    Status status = Reconcile();  // before the first client, whose session needs the node
+    Status status = Reconcile();  // Register the node first, because a client's session requires it.
     listener_.Accept();
     LogInfo("serving Consul's API on " + arguments_.listen);
     service_manager.NotifyReady();
@@ -115,7 +115,7 @@ class Agent {
     });
   }
 
-  // Whatever is still to do.
+  // Performs all outstanding work: registers the node and the file definitions, and reports check results.
   Status Reconcile() {
     if (!heartbeat_.joined()) {
       registrar_.SetDesired(config_.file_definitions);
@@ -147,7 +147,7 @@ class Agent {
   const AgentArguments& arguments_;
   AgentConfig config_;
   bool adopted_ = false, stop_requested_ = false, drained_ = false;
-  std::string last_logged_error_;  // that was logged last
+  std::string last_logged_error_;
   std::vector<Proxy::ResponseCallback> pending_reloads_;
   env::AsioExecutor& executor_;
   net::Reactor reactor_;

@@ -1,7 +1,6 @@
-// Memory: what an agent knows and the servers do not tell it: how its checks are run and with whose token, and what
-// it has registered from files. It is in DIR/agent.json (docs/reference/disk-format.md), which only its owner may read.
-//
-// Owned by the agent. Thread rule: its thread, which Save blocks. Invariant: the file is replaced whole or not at all.
+// AgentState stores the data that the agent cannot get from the servers: the definitions and tokens of its checks, and
+// the services and checks that it registered from files. The state is kept in DIR/agent.json
+// (docs/reference/disk-format.md), which only its owner may read. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -22,11 +21,13 @@ class AgentState {
     std::string token;
   };
 
-  Status Open(const std::string& directory, env::Executor& executor);  // once; no other agent can then
-  Status Save();                                                       // durable; free if nothing has changed
+  // Loads the state, and locks the directory against other agents. Call it once.
+  Status Open(const std::string& directory, env::Executor& executor);
+  // Replaces the file atomically, and blocks until it is durable. Does no I/O if nothing has changed.
+  Status Save();
 
-  std::map<std::string, StoredCheck> checks;       // by Lower of their ids
-  std::map<std::string, std::string> file_tokens;  // the token of each "service/ID" and "check/ID"
+  std::map<std::string, StoredCheck> checks;       // Indexed by the lower-case check id.
+  std::map<std::string, std::string> file_tokens;  // The token of each "service/ID" and "check/ID" from a file.
 
  private:
   Status Load();

@@ -82,7 +82,7 @@ void LocalChecks::Report(const std::string& key) {
   if (verdict == nullptr || report.in_flight != 0) return;
   if (*verdict == report.verdict && net::Reactor::NowNs() - report.reported_ns < kReportIntervalNs) return;
   const AgentState::StoredCheck& stored = state_.checks.at(key);
-  report.verdict = {};  // a report that fails may have arrived
+  report.verdict = {};  // Even a failed report may change the servers' result.
   report.in_flight =
       servers_.Send(MakeCheckUpdate(servers_, stored.check.id, *verdict, stored.token),
                     [this, key, sent = *verdict](const auto& reply) { OnReported(key, sent, BodyOf(reply).status()); });
@@ -97,7 +97,7 @@ void LocalChecks::OnReported(const std::string& key, const server::consul::Check
     status = Deregister("check", key);
   } else if (status.code() == StatusCode::kUnavailable ||
              std::exchange(report.last_logged_error, status.message()) == status.message()) {
-    return;  // that no server answers is the heartbeat's to say
+    return;  // NodeHeartbeat logs unreachable servers.
   }
   if (!status.ok()) LogWarn("check " + Printable(key) + ": " + status.message());
 }

@@ -1,9 +1,10 @@
-// LocalChecks: the HTTP, TCP and gRPC checks that an agent runs, and its reports of them.
+// LocalChecks runs the agent's HTTP, TCP and gRPC health checks, and reports their results to the servers. It runs on
+// the agent's thread.
 //
-// Owned by the agent, in its thread. Invariants:
-//  1. Only what was registered on this host is run: no server can make an agent call anybody.
-//  2. A verdict is sent when it is new, until it has arrived, and again each minute. So the agent also learns of a
-//  check that was deregistered elsewhere, and drops it.
+// Invariants:
+// 1. It runs only checks that were registered on this host, so a server cannot make the agent connect to an address.
+// 2. A changed result is sent until a server accepts it. An unchanged result is sent once a minute, so that the agent
+//    notices a check that was deregistered elsewhere, and drops it.
 #pragma once
 
 #include <cstdint>
@@ -20,24 +21,24 @@ namespace quorate::cli::consul {
 
 ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check,
                               const server::consul::CheckResult& verdict, const std::string& token = {});
-bool IsUnknownCheckError(const std::string& message);  // of its refusal
+bool IsUnknownCheckError(const std::string& message);  // Takes the error text of a rejected check update.
 
 class LocalChecks {
  public:
   LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerPool& servers,
               AgentState& state);
 
-  // When the servers have done so. Not ok: the disk has refused.
+  // Call these after the servers have accepted the change. They fail only if AgentState cannot be saved.
   Status Register(const AgentDefinition& definition, bool replaces_checks);
   Status Deregister(const std::string& kind, const std::string& id);
-  void ReportAll();  // that is due; about every second
+  void ReportAll();  // Sends the reports that are due. Call it about once a second.
 
  private:
   struct ReportState {
-    server::consul::CheckResult verdict;
+    server::consul::CheckResult verdict;  // The last result that a server accepted.
     std::uint64_t reported_ns = 0;
     ServerPool::Id in_flight = 0;
-    std::string last_logged_error;  // the last that was logged
+    std::string last_logged_error;
   };
 
   void RemoveCheck(const std::string& key);

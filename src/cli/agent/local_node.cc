@@ -10,7 +10,7 @@
 namespace quorate::cli::consul {
 namespace {
 
-// To connect a socket of UDP chooses the route and sends nothing.
+// Connecting a UDP socket selects a route and a local address without sending a packet.
 Result<std::string> FindLocalAddress(const ConnectionArguments& connection) {
   using boost::asio::ip::udp;
   const Result<std::vector<client::Endpoint>> servers = Endpoints(connection);

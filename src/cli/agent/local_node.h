@@ -1,5 +1,5 @@
-// The node that an agent registers: what its flags say, or else the host's name and the address from which it reaches
-// the servers. Called by agent.cc. Thread rule: blocks.
+// DescribeLocalNode builds the catalog node that the agent registers. Unless flags override them, the node's name is
+// the host name, and its address is the local address on the route to the servers. It may block on DNS. Any thread.
 #pragma once
 
 #include "cli/agent/agent.h"

@@ -13,7 +13,8 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr std::uint64_t kHeartbeatsPerTtl = 5;
-constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kNsPerSecond;  // it also finds a silent server for the clients
+// Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
+constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kNsPerSecond;
 
 }  // namespace
 
@@ -27,7 +28,7 @@ NodeHeartbeat::NodeHeartbeat(env::Executor& executor, ServerPool& servers, coord
 
 Status NodeHeartbeat::Join() {
   ServerRequest lookup = servers_.MakeGet("catalog/node/" + frontend::consul::EscapeUrl(node_.name));
-  lookup.timeout_ns = interval_ns_;  // after a restart the TTL is running
+  lookup.timeout_ns = interval_ns_;  // After a restart, the previous TTL is still running.
   const Result<std::string> catalog_entry = BodyOf(servers_.SendAndWait(std::move(lookup)));
   RETURN_IF_ERROR(catalog_entry.status());
   if (frontend::consul::Input(*catalog_entry)["Services"]["consul"]) {

@@ -1,8 +1,8 @@
-// Presence: an agent's node in the catalogue, and its heartbeat.
+// NodeHeartbeat registers the agent's node in the catalog and keeps it healthy. It runs on the agent's thread.
 //
-// The node's check serfHealth is a TTL check. When the heartbeats stop the servers find it critical, which takes the
-// host's services out of all answers and ends its sessions. Owned by the agent, in its thread. Invariant: a heartbeat
-// waits for nothing else, and leaves a silent server in time to try three more within the TTL.
+// The node's serfHealth check is a TTL check. If the heartbeats stop, the servers mark it critical, which makes the
+// host's services unhealthy and ends its sessions. A heartbeat never waits for other requests. It times out on an
+// unresponsive server early enough to try three more servers within the TTL.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +18,9 @@ class NodeHeartbeat {
  public:
   NodeHeartbeat(env::Executor& executor, ServerPool& servers, coord::consul::Node node, std::uint64_t ttl_ns);
 
-  bool joined() const { return joined_; }  // false again when the servers have lost the node
-  // Awaits the servers. ALREADY_EXISTS: the name is a member's.
+  bool joined() const { return joined_; }  // Becomes false again if the servers no longer know the node.
+  // Registers the node and starts the heartbeats. Blocks until the servers respond. Returns ALREADY_EXISTS if a cluster
+  // member has the node's name.
   Status Join();
 
  private:

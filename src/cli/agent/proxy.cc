@@ -12,11 +12,11 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr std::uint64_t kForwardTimeoutNs = 60 * kNsPerSecond;
-constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kNsPerSecond;  // the longest wait, and its jitter
+constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kNsPerSecond;  // The longest blocking query, plus its jitter.
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
     "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
-// Writes that do no harm twice, and much harm when they are lost.
+// These writes are idempotent, and losing one can expire a session or check, so they are retried on another server.
 constexpr std::string_view kRenewalPaths[] = {"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/",
                                               "/v1/agent/check/fail/", "/v1/agent/check/update/"};
 

@@ -1,7 +1,8 @@
-// Proxy: the agent's port. Every request goes to a server, which answers /v1/agent for the agent's node and judges all
-// rights; of registrations that it has accepted, LocalChecks is told before the client.
+// Proxy serves the agent's HTTP port by forwarding requests to a server. The server answers /v1/agent requests on
+// behalf of the agent's node, and performs all authorization. When the server accepts a registration, Proxy updates
+// LocalChecks before it responds to the client. It runs on the agent's thread.
 //
-// Owned by the agent, in its thread. Invariant: no client's request is given the agent's own token.
+// The agent's own token is never attached to a client's request.
 #pragma once
 
 #include <functional>
@@ -19,14 +20,15 @@ class Proxy final : public net::HttpService {
   using ResponseCallback = std::function<void(net::HttpResponse)>;
   struct AgentContext {
     std::string node;
-    std::string default_token;                     // for requests that have none
-    std::function<void(ResponseCallback)> reload;  // the files
-    std::function<void()> on_leave;                // the node is deregistered
+    std::string default_token;                     // Used for requests without a token.
+    std::function<void(ResponseCallback)> reload;  // Reloads the definition files.
+    std::function<void()> on_leave;                // Called after the node has been deregistered.
   };
 
   Proxy(ServerPool& servers, LocalChecks& checks, AgentContext context);
 
-  // A read ends with its client; a write is seen through, so that no registration is missed.
+  // OpenHttp forwards reads, and cancels them if the client disconnects. Handle forwards writes, and always completes
+  // them, so that LocalChecks misses no registration.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   void Handle(const net::HttpRequest& request, ResponseCallback done) override;
 

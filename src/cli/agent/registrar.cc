@@ -32,7 +32,7 @@ void Registrar::SetDesired(const std::vector<AgentDefinition>& files) {
 
 Status Registrar::Apply() {
   if (to_register_.empty() && to_deregister_.empty()) return Status::Ok();
-  RETURN_IF_ERROR(state_.Save());  // first: what a crash leaves registered is still known to be a file's
+  RETURN_IF_ERROR(state_.Save());  // Save first, so that after a crash the registrations are known to come from files.
   Status failure;
   const auto reachable = [&failure] { return failure.code() != StatusCode::kUnavailable; };
   const auto succeeded = [&failure](const Status& step) {
@@ -75,7 +75,7 @@ Status Registrar::AdoptExistingChecks(const std::string& node, const std::vector
     const coord::consul::Check check = frontend::consul::ParseCheck(json);
     const std::string& id = check.id;
     if (state_.checks.contains(coord::consul::Lower(id)) || state_.file_tokens.contains("check/" + id)) continue;
-    if (server::consul::HasTarget(check.definition)) continue;  // the servers' own
+    if (server::consul::HasTarget(check.definition)) continue;  // The servers run this check.
     if (const auto definition = std::ranges::find(inherited, id, &AgentDefinition::id); definition != inherited.end()) {
       RETURN_IF_ERROR(Register(*definition));
     } else if (check.type == "http" || check.type == "tcp" || check.type == "grpc" || check.type == "script" ||

@@ -1,7 +1,7 @@
-// Registrar: makes the catalogue agree with what an agent has in files.
+// Registrar keeps the catalog in sync with the agent's definition files. It deregisters only services and checks that
+// came from a file, never those that were registered through the agent's port.
 //
-// Owned by the agent, in its thread; its calls await the servers, and may be repeated after a failure. Invariant: what
-// came through the agent's port is never deregistered here.
+// Its calls block until the servers respond, and may be repeated after a failure. It runs on the agent's thread.
 #pragma once
 
 #include <list>
@@ -18,10 +18,12 @@ class Registrar {
   Registrar(ServerPool& servers, LocalChecks& checks, AgentState& state)
       : servers_(servers), checks_(checks), state_(state) {}
 
-  void SetDesired(const std::vector<AgentDefinition>& files);  // and no others of files
-  // Does what is left of that. One that is refused holds up no other, and none is done twice: its TTL would begin anew.
+  void SetDesired(const std::vector<AgentDefinition>& files);  // Replaces the previous set of file definitions.
+  // Performs the outstanding registrations and deregistrations. A rejected one does not block the others. A successful
+  // one is not repeated, because that would restart its TTL.
   Status Apply();
-  // The node's checks that nobody runs get their definitions from `inherited`, or become critical.
+  // Handles the node's checks that neither this agent nor the servers run. A check that is in `inherited` is registered
+  // with that definition. Any other check that needs an agent to run it is marked critical.
   Status AdoptExistingChecks(const std::string& node, const std::vector<AgentDefinition>& inherited);
 
  private:

@@ -1,4 +1,4 @@
-// The load generator's command.
+// Registers `quorate bench`, the load generator.
 #pragma once
 
 #include "cli/common/action.h"

@@ -22,10 +22,10 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::uint64_t kDtxKeys = 4'096;  // used in turn: those under way do not meet
+constexpr std::uint64_t kDtxKeys = 4'096;  // Used round-robin, so that transactions in flight do not conflict.
 constexpr std::size_t kDtxValueBytes = 128;
 
-// An account that is not there has nothing.
+// A missing account counts as zero.
 std::int64_t SumOfAccounts(const Found& accounts) {
   std::int64_t sum = 0;
   for (const KeyValue& account : accounts.items) sum += std::strtoll(account.value.c_str(), nullptr, 10);
@@ -173,12 +173,12 @@ class DtxLoad {
 
   const DtxLoadOptions& options_;
   std::vector<std::string> spaces_;
-  std::deque<quorate::Client> clients_;  // each begins at another
+  std::deque<quorate::Client> clients_;  // Each client tries a different endpoint first.
   std::uint64_t sequence_ = dtx::Random();
-  const std::string prefix_ = "bench/" + std::to_string(sequence_ % 1'000'000) + "/";  // of this run alone
+  const std::string prefix_ = "bench/" + std::to_string(sequence_ % 1'000'000) + "/";  // Specific to this run.
   v1::RunRequest request_;
   std::atomic<bool> measuring_ = false;
-  std::mutex mutex_;  // of what Count changes
+  std::mutex mutex_;  // Guards latencies_ and the counters that RecordResult updates.
   LatencyHistogram latencies_;
   DtxLoadReport report_;
 };

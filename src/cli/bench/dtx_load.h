@@ -1,7 +1,6 @@
-// The loads of `quorate bench dtx`: transactions across spaces that meet nobody, or transfers between a few accounts.
-//
-// Thread rule: the first runs on the calling thread, as `bench put` does; transfers are the client library's own, with
-// a thread for each client. Invariant: at the end one read of all spaces says whether a transaction has left a half.
+// Generates the load for `quorate bench dtx`: either cross-space transactions that do not conflict, or transfers
+// between a few accounts. The conflict-free load runs on the calling thread. Transfers use the client library, with one
+// thread per client. After the run, one read of all spaces checks that no transaction was applied partially.
 #pragma once
 
 #include <cstddef>
@@ -19,9 +18,9 @@ namespace quorate::cli {
 struct DtxLoadOptions {
   std::vector<client::Endpoint> endpoints;
   std::vector<int> pids;
-  std::string spaces;  // between commas
+  std::string spaces;  // Comma-separated names.
   std::size_t clients = 1;
-  std::size_t accounts = 0;  // not 0: transfers
+  std::size_t accounts = 0;  // If nonzero, the load consists of transfers.
   std::string commit = "one-round";
   bool read_only = false;
   double seconds = 5;
@@ -31,10 +30,10 @@ struct DtxLoadOptions {
 struct DtxLoadReport : WindowUsage {
   double seconds = 0;
   std::uint64_t commits = 0;
-  std::uint64_t attempts = 0;  // that they took
+  std::uint64_t attempts = 0;  // Total attempts of the committed transactions.
   std::uint64_t p50_ns = 0;
   std::uint64_t p99_ns = 0;
-  bool consistent = false;
+  bool consistent = false;  // True if the final read found no partial transaction.
   ErrorCounts errors;
 };
 

@@ -21,13 +21,14 @@ constexpr std::uint64_t kLockConnectTimeoutNs = 2'000'000'000;
 constexpr std::uint64_t kLockStallTimeoutNs = 60'000'000'000;
 constexpr double kLockRetryDelaySeconds = 0.02;
 constexpr double kLeaseMarginSeconds = 3600;
-constexpr std::size_t kClientsPerConnMax = 4'000;  // beyond a member's calls on a connection, no release gets through
+// If waiting acquires filled a member's limit of calls per connection, no release could get through.
+constexpr std::size_t kClientsPerConnMax = 4'000;
 
 std::uint64_t InNs(double seconds) {
   return static_cast<std::uint64_t>(seconds * 1e9);
 }
 
-// What all clients share.
+// State shared by all clients.
 struct LockLoadContext {
   struct LockState {
     int holders = 0;
@@ -39,7 +40,7 @@ struct LockLoadContext {
   boost::asio::io_context io_context{1};
   net::Reactor reactor{io_context};
   std::mt19937 random{std::random_device()()};
-  // Of this run alone: one that was killed leaves its locks held.
+  // Specific to this run, because a run that was killed leaves its locks held.
   const std::string prefix = "bench/locks/" + std::to_string(random()) + "/";
   std::vector<LockState> locks;
   std::size_t leases = 0;
@@ -124,7 +125,7 @@ class Contender final : public net::ClientCallHandler {
   }
   void OnLeaseRevoked() { --load_.leases; }
 
-  // Until some member answers it.
+  // Sends the request, retries after transient errors, and calls `next` on success.
   void CallWithRetry(std::string_view path, const google::protobuf::MessageLite& request, Continuation next) {
     path_ = path;
     request_ = request.SerializeAsString();
@@ -142,7 +143,7 @@ class Contender final : public net::ClientCallHandler {
       return (this->*next_)();
     }
     ++load_.report.errors[end.status.message()];
-    // etcd's lock service says UNKNOWN of a change of leader.
+    // etcd's lock service returns UNKNOWN when the leader changes.
     if (code == StatusCode::kUnavailable || code == StatusCode::kUnknown || code == StatusCode::kResourceExhausted) {
       return RunAfter(kLockRetryDelaySeconds, &Contender::Send);
     }
@@ -199,7 +200,7 @@ Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options) {
   }
   LockLoadContext load(options);
   const auto work = boost::asio::make_work_guard(load.io_context);
-  std::deque<Contender> clients;  // outlive the links' calls
+  std::deque<Contender> clients;  // Must outlive the calls in flight on `links`.
   std::deque<ServerLink> links;
   for (std::size_t i = 0; i < std::min(options.conns, options.clients); ++i) {
     links.emplace_back(load.reactor, options.endpoints, i, kLockConnectTimeoutNs, [] {}).Open();
@@ -221,7 +222,7 @@ Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options) {
   report.seconds = static_cast<double>(net::Reactor::NowNs() - start_ns) / 1e9;
   const Result<WindowUsage> usage = window.End();
 
-  // Each is served once more: a waiter whom the server has forgotten shows here.
+  // Let every client finish its current acquire. If the server has lost a waiter, this times out.
   load.stopping = true;
   RETURN_IF_ERROR(ContendUntil(load, [&] { return load.leases == 0; }));
   if (!usage.ok()) return usage.status();

@@ -1,9 +1,9 @@
-// The load of `quorate bench locks`: clients that take a lock, release it and take the next, each in a lease of its
-// own.
+// Generates the load for `quorate bench locks`. Each client has its own lease, and repeatedly acquires and releases a
+// randomly chosen lock.
 //
-// Thread rule: one thread, which runs all clients and so sees who holds what. Invariant: a client counts as a holder
-// from the answer to its acquire until it first sends the release. Its lease outlasts the run, so two at once are the
-// server's fault.
+// All clients run on the calling thread, so the load can check mutual exclusion. A client counts as a holder from the
+// response to its acquire until it first sends the release. Leases outlast the run, so two simultaneous holders
+// indicate a server bug.
 #pragma once
 
 #include <cstddef>
@@ -34,13 +34,13 @@ struct LockLoadReport : WindowUsage {
   std::uint64_t grants = 0;
   std::uint64_t p50_ns = 0;
   std::uint64_t p99_ns = 0;
-  // Of the whole run, not only the measured time.
+  // These counters cover the whole run, not only the measured interval.
   std::uint64_t exclusion_violations = 0;
   std::uint64_t stale_tokens = 0;
   ErrorCounts errors;
 };
 
-// Fails when a call is refused for good, or no client gets anywhere for a long time.
+// Fails if a call returns a non-retryable error, or if no call succeeds for a minute.
 Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options);
 
 }  // namespace quorate::cli

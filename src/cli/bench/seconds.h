@@ -1,4 +1,4 @@
-// The seconds of a flag, as the loads' clocks count them. Thread rule: any thread.
+// Converts a flag's value in seconds to the nanoseconds that the load generators use. Any thread may call it.
 #pragma once
 
 #include <cstdint>

@@ -21,9 +21,9 @@ struct EndpointProbe {
   std::string description;
 };
 
-// The name that the asked member has for `leader`; its id where it has none.
+// Returns the name of `leader` from the member list, or its id in hex if the name is unknown.
 std::string LookUpLeaderName(client::EtcdClient& client, std::uint64_t leader) {
-  const Result<etcdserverpb::MemberListResponse> members = client.MemberList({});  // its own view: needs no leader
+  const Result<etcdserverpb::MemberListResponse> members = client.MemberList({});  // A local read; needs no leader.
   if (members.ok()) {
     for (const etcdserverpb::Member& member : members->members()) {
       if (member.id() == leader && !member.name().empty()) return member.name();
@@ -32,7 +32,7 @@ std::string LookUpLeaderName(client::EtcdClient& client, std::uint64_t leader) {
   return Hex(leader);
 }
 
-// `arguments` name one endpoint.
+// REQUIRES: `arguments` names exactly one endpoint.
 EndpointProbe ProbeEndpoint(const ConnectionArguments& arguments) {
   const Result<std::vector<client::Endpoint>> endpoint = Endpoints(arguments);
   EndpointProbe probe;

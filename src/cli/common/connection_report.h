@@ -1,5 +1,5 @@
-// Why a command got no answer: which members it could have asked, what each says now, and what to do next. For
-// Fail() of connection.h. Thread rule: blocks; each member is asked on a thread of its own.
+// Explains why a command got no response, by probing each of its endpoints again. The call blocks, and each endpoint is
+// probed on its own thread.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace quorate::cli {
 
-// Lines for standard error, one for each endpoint and one of advice. Takes a second at most.
+// Returns text for standard error: one line per endpoint and one line of advice. Each request times out after a second.
 std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& connections);
 
 }  // namespace quorate::cli

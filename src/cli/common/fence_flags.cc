@@ -30,7 +30,7 @@ Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* 
     const bool named = equals != std::string::npos;
     const char* const end = fence.data() + fence.size();
     std::int64_t token = 0;
-    // Also an empty one, as an unset variable gives: it must not become a write without a fence.
+    // This also rejects an empty token, as from an unset shell variable, which must not turn into an unfenced write.
     if (std::from_chars(fence.data() + (named ? equals + 1 : 0), end, token).ptr != end || token <= 0) {
       return Status::InvalidArgument("--fence: \"" + fence + "\" is neither a token like 17 nor LOCK=17");
     }

@@ -1,4 +1,5 @@
-// --fence and --force-write, of the commands that write. Called by those and by connection.cc. Thread rule: one thread.
+// Defines --fence and --force-write for the commands that write keys, and converts them to request metadata. Not
+// thread-safe.
 #pragma once
 
 #include <string>
@@ -14,15 +15,17 @@ class App;
 namespace quorate::cli {
 
 struct FenceArguments {
-  std::vector<std::string> tokens;  // TOKEN or NAME=TOKEN
+  std::vector<std::string> tokens;  // Each is TOKEN or LOCK=TOKEN.
   std::string force_reason;
   std::string author;
 };
 
 void AddFenceOptions(CLI::App& command, FenceArguments* arguments);
+// Appends the tokens, or the reason and author of a forced write, to `options->metadata`. Fails if a token is not a
+// positive integer.
 Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* options);
 
-// "ann@host": for owners' texts and records, unless a flag says otherwise.
+// Returns for example "ann@host", the default for lock owners and for the author of audit records.
 std::string UserAtHost();
 
 }  // namespace quorate::cli

@@ -1,6 +1,5 @@
-// IncomingFile: writes what arrives to NAME.part; Keep gives it its name, and without that it goes.
-//
-// Used by the commands that save. Thread rule: one thread, blocking.
+// IncomingFile writes a download to PATH.part, so that PATH never holds a partial file. Commit syncs the file and
+// renames it to PATH. Without a Commit, the destructor removes it. The methods block and are not thread-safe.
 #pragma once
 
 #include <cstdio>
@@ -47,7 +46,7 @@ class IncomingFile {
   }
 
  private:
-  // Where the file is to be: its directory as a disk, and its name below it.
+  // The destination path, split into the directory that is opened as a disk and the file name within it.
   struct Location {
     explicit Location(const std::string& file) {
       const std::size_t slash = file.rfind('/');

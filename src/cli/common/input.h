@@ -1,4 +1,4 @@
-// Standard input as commands read it. Thread rule: one thread.
+// Reads standard input for commands. Not thread-safe.
 #pragma once
 
 #include <optional>
@@ -8,9 +8,9 @@
 
 namespace quorate::cli {
 
-// Every byte until its end.
+// Returns all bytes up to the end of input, unmodified.
 Result<std::string> ReadAllStdin();
-// The next line as text (base/text.h) without its end; nothing behind the last one.
+// Returns the next line, normalized by NormalizeText and without its line ending. Returns nullopt at the end of input.
 std::optional<Result<std::string>> ReadStdinLine();
 
 }  // namespace quorate::cli

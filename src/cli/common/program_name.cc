@@ -18,7 +18,7 @@ ProgramInfo& GlobalProgramInfo() {
   return program;
 }
 
-// "quorate" at `at` is the program that somebody is to run.
+// Returns true if the word "quorate" at `pos` starts a command that the user is meant to run.
 bool IsCommandHint(const std::string& text, std::size_t pos) {
   if (pos > 0 && kWordCharacters.find(text[pos - 1]) != std::string_view::npos) return false;
   const std::size_t word_start = pos + kCanonicalProgramName.size() + 1;
@@ -34,7 +34,7 @@ bool IsCommandHint(const std::string& text, std::size_t pos) {
 }  // namespace
 
 void SetProgramName(std::string_view invoked_as, std::vector<std::string> commands) {
-  // Without a slash the shell found it in PATH, under whatever name.
+  // A name without a slash means that the shell found the program in PATH, so keep the canonical name.
   GlobalProgramInfo() = {
       std::string(invoked_as.find('/') == std::string_view::npos ? kCanonicalProgramName : invoked_as),
       std::move(commands)};

@@ -1,5 +1,7 @@
-// The program as this user typed it. Texts say "quorate get"; who ran build/release/quorate is told
-// "build/release/quorate get", which works where they are. Thread rule: set by main() before anything else, then read.
+// Rewrites the commands suggested in messages to use the path that the program was run with, so that the user can paste
+// them. For a user who ran build/release/quorate, "quorate get" becomes "build/release/quorate get".
+//
+// main() calls SetProgramName before anything else. After that, any thread may call WithProgramName.
 #pragma once
 
 #include <string>
@@ -8,10 +10,10 @@
 
 namespace quorate::cli {
 
-// `commands`: the words behind which a text means the program, as in "quorate get".
+// `commands` lists the subcommand names, which mark a preceding "quorate" as a suggested command, as in "quorate get".
 void SetProgramName(std::string_view invoked_as, std::vector<std::string> commands);
 
-// `text` with the program in its hints as it was typed. What stands before a colon ("quorate get: ...") is no hint.
+// Returns `text` with the program's path in each suggested command. A prefix such as "quorate get: " is unchanged.
 std::string WithProgramName(std::string text);
 
 }  // namespace quorate::cli

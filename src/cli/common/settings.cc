@@ -22,7 +22,8 @@ using server::FlagSpec;
 constexpr std::size_t kOriginColumn = 50;
 constexpr std::size_t kCommentWidth = 100;
 
-// With what a secret or a file brings along behind its last line. Empty: not set.
+// Strips trailing newlines, which values from secrets or files often have. Returns an empty string if the variable is
+// unset.
 std::string ReadFlagFromEnvironment(std::string_view flag) {
   const char* const value = std::getenv(EnvVariableName(flag).c_str());
   std::string text = value == nullptr ? "" : value;
@@ -30,7 +31,7 @@ std::string ReadFlagFromEnvironment(std::string_view flag) {
   return text;
 }
 
-// name = "n1"; counts and switches stand without quotes.
+// Returns for example `name = "n1"`. Numbers and booleans are not quoted.
 std::string TomlAssignment(const FlagSpec& spec, const std::string& value) {
   const bool number = spec.kind == FlagKind::kNumber && !value.empty() && value[0] != '0' &&
                       value.find_first_not_of("0123456789") == std::string::npos;
@@ -62,7 +63,8 @@ std::string FormatMilliseconds(std::uint64_t ns) {
   return std::to_string(ns / 1'000'000) + "ms";
 }
 
-// What holds of a flag that was not given, beside the others; empty: nothing.
+// Returns the value of a flag that was not set, which can depend on other flags. Returns an empty string if it has
+// none.
 std::string EffectiveDefault(const FlagSpec& spec, const server::ServeConfig& config) {
   if (spec.name == "name") return config.name;
   if (spec.name == "data-dir") return config.data_dir;
@@ -112,7 +114,7 @@ Status LoadSettings(const std::string& file, Settings* settings) {
       settings->origins[spec.name] = file;
     }
   }
-  if (!settings->flags.zoo_cfg.empty()) {  // it has defaults of its own for these
+  if (!settings->flags.zoo_cfg.empty()) {  // zoo.cfg supplies its own defaults for these two flags.
     if (!settings->origins.contains("name")) settings->flags.name.clear();
     if (!settings->origins.contains("data-dir")) settings->flags.data_dir.clear();
   }

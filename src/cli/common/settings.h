@@ -1,5 +1,5 @@
-// What `quorate serve` is told, and by whom: flags beat the environment, which beats the file, which beats what holds
-// by itself. Called by serve.cc. Thread rule: one thread.
+// Merges the settings of `quorate serve` and records the origin of each. Flags override environment variables, which
+// override the configuration file, which overrides the defaults. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -11,22 +11,25 @@
 
 namespace quorate::cli {
 
-// "QUORATE_DATA_DIR" of "data-dir".
+// Maps for example "data-dir" to "QUORATE_DATA_DIR".
 std::string EnvVariableName(std::string_view flag);
 
 struct Settings {
   server::ServeFlags flags;
-  std::map<std::string_view, std::string> origins;  // of each flag that was given: "--name", "QUORATE_NAME" or the file
+  // Maps each flag that was set to its origin: "--name", "QUORATE_NAME" or the path of the file.
+  std::map<std::string_view, std::string> origins;
 };
 
-// `settings` has the flags of the command line; what they leave open is filled in. `file` may be empty.
+// Fills in the flags that the command line did not set, from the environment and then from `file`, which may be empty.
+// On entry, `settings` holds the command line's flags and their origins.
 Status LoadSettings(const std::string& file, Settings* settings);
 
-// A file for --config: every flag with its meaning and what holds without it, as a comment; what was given is set.
+// Returns a file for --config that documents every flag. Flags that are set in `settings` appear as assignments, and
+// the others as comments that show the default.
 std::string ExampleConfigFile(const Settings& settings);
 
-// The same settings as such a file, each with its origin, and above them what would run. Says what is wrong instead,
-// unreadable certificates among it. Opens no port and writes nothing.
+// Validates the settings, including whether the certificates can be read. Returns a summary of the member that would
+// run, followed by the effective settings in --config format with their origins. Opens no port and writes nothing.
 Result<std::string> CheckSettings(const Settings& settings);
 
 }  // namespace quorate::cli

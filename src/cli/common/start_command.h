@@ -1,4 +1,4 @@
-// Commands that are printed for people to paste. Used by restore, recover and member. Thread rule: pure.
+// Builds shell commands that are printed for the user to paste. The functions may run on any thread.
 #pragma once
 
 #include <string>
@@ -8,9 +8,10 @@
 
 namespace quorate::cli {
 
-// One word for a shell, whatever is in it; control characters do not reach the terminal.
+// Quotes `text` as a single shell word. Control characters are escaped, so they do not reach the terminal.
 std::string QuoteForShell(std::string_view text);
-// Starts a member whose directory is made. Clients get the port below its peer port, as 2379 is below 2380.
+// Returns the command that starts `member` from an existing data directory. The client port is one below the peer port,
+// like 2379 and 2380.
 std::string StartCommand(const server::Member& member, const std::string& data_dir, consensus::Protocol protocol);
 
 }  // namespace quorate::cli

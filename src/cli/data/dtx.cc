@@ -1,4 +1,4 @@
-// `quorate dtx`: transactions across spaces and databases, as an operator sees them.
+// Implements the `quorate dtx` commands with which an operator inspects and resolves distributed transactions.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
@@ -74,7 +74,7 @@ void PrintLedgerEntry(const txn::Entry& entry, bool json) {
 int ListTransactions(const DtxArguments& arguments) {
   const Result<LedgerConnection> connection = ConnectToLedger(arguments);
   if (!connection.ok()) return FailToRun("dtx ls", connection.status().message());
-  const int intents_exit = ListIntentLocks(*connection->client, arguments.json);  // first: it needs no quorum
+  const int intents_exit = ListIntentLocks(*connection->client, arguments.json);  // First, because it needs no quorum.
   if (intents_exit == kExitCouldNotRun) return intents_exit;
   const Result<std::vector<txn::Entry>> entries =
       arguments.all ? connection->ledger->Read(txn::AllEntriesRange(""), kListedTransactionsMax)

@@ -20,7 +20,7 @@ namespace {
 
 struct DriversArguments : DtxRunArguments {
   std::string databases;
-  // Of serve.
+  // Used only by `dtx serve`.
   std::string listen = "127.0.0.1:2381";
   std::string cert_file;
   std::string key_file;
@@ -39,7 +39,7 @@ Status ValidateDriversArguments(const std::string& command, const DriversArgumen
   return Status::InvalidArgument("a password is given by --password-file: others can see a command's words");
 }
 
-// What quorate-drivers is told of them.
+// Returns the command-line arguments to forward to quorate-drivers.
 std::vector<std::string> BuildDriversArgv(const DriversArguments& arguments) {
   std::vector<std::string> args;
   const auto add = [&args](const char* flag, const std::string& value) {
@@ -60,7 +60,7 @@ std::vector<std::string> BuildDriversArgv(const DriversArguments& arguments) {
   return args;
 }
 
-// In the place of this program.
+// Replaces this process with quorate-drivers. Returns only on failure.
 int ExecDrivers(const std::string& subcommand, const DriversArguments& arguments) {
   if (const Status status = ValidateDriversArguments(subcommand, arguments); !status.ok())
     return FailToRun("dtx " + subcommand, status.message());

@@ -30,7 +30,8 @@ Result<client::StoreAccess> MakeStoreAccess(DtxRunArguments& arguments) {
   return client::StoreAccess{*endpoints, *options};
 }
 
-// A call that names a space reaches no other: so it names none, and --user signs in for the part of --space.
+// A request that selects a space cannot reach other spaces. So this clears the selection, and attaches the --user
+// credentials to the steps of the space that --space names.
 void MoveCredentialsToSteps(const std::string& selected_space, client::StoreAccess* store, dtx::Steps* steps) {
   for (client::Endpoint& member : store->endpoints) member.space.clear();
   for (dtx::Steps::SpaceSteps& space : steps->spaces) {
@@ -74,7 +75,7 @@ int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& argumen
   if (!response.ok()) {
     const int exit = Fail("dtx run", response.status());
     if (spaces.may_have_run()) return PrintTransactionOutcome(id, kExitOutcomeUnknown, arguments.json);
-    // Under an id that others may have used, something may have changed all the same.
+    // Report an abort only for a generated id. Another run may have committed under an id that the user supplied.
     return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json)
                                                         : kExitCouldNotRun;
   }
@@ -127,7 +128,7 @@ int ListIntentLocks(client::EtcdClient& store, bool json) {
   v1::ListHeldResponse response;
   const Status status = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &response,
                                      client::EtcdClient::Effect::kRead);
-  if (status.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
+  if (status.code() == StatusCode::kUnimplemented) return kExitGood;  // The server does not support spaces.
   if (status.code() == StatusCode::kPermissionDenied) {
     std::fputs("what transactions hold in spaces is shown to root only\n", stderr);
     return kExitGood;

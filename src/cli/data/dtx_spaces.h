@@ -1,5 +1,5 @@
-// What `quorate dtx` does with spaces alone, for which it needs no quorate-drivers. Called by dtx.cc and
-// dtx_drivers.cc; both functions print, and give the exit status.
+// Implements the parts of `quorate dtx` that involve only spaces and therefore do not need quorate-drivers. Both
+// functions block, print their result and return the exit status.
 #pragma once
 
 #include <string>
@@ -16,8 +16,10 @@ struct DtxRunArguments : ConnectionArguments {
   std::string password_file;
   bool dry_run = false;
 };
+// Runs the steps file as one cross-space transaction. The exit status is 3 if the outcome is unknown.
 int RunCrossSpaceTransaction(DtxRunArguments arguments);
 
+// Lists the keys that open transactions have locked in spaces, for `dtx ls`.
 int ListIntentLocks(client::EtcdClient& store, bool json);
 
 }  // namespace quorate::cli

@@ -1,5 +1,5 @@
-// What a member says about itself, as etcdctl prints it. Shared by `quorate endpoint` and the program called etcdctl.
-// Pure functions. `endpoint` is the member's address as it was written.
+// Formats a member's status as etcdctl does. `endpoint` is the member's address as the user wrote it. The functions may
+// run on any thread.
 #pragma once
 
 #include <cstdint>
@@ -10,13 +10,13 @@
 
 namespace quorate::cli {
 
-// The cells of etcdctl's table.
+// Returns the cells of one row of etcdctl's status table.
 std::vector<std::string> StatusRow(const std::string& endpoint, const etcdserverpb::StatusResponse& status);
-// Of `-w fields`, without the blank line behind it.
+// Returns the output of `-w fields`, without the trailing blank line.
 std::string StatusFields(const std::string& endpoint, const etcdserverpb::StatusResponse& status);
 std::string FieldLine(const std::string& name, const std::string& value);
 
-// "20 kB", in thousands.
+// Formats a size with decimal units, for example "20 kB".
 std::string SizeText(std::uint64_t bytes);
 std::string Joined(const std::vector<std::string>& parts, const std::string& separator);
 

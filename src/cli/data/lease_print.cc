@@ -7,7 +7,7 @@
 namespace quorate::cli {
 namespace {
 
-// What etcdctl's JSON of leases begins with: the header's members, not in an object of their own.
+// Returns the header's JSON fields without braces, because etcdctl inlines them into its lease objects.
 std::string HeaderJsonFields(const etcdserverpb::ResponseHeader& header) {
   const std::string json = EtcdJson(header);
   return json.substr(1, json.size() - 2);

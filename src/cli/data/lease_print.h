@@ -1,4 +1,4 @@
-// Leases as etcdctl prints them. Shared by `quorate lease` and the program called etcdctl. Pure functions.
+// Formats lease responses as etcdctl does. The functions may run on any thread.
 #pragma once
 
 #include <string>

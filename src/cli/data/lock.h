@@ -1,7 +1,6 @@
-// `quorate lock` and `quorate elect`: etcd's recipes, which work together with those of its other clients.
-//
-// Called by commands.cc and by the program called etcdctl. Thread rule: one thread; they run until Ctrl-C or the end of
-// their command.
+// Implements `quorate lock` and `quorate elect`. They follow etcd's lock and election recipes, so they interoperate
+// with other etcd clients. Both functions block until Ctrl-C, or for a lock until its command exits, and return the
+// exit status. Not thread-safe.
 #pragma once
 
 #include <cstdint>

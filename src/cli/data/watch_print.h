@@ -1,5 +1,5 @@
-// What a watch sees, in etcdctl's JSON and as the environment of a command that is run on it. Shared by `quorate watch`
-// and the program called etcdctl. Pure functions.
+// Formats watch events as etcdctl does: as JSON, and as environment variables for a command that runs on each event.
+// The functions may run on any thread.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 namespace quorate::cli {
 
 std::string WatchEtcdJson(const etcdserverpb::WatchResponse& response);
-// "NAME=value" each.
+// Returns the ETCD_WATCH_* variables for `event`, each as "NAME=value".
 std::vector<std::string> EventVariables(const mvccpb::Event& event, std::int64_t revision);
 
 }  // namespace quorate::cli

@@ -61,7 +61,7 @@ JsonObject StatJson(const std::string& path, const coord::ZnodeStat& stat) {
   return out.Add("data_length", stat.data_length).Add("children", stat.children);
 }
 
-// A subtree that may not be listed fails the command, after all the rest.
+// If a subtree cannot be listed, this lists the remaining znodes and then returns the error.
 Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
   Status last_error;
   for (std::vector<std::string> pending{arguments.path}; !pending.empty();) {
@@ -130,7 +130,7 @@ Status StatZnode(const ZnodeArguments& arguments, Client& client) {
   return Status::Ok();
 }
 
-// As a multi, with the tokens first.
+// Sends the write as a multi that first checks each fencing token.
 void QueueWriteRequest(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
   JuteWriter out = client.BeginRequest(Op::kMulti);
   for (const std::int64_t token : arguments.tokens) {
@@ -169,7 +169,7 @@ Status WriteZnode(const ZnodeArguments& arguments, Op op, const std::string& dat
   return Status::Ok();
 }
 
-// It ends with its connection: such a watch, set again, would not tell what it has missed.
+// Fails when the connection is lost, because a re-registered persistent watch would not report the missed events.
 Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
   constexpr std::array kChanges = {"created", "deleted", "changed", "children"};
   RETURN_IF_ERROR(BodyOf(arguments.path, client.AddWatch(arguments.path, arguments.recursive)).status());

@@ -1,6 +1,5 @@
-// `quorate znode`: a look at the tree from the shell, as any client of ZooKeeper's port.
-//
-// Called by commands.cc. Thread rule: one thread. Invariant: reads are current: each follows a sync.
+// Implements `quorate znode`, which reads, writes and watches znodes as an ordinary ZooKeeper client. It sends a sync
+// before it reads, so the results are not stale. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -13,15 +12,15 @@
 namespace quorate::cli::zookeeper {
 
 struct ZnodeArguments : ConnectionArguments {
-  std::string verb;  // ls, get, stat, create, set, rm, watch
+  std::string verb;  // One of ls, get, stat, create, set, rm and watch.
   std::string path = "/";
-  std::optional<std::string> value;  // nothing: standard input
+  std::optional<std::string> value;  // If absent, `set` reads standard input.
   std::int32_t version = -1;
-  std::vector<std::int64_t> tokens;
+  std::vector<std::int64_t> tokens;  // Fencing tokens from --fence.
   bool recursive = false, sequential = false;
-  std::uint64_t count = 0;  // of events; 0: no end
+  std::uint64_t count = 0;  // `watch` exits after this many events. Zero means no limit.
 };
 
-int RunZnode(const ZnodeArguments& arguments);  // the exit status
+int RunZnode(const ZnodeArguments& arguments);  // Returns the exit status.
 
 }  // namespace quorate::cli::zookeeper

@@ -1,7 +1,5 @@
-// `quorate make-mirror`: etcdctl's. A second cluster that follows this one for as long as the command runs; to take a
-// cluster over there is `quorate import`.
-//
-// Called by commands.cc and by the program called etcdctl. Thread rule: one thread.
+// Implements `quorate make-mirror`, the equivalent of etcdctl's command. It replicates keys to a second cluster for as
+// long as it runs. To migrate a cluster, use `quorate import` instead. It runs on the calling thread.
 #pragma once
 
 #include <cstdint>

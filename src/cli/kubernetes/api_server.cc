@@ -15,7 +15,8 @@ namespace {
 
 using ObjectFields = std::map<std::string, std::string>;
 
-// Of a JSON object: texts without their quotes, other values as they stand. Empty if it is none.
+// Returns the top-level fields of a JSON object, with strings unescaped and other values as raw JSON. The result is
+// empty if `text` is not an object.
 ObjectFields ParseJsonObject(std::string_view text) {
   namespace json = frontend::json;
   json::Document document{text, {}};
@@ -31,7 +32,7 @@ ObjectFields ParseJsonObject(std::string_view text) {
   return fields;
 }
 
-// Kubernetes leaves a 0 out.
+// Kubernetes omits the field if it is zero.
 int ParseReplicasField(std::string_view object) {
   const std::string digits = ParseJsonObject(object)["replicas"];
   int replicas = 0;
@@ -79,7 +80,7 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
   const Result<std::string> token = ReadFirstWord(token_file_);
   if (!token.ok()) return token.status();
   const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();
-  // In 1.0 the answer comes without chunks.
+  // HTTP/1.0 avoids a chunked response.
   std::string request = method + " " + path + " HTTP/1.0\r\nHost: " + host + "\r\nAuthorization: Bearer " + *token +
                         "\r\nUser-Agent: quorate\r\nAccept: application/json\r\n";
   if (!body.empty()) {
@@ -97,7 +98,7 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
     return Status(code == "409" ? StatusCode::kAborted : StatusCode::kUnavailable,
                   error_prefix + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
   }
-  // It must not pass for a record that is empty.
+  // A truncated response must not be mistaken for an empty record.
   if (!fields.contains("metadata")) return Status::Unavailable(error_prefix + ": half an answer");
   return content;
 }

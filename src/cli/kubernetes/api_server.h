@@ -1,7 +1,8 @@
-// ApiServer: the three requests that a pod makes of Kubernetes, with its service account.
+// ApiServer is the pod's client for the Kubernetes API server, authenticated by the pod's service account. It reads the
+// scale of the StatefulSet, and reads and updates the ClusterRecord.
 //
-// Made by command.cc. Thread rule: any thread; a call blocks until it is answered, or five seconds pass in silence.
-// Token and CA are read for each request, since the kubelet renews them.
+// Any thread may call it. A call blocks until the response arrives or the server has been silent for five seconds. The
+// token and the CA are reloaded for each request, because the kubelet rotates them.
 #pragma once
 
 #include <string>
@@ -14,19 +15,19 @@
 namespace quorate::cli::kubernetes {
 
 struct StatefulSetScale {
-  int desired_replicas = 0;  // that are wanted
-  int current_pods = 0;      // that there are
+  int desired_replicas = 0;  // spec.replicas
+  int current_pods = 0;      // status.replicas
 };
 
 class ApiServer {
  public:
-  // The one of KUBERNETES_SERVICE_HOST and _PORT; `account` is the folder with token, ca.crt and namespace. Asks
-  // nothing yet.
+  // Uses the server named by KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. `account_dir` contains the files
+  // token, ca.crt and namespace. Sends no request.
   static Result<ApiServer> Open(const std::string& account_dir, const PodNames& names);
 
   Result<StatefulSetScale> ReadScale() const;
   Result<ClusterRecord> ReadRecord() const;
-  // Writes what differs, if anything. ABORTED: somebody has written since `before` was read.
+  // Writes `after`, unless it equals `before`. Returns ABORTED if the ConfigMap has changed since `before` was read.
   Status UpdateRecord(const ClusterRecord& before, const ClusterRecord& after) const;
 
  private:

@@ -14,12 +14,13 @@ namespace {
 
 constexpr std::chrono::milliseconds kBootstrapPollInterval(500);
 
-// Never 0, and positive for clients that print it as a signed number.
+// The id is never 0, and stays positive in clients that print it as a signed number.
 std::uint64_t NewRandomId() {
   return env::OsRandom().Next() >> 1 | 1;
 }
 
-// Sets aside what the record says is over, and takes up what it says has begun.
+// Sets member/ aside if the record shows that its member was removed or its cluster replaced. If the volume then has no
+// member and the record lists the identity in next/, it activates next/.
 Status ReconcileVolume(Pod& pod, const ClusterRecord& record) {
   const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
   if (!identity.ok()) return identity.status();
@@ -50,7 +51,7 @@ Status CreateCluster(Pod& pod, const ClusterRecord& record) {
     return Status::Unavailable("waits for " + pod.names.Name(ordinal) +
                                " to start: a cluster is founded when no pod has data");
   }
-  // One that is there stays: a request that got no answer may still record it.
+  // Reuse an existing next/, because an earlier update that got no response may still add it to the record.
   Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
   if (!next.ok()) return next.status();
   if (!next->cluster) {
@@ -93,7 +94,7 @@ Status JoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId id) {
   return pod.volume.ActivateNext();
 }
 
-// Ok: the volume has a member now.
+// Returns OK once the volume holds a member. An error says what the pod is waiting for.
 Status CreateOrJoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId* id) {
   if (!record.cluster && pod.names.own_ordinal() == 0) return CreateCluster(pod, record);
   if (record.removed.contains(*id)) *id = ReplicaId(NewRandomId());
@@ -151,14 +152,14 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   options.config = pod.config;
   options.config.join.reset();
   options.config.data_dir = pod.volume.Path(Volume::kNext);
-  options.config.token += Hex(NewRandomId());  // the same backup twice makes two clusters
+  options.config.token += Hex(NewRandomId());  // Each restore of a backup gets its own cluster id.
   options.config.members = {{ReplicaId(NewRandomId()), pod.config.name, pod.config.advertise_peer}};
   server::SetIdentities(&options.config);
   RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
   const Result<server::RestoreReport> report = server::Restore(options);
   if (!report.ok()) return report.status();
 
-  const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // it may be damaged
+  const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // May be damaged.
   const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record->cluster;
   ClusterRecord restored;
   restored.cluster = report->cluster;
@@ -166,7 +167,7 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   restored.replaced_clusters = record->replaced_clusters;
   restored.replaced_clusters.insert({record->cluster, old_cluster});
   restored.replaced_clusters.erase(ClusterId());
-  RETURN_IF_ERROR(CheckScaledToZero(pod));  // that took its time
+  RETURN_IF_ERROR(CheckScaledToZero(pod));  // Check again, because the restore can take long.
   RETURN_IF_ERROR(pod.api.UpdateRecord(*record, restored));
   RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(old_cluster.value)));
   RETURN_IF_ERROR(pod.volume.ActivateNext());

@@ -1,11 +1,10 @@
-// Record: what the pods tell each other through their ConfigMap. Whoever may write there may become a member, so pods
-// need no password of the cluster.
-//
-// Read and written by ApiServer. Plain values, no thread rule. Invariants:
+// ClusterRecord is the state that the pods share through the ConfigMap NAME-cluster, where NAME is the StatefulSet.
+// Write access to the ConfigMap authorizes a pod to become a member, so pods need no cluster password. The record is a
+// plain value. Invariants:
 //  1. `cluster` is written before the first member serves, and only a restore changes it.
-//  2. A pod without data names an id that nobody has had. The cluster takes an id in once, so an entry that is read
-//     again changes nothing, and no volume begins under an id that has voted.
-//  3. `members` and `removed` may be late, but say nothing that was not decided.
+//  2. A pod without data requests a fresh member id. The cluster admits each id only once, so reading an entry twice
+//     changes nothing, and an empty volume never starts under an id that has voted.
+//  3. `members` and `removed` may be stale, but contain only committed changes.
 #pragma once
 
 #include <map>
@@ -19,18 +18,18 @@
 namespace quorate::cli::kubernetes {
 
 struct ClusterRecord {
-  std::string resource_version;                // of the ConfigMap when it was read
-  ClusterId cluster;                           // 0: not founded
-  std::set<ClusterId> replaced_clusters;       // those that a restore has ended
-  std::map<int, ReplicaId> pods;               // by each pod: which member it is, or asks to be
-  std::map<ReplicaId, env::HostPort> members;  // by the leader
-  std::set<ReplicaId> removed;                 // by the leader: those of `pods` that are no members any more
+  std::string resource_version;                // The ConfigMap's version when it was read.
+  ClusterId cluster;                           // Zero until the cluster is created.
+  std::set<ClusterId> replaced_clusters;       // Clusters that a restore has replaced.
+  std::map<int, ReplicaId> pods;               // By ordinal. Each pod writes the member id that it has or requests.
+  std::map<ReplicaId, env::HostPort> members;  // Peer addresses, written by the leader.
+  std::set<ReplicaId> removed;                 // The ids in `pods` that were removed, written by the leader.
   friend bool operator==(const ClusterRecord&, const ClusterRecord&) = default;
 };
 
 using RecordData = std::map<std::string, std::string>;
 RecordData EncodeRecord(const ClusterRecord& record, const PodNames& names);
-// Keys of others are passed over. INVALID_ARGUMENT names one of ours that cannot be read.
+// Ignores unknown keys. Returns INVALID_ARGUMENT, naming the key, if the value of a known key is malformed.
 Result<ClusterRecord> DecodeRecord(const RecordData& data, const PodNames& names);
 
 }  // namespace quorate::cli::kubernetes

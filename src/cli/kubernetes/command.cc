@@ -31,7 +31,7 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
     return Status::InvalidArgument(settings.origins.at(flag) + ": the pods find each other by themselves; leave " +
                                    flag + " out");
   }
-  settings.flags.join = "true";  // who it is comes from the volume alone
+  settings.flags.join = "true";  // The member's identity comes only from the volume.
   Result<server::ServeConfig> config = server::Validate(settings.flags);
   if (!config.ok() || arguments.listen_probes.empty()) return config;
   const Result<env::HostPort> probes = env::ParseHostPort(arguments.listen_probes);
@@ -53,7 +53,7 @@ Status OpenPod(const PodArguments& arguments, Pod* pod) {
   return SetUpLog(pod->config.log);
 }
 
-// One member after another, as long as the pod lives.
+// Runs the pod's member. If that member leaves the cluster, the pod bootstraps its volume again and runs a new one.
 Status ServeInPod(const PodArguments& arguments) {
   TerminationSignal termination;
   Pod pod;

@@ -1,5 +1,5 @@
-// `quorate kubernetes`: the commands of the pods in deploy/kubernetes (docs/guide/kubernetes.md). Called by
-// cli/commands.cc.
+// Registers `quorate kubernetes serve` and `restore`, which the pods in deploy/kubernetes run. See
+// docs/guide/kubernetes.md.
 #pragma once
 
 #include "cli/common/action.h"

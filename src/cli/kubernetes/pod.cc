@@ -28,7 +28,7 @@ void TerminationSignal::WaitFor(std::chrono::milliseconds timeout) {
 }
 
 void StallLogger::Report(const Status& status) {
-  if (status.code() == StatusCode::kAborted) return;  // another pod wrote first
+  if (status.code() == StatusCode::kAborted) return;  // Another pod updated the record first.
   const auto now = std::chrono::steady_clock::now();
   if (status.message() == last_message_ && now < next_log_time_) return;
   last_message_ = status.message();

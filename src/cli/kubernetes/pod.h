@@ -1,6 +1,5 @@
-// Pod: what the steps of `quorate kubernetes` share, and how they wait.
-//
-// Made by command.cc. Thread rule: the main thread, and the steward's while a member runs.
+// Pod holds the configuration and resources that the parts of `quorate kubernetes` share. The main thread sets it up.
+// While a member runs, the PodController's thread also reads it. The two helper classes are not thread-safe.
 #pragma once
 
 #include <chrono>
@@ -20,11 +19,13 @@ struct Pod {
   Volume volume;
 };
 
-// SIGTERM, kept from the member: it may have to vote on its own removal first. Made before there are threads.
+// TerminationSignal blocks SIGTERM and lets the caller poll for it. The member must not stop on SIGTERM directly,
+// because it may first have to vote on its own removal. Create it before any thread starts, so that all threads inherit
+// the signal mask.
 class TerminationSignal {
  public:
   TerminationSignal();
-  // Sleeps so long, or until it comes.
+  // Sleeps for `timeout`, or until SIGTERM arrives. Only this method updates requested().
   void WaitFor(std::chrono::milliseconds timeout);
   bool requested() const { return requested_; }
 
@@ -32,7 +33,7 @@ class TerminationSignal {
   bool requested_ = false;
 };
 
-// Logs why a loop does not get on: when the reason is another, and each minute.
+// StallLogger logs why a retry loop makes no progress, whenever the reason changes and otherwise once per minute.
 class StallLogger {
  public:
   void Report(const Status& status);

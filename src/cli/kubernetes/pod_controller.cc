@@ -30,14 +30,15 @@ void PodController::Run() {
     if (now < next_reconcile_ && termination_.requested() == already_terminating) continue;
     next_reconcile_ = now + kReconcileInterval;
     if (termination_.requested() && MayStop()) break;
-    // A follower in good standing leaves the API server alone.
+    // A follower that has a leader and is already in the record does not poll the API server.
     if (state->is_leader || !state->has_leader || !recorded_) stall_logger.Report(Reconcile(*state));
     if (superseded_) break;
   }
   member_.Stop();
 }
 
-// Who is scaled away ends by being removed: until then the others may need its vote.
+// Decides whether the member may stop after SIGTERM. A pod that was scaled away keeps running until its member is
+// removed, because the other members may need its vote until then.
 bool PodController::MayStop() {
   const Result<StatefulSetScale> scale = pod_.api.ReadScale();
   if (!scale.ok()) {
@@ -86,13 +87,13 @@ Status PodController::Reconcile(const MembershipState& state) {
 Status PodController::Resize(const MembershipState& state, const ClusterRecord& record, int replicas) {
   Status last_error;
   for (const MemberChange& change : SafeMemberChanges(state, pod_.names, replicas, record.pods)) {
-    // The API server may have taken its time, and a change that timed out may have happened.
+    // Recheck the state: the API calls may have been slow, and a change that timed out may have been committed.
     if (member_.WaitForState() != state) return Status::Ok();
     const std::string description = DescribeMemberChange(change, pod_.names);
     const Status outcome = member_.Propose(change);
     if (outcome.ok()) {
       LogInfo(description);
-      next_reconcile_ = {};  // a pod waits to read of it
+      next_reconcile_ = {};  // Publish the change at once, because a pod may be waiting for it.
       return Status::Ok();
     }
     last_error = Status::Unavailable(description + " has to wait: " + outcome.message());
@@ -101,7 +102,7 @@ Status PodController::Resize(const MembershipState& state, const ClusterRecord& 
 }
 
 Status PodController::CheckMajority(const MembershipState& state, const ClusterRecord& record, int replicas) const {
-  // In the middle of a removal only the record still has all whose votes count.
+  // During a removal, only the record still lists all members whose votes count.
   const auto& members = state.IsStable() || record.members.empty() ? state.members : record.members;
   std::size_t scaled_away = 0;
   int replicas_needed = 0;

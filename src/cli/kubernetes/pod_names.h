@@ -1,6 +1,4 @@
-// PodNames: what the pods of a StatefulSet are called and where they are reached, all from one pod's name and address.
-//
-// Made by command.cc. Plain values, no thread rule.
+// PodNames derives the name and peer address of every pod in a StatefulSet from those of one pod. It is a plain value.
 #pragma once
 
 #include <optional>
@@ -14,21 +12,21 @@ namespace quorate::cli::kubernetes {
 
 class PodNames {
  public:
-  // Of "quorate-1" at "quorate-1.quorate-peers.prod.svc:2380". INVALID_ARGUMENT: they are not of this form.
+  // Expects for example "quorate-1" and "quorate-1.quorate-peers.prod.svc:2380". Otherwise returns INVALID_ARGUMENT.
   static Result<PodNames> Parse(const std::string& name, const env::HostPort& peer);
 
   const std::string& stateful_set() const { return stateful_set_; }
   int own_ordinal() const { return own_ordinal_; }
   std::string Name(int ordinal) const { return stateful_set_ + "-" + std::to_string(ordinal); }
   env::HostPort PeerAddress(int ordinal) const { return {Name(ordinal) + domain_.host, domain_.port}; }
-  // Nothing: it is no pod of this set.
+  // Both return nullopt if the name or address does not belong to a pod of this StatefulSet.
   std::optional<int> Ordinal(std::string_view name) const;
   std::optional<int> OrdinalOfAddress(const env::HostPort& peer) const;
 
  private:
   std::string stateful_set_;
   int own_ordinal_ = 0;
-  env::HostPort domain_;  // what follows a pod's name
+  env::HostPort domain_;  // The host suffix after a pod's name, and the peer port.
 };
 
 }  // namespace quorate::cli::kubernetes

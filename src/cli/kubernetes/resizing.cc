@@ -30,7 +30,7 @@ std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const 
   for (const auto& [ordinal, id] : pods) {
     if (ordinal >= replicas || state.members.contains(id) || state.removed.contains(id)) continue;
     const ReplicaId old_member = member_by_ordinal.contains(ordinal) ? member_by_ordinal.at(ordinal) : ReplicaId();
-    // Who answers has its data, whatever its pod once wrote.
+    // A reachable member still has its data, whatever id its pod once requested.
     if (!state.reachable.contains(old_member) && KeepsQuorumWithout(state, old_member))
       changes.push_back({ordinal, old_member, id});
   }

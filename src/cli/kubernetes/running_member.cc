@@ -60,7 +60,7 @@ Status RunningMember::Run() {
 
 void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
   std::unique_lock lock(mutex_);
-  if (std::exchange(stop_requested_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
+  if (std::exchange(stop_requested_, false)) std::raise(SIGINT);  // Raised here, where the node's handler is installed.
   if (!state_) state_ = ReadMembershipState(host, connected_peers);
   const std::optional<MemberChange> change = std::exchange(pending_change_, std::nullopt);
   lock.unlock();
@@ -68,8 +68,9 @@ void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<Replic
   if (change) Submit(host, *change);
 }
 
-// Not through the backend: as etcd, it takes nobody in while anybody is away, so two lost volumes of five would wait
-// for each other. But who leaves with copies of spaces does go that way, on which it is emptied first.
+// Proposes directly to the group. Like etcd, the backend refuses to add a member while another is unreachable, so two
+// pods of five that lost their volumes would block each other. The exception is the removal of a member that holds
+// space replicas, which goes through the backend so that the member is drained first.
 void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.PeerAddress(change.ordinal)))};
   const auto set_outcome = [this](const Status& status) {

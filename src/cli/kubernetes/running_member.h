@@ -1,7 +1,8 @@
-// RunningMember: the member of this pod, as another thread may see and ask it. So no wait for the API server holds up
-// the log.
+// RunningMember runs the pod's member, and lets another thread read its membership state and propose changes. That
+// thread makes the calls to the Kubernetes API server, so a slow call never delays the log.
 //
-// Thread rule: Run owns its caller, which becomes the home thread; the rest is for the steward's.
+// The thread that calls Run becomes the node's main thread. WaitForState, Propose and Stop are for the PodController's
+// thread, and take effect in the node's next periodic tasks, which run about every 100 ms.
 #pragma once
 
 #include <condition_variable>
@@ -20,16 +21,16 @@ class RunningMember {
  public:
   explicit RunningMember(const Pod& pod) : pod_(pod) {}
 
-  // As server::RunNode.
+  // Runs server::RunNode on the volume's member/ directory, and returns its result.
   Status Run();
-  // After Run: it was removed, or set back.
+  // Valid after Run. True if the member was removed from the cluster or its data directory was rolled back.
   bool removed() const { return removed_; }
 
-  // Waits for the member's next chores. Nothing: it has ended.
+  // Blocks until the main thread has captured a fresh state. Returns nullopt if the member has exited.
   std::optional<MembershipState> WaitForState();
-  // Waits until it is decided or refused.
+  // Blocks until the change is applied or fails, or until the member exits.
   Status Propose(const MemberChange& change);
-  // It hands its leadership over, and Run returns.
+  // Asks the member to transfer its leadership and shut down, which makes Run return. Does not wait.
   void Stop();
 
  private:
@@ -38,7 +39,7 @@ class RunningMember {
 
   const Pod& pod_;
   bool removed_ = false;
-  std::mutex mutex_;  // of all below
+  std::mutex mutex_;  // Guards all fields below.
   std::condition_variable state_changed_;
   std::optional<MembershipState> state_;
   std::optional<MemberChange> pending_change_;

@@ -1,12 +1,11 @@
-// Volume: the data directories on a pod's volume.
+// Volume manages the data directories on a pod's persistent volume:
+// - member/ is the directory of the pod's current member.
+// - next/ is being prepared. It becomes member/ once the ClusterRecord lists its identity.
+// - former/ belongs to the last member on this volume that was removed or rolled back.
+// - cluster-ID/ belongs to a cluster that a restore has replaced.
 //
-//   member/      the one that is served
-//   next/        one that is being made; it becomes member/ when the record says what it says
-//   former/      of the member that was last removed or set back here
-//   cluster-ID/  of a cluster that a restore has ended
-//
-// Made by command.cc. Thread rule: blocking, while no member runs. Invariant: a directory changes its part by one
-// durable rename, so the pod may be killed at any moment.
+// A directory changes its role by a single durable rename, so the pod may be killed at any moment. The methods block
+// and are not thread-safe. The volume may be modified only while no member is running.
 #pragma once
 
 #include <memory>
@@ -20,7 +19,7 @@
 
 namespace quorate::cli::kubernetes {
 
-struct MemberIdentity {  // of a data directory; both 0: there is none
+struct MemberIdentity {  // Both ids are 0 if the data directory does not exist.
   ClusterId cluster;
   ReplicaId member;
 };
@@ -31,16 +30,17 @@ class Volume {
   static constexpr const char* kNext = "next";
   static constexpr const char* kFormer = "former";
 
-  // Locks it. FAILED_PRECONDITION: it is in use, or is itself a data directory.
+  // Opens and locks the volume. Returns FAILED_PRECONDITION if it is in use, or if `root` is itself a data directory.
   Status Open(const std::string& root);
 
   std::string Path(const std::string& folder) const { return root_ + "/" + folder; }
   Result<MemberIdentity> ReadIdentity(const std::string& folder) const;
   Status Delete(const std::string& folder) const;
-  // next/, with the identities and members of `config`.
+  // Creates next/ with the ids and members in `config`, replacing any existing next/.
   Status CreateNext(server::ServeConfig config);
+  // Renames next/ to member/. An existing member/ becomes former/.
   Status ActivateNext();
-  // member/, if there is one, in place of what `folder` held.
+  // Renames member/ to `folder`, deleting the previous contents of `folder`. Does nothing if member/ does not exist.
   Status SetAside(const std::string& folder);
 
  private:

@@ -10,7 +10,7 @@
 namespace quorate::client {
 namespace {
 constexpr int kStaleRetriesMax = 8;
-constexpr std::size_t kReadsPerTxn = 100;  // etcd takes 128 operations in a transaction
+constexpr std::size_t kReadsPerTxn = 100;  // etcd allows 128 operations per transaction.
 const Status& LedgerUnstableError() {
   static const Status& status = *new Status(Status::Unavailable("the ledger of transactions changes all the time"));
   return status;
@@ -29,7 +29,7 @@ Status LedgerClient::Run(txn::LedgerCall* call, const quorate::v1::DecideRequest
 Result<txn::LedgerIdentity> LedgerClient::Identify() {
   if (identity_) return *identity_;
   txn::IdentifyCall identify(dtx::Random());
-  // Mostly it is there, and a read writes nothing to the store's log.
+  // The identity usually exists already. Try a read first, because it adds nothing to the store's log.
   const Result<txn::StoreResponse> read = ReadKeys(identify.next_request().reads.front(), 0);
   if (!read.ok()) return read.status();
   identity_ = txn::ParseIdentity(read->values);
@@ -82,7 +82,7 @@ Result<txn::StoreResponse> LedgerClient::ReadKeys(const txn::KeyRange& range, st
 }
 
 Result<std::vector<txn::Entry>> LedgerClient::Read(const txn::KeyRange& range, std::int64_t limit) {
-  // Each has up to three keys; of the last one some may be missing.
+  // An entry has up to three keys. The limit may cut off some keys of the last entry.
   const Result<txn::StoreResponse> found = ReadKeys(range, limit == 0 ? 0 : 3 * limit + 3);
   if (!found.ok()) return found.status();
   std::vector<txn::Entry> entries = txn::ParseEntries(found->values);

@@ -1,7 +1,7 @@
-// LedgerClient: the ledger of transactions over databases (txn/sql/ledger.h), in any store that speaks etcd's protocol.
+// LedgerClient reads and writes the ledger of SQL transactions (txn/sql/ledger.h) in any store that speaks the etcd
+// protocol. Each call has the same effect as the corresponding RPC of quorate.v1.Transactions.
 //
-// For recovery and for `quorate dtx`. Blocking; one thread, that of its EtcdClient, which outlives it. Each call does
-// what the server's own service does with the same request (quorate.v1.Transactions).
+// All calls block. Not thread-safe. The EtcdClient must outlive the LedgerClient.
 #pragma once
 
 #include <cstdint>
@@ -20,26 +20,29 @@ class LedgerClient {
  public:
   explicit LedgerClient(EtcdClient& store) : store_(store) {}
 
+  // Returns the ledger's identity and caches it. Creates the ledger if the store has none.
   Result<txn::LedgerIdentity> Identify();
   Result<txn::Entry> Begin(const txn::BeginArguments& arguments);
   struct Decision {
     txn::Outcome outcome = txn::Outcome::kOpen;
     bool repeated = false;
     bool compares_failed = false;
-    bool adopted = false;  // a person's word on what the store did not know
+    bool adopted = false;  // The store had no record of the transaction, and now records an operator's decision.
   };
-  // `program`: its compares and operations; null: none.
+  // Records a commit or abort. `program` holds the application's compares and operations, and may be null.
   Result<Decision> Decide(const txn::DecideArguments& arguments, const quorate::v1::DecideRequest* program = nullptr);
+  // Returns at most `limit` entries of `range`. Zero means no limit.
   Result<std::vector<txn::Entry>> Read(const txn::KeyRange& range, std::int64_t limit = 0);
   Result<std::vector<txn::Entry>> ReadAttempts(const std::vector<std::string>& ids);
   Result<std::vector<txn::Entry>> ReadOpen(std::int64_t limit);
-  // Also what a person has decided, until that is carried out everywhere.
+  // Like ReadOpen, but also returns entries with an operator's decision that has not yet been applied in every
+  // database.
   Result<std::vector<txn::Entry>> ReadUnfinished(std::int64_t limit);
-  // Whether it ran. Not for what is about the ledger itself.
+  // Runs `transaction` as it is, without a check of the ledger's identity. Returns whether its conditions held.
   Result<bool> Write(const txn::StoreTransaction& transaction);
-  // A person has looked at the restored store. False: it was not restored.
+  // Records that an operator has reviewed the restored store. Returns false if the store was not restored.
   Result<bool> AcceptRestored();
-  void InvalidateIdentity() { identity_.reset(); }  // it may have changed: the next call asks
+  void InvalidateIdentity() { identity_.reset(); }  // Makes the next call read the identity again.
 
  private:
   Status Run(txn::LedgerCall* call, const quorate::v1::DecideRequest* program);

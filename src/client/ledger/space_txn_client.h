@@ -1,7 +1,8 @@
-// SpaceSteps: what a file of `quorate dtx run` asks of spaces: all of a transaction, or their share beside databases.
+// SpaceTxnClient runs the steps that a `quorate dtx run` file has for spaces. The steps are either a whole cross-space
+// transaction (Run), or the spaces' part of a transaction that includes SQL databases (Prepare and Finish).
 //
-// For `quorate` and quorate-drivers. Blocking; one thread at a time. Invariant: every request may be repeated, and is,
-// at one member after the other, until one gives its last word or the limit is over.
+// The requests are idempotent. Run and Prepare retry on one member after another, until a member gives a definite
+// response or the time limit expires. All calls block. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -27,10 +28,10 @@ class SpaceTxnClient {
   SpaceTxnClient(StoreAccess store, std::vector<dtx::Steps::SpaceSteps> spaces, std::uint64_t limit_ms);
 
   Result<v1::RunResponse> Run(const std::string& id, bool classic);
-  bool may_have_run() const { return may_have_run_; }  // when that has failed
+  bool may_have_run() const { return may_have_run_; }  // After an error: whether the request may have taken effect.
 
   Result<v1::RunResponse> Prepare(const std::string& id, std::uint32_t attempt);
-  // Once the ledger has decided. It only saves time: spaces look there by themselves.
+  // Makes the spaces apply the ledger's decision now. Errors are ignored, because the spaces also poll the ledger.
   void Finish(const std::string& id, std::uint32_t attempt);
 
  private:
@@ -40,7 +41,7 @@ class SpaceTxnClient {
   Status RetryAcrossMembers(const std::string& space, ClientOptions options,
                             const std::function<Status(EtcdClient&)>& call);
 
-  StoreAccess store_;  // who is asked next comes first
+  StoreAccess store_;  // The first endpoint is the one to try next.
   const std::vector<dtx::Steps::SpaceSteps> spaces_;
   const std::uint64_t deadline_ns_;
   bool may_have_run_ = false;

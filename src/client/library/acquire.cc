@@ -35,7 +35,7 @@ class AcquireOperation final : public Client::Core::Operation {
 
   void CreateKey() {
     key_ = request_.name + "/" + Hex(lease_->id());
-    // Nobody else writes this key, so that a repetition finds what the first try has done.
+    // The request is safe to retry: no other client writes this key, so a retry finds the key of the first attempt.
     SendWithMethod(core(), {path::kTxn, true},
                    Txn().If(Missing(key_)).Then(Put{key_, request_.value, lease_->id()}).Else(Get{key_}),
                    OnSuccess<Committed>([this](const Committed& committed) {
@@ -47,7 +47,7 @@ class AcquireOperation final : public Client::Core::Operation {
                    }));
   }
 
-  // Of the first try, which came through although its answer did not.
+  // Handles a retry whose first attempt created the key but lost its response.
   bool ReadExistingRevision(const Committed& committed) {
     const auto* own_key = committed.results.empty() ? nullptr : std::get_if<Found>(&committed.results.front().answer);
     if (own_key == nullptr || own_key->items.empty()) return false;
@@ -73,14 +73,15 @@ class AcquireOperation final : public Client::Core::Operation {
     watch.without_puts = true;
     predecessor_watch_ = BeginWatch(core(), watch, [self = shared_from_this(), this](const Reply<Changes>& changes) {
       if (ended()) return;
-      const bool recheck = changes.ok() || changes.error().code == ErrorCode::kOutOfRange;  // compacted meanwhile
+      // Compacted in the meantime.
+      const bool recheck = changes.ok() || changes.error().code == ErrorCode::kOutOfRange;
       if (!recheck) return End(changes.error());
       predecessor_watch_->Finish();
       FindPredecessor();
     });
   }
 
-  // The wait may have been longer than the lease.
+  // The lease may have expired during the wait.
   void ConfirmOwnership() {
     SendRequest(core(), Get{key_}, OnSuccess<Found>([this](const Found& own_key) {
                   const bool still_held = own_key.first() != nullptr && !lease_->lost().stop_requested();
@@ -94,7 +95,7 @@ class AcquireOperation final : public Client::Core::Operation {
     const Callback<Held> then = std::move(then_);
     if (predecessor_watch_ != nullptr) predecessor_watch_->Finish();
     if (error == nullptr) return then(Held(std::move(*lease_), key_, revision_));
-    lease_.reset();  // with its key, which others may wait for
+    lease_.reset();  // Revoking the lease deletes the key, which unblocks the next contender.
     then(*error);
   }
 

@@ -1,5 +1,6 @@
-// BeginAcquire: a place in line for a name, as etcd's own clients stand in it: a key below the name with a lease of
-// one's own. The oldest key is the holder's; everybody else waits for the one before his to go.
+// BeginAcquire implements the request Acquire with etcd's lock recipe. Each contender creates a key below the lock's
+// name, attached to its own lease. The key with the lowest create revision holds the lock. Every other contender waits
+// for the deletion of the key just before its own. Any thread.
 #pragma once
 
 #include "client/library/core.h"

@@ -1,6 +1,7 @@
-// A barrier of keys. Each party writes NAME/waiting/LEASE. NAME/passed holds a revision: who was created up to there
-// has passed. Whoever sees enough parties behind that mark moves it to the last of them, so a round has exactly its
-// number, and one who looks late still finds that it has passed.
+// Implements PassBarrier with ordinary keys. Each party creates the key NAME/waiting/LEASE. The key NAME/passed, called
+// the mark, holds a revision: every party whose key was created at or before that revision has passed. A party that
+// sees enough keys after the mark advances the mark to the last key of that round. Each round therefore has exactly
+// `parties` members, and a slow party can still see later that it has passed.
 #include <quorate/locks.h>
 
 #include <cstdlib>
@@ -40,7 +41,7 @@ class BarrierOperation final : public Client::Core::Operation {
   void Arrive() {
     const std::string key = waiting_prefix() + std::to_string(lease_->id());
     Put put{key, {}, lease_->id()};
-    put.previous = true;  // of a first try whose answer was lost
+    put.previous = true;  // Reveals an earlier attempt whose response was lost.
     client::SendWithMethod(core(), {client::path::kPut, true}, put, OnSuccess<Written>([this](const Written& written) {
                              arrival_revision_ =
                                  written.previous ? written.previous->create_revision : written.revision;
@@ -85,7 +86,7 @@ class BarrierOperation final : public Client::Core::Operation {
   void OnEnd(const Error* error) override {
     if (watch_ != nullptr) std::exchange(watch_, {})->Finish();
     on_lost_.reset();
-    lease_.reset();  // with its key
+    lease_.reset();  // Revoking the lease deletes this party's key.
     std::exchange(then_, {})(error == nullptr ? Reply<Done>(Done{read_revision_}) : *error);
   }
 
@@ -94,7 +95,7 @@ class BarrierOperation final : public Client::Core::Operation {
   std::optional<Lease> lease_;
   std::optional<std::stop_callback<std::function<void()>>> on_lost_;
   std::int64_t arrival_revision_ = 0;
-  std::int64_t read_revision_ = 0;  // the store's revision when the mark was read
+  std::int64_t read_revision_ = 0;  // The store's revision when the mark was read.
   std::shared_ptr<Operation> watch_;
 };
 

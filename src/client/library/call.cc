@@ -7,7 +7,7 @@
 namespace quorate::client {
 namespace {
 
-// Whether an answer of the server leaves open what became of a write.
+// Returns whether a write that failed with `code` may still have taken effect.
 bool IsOutcomeUnknown(StatusCode code) {
   switch (code) {
     case StatusCode::kUnavailable:
@@ -83,7 +83,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   void OnEnd(const Error* error) override {
     const bool was_waiting = is_waiting();
     core().cluster().RemoveWaiter(this);
-    const ResponseCallback on_response = std::move(on_response_);  // what they hold goes with them
+    const ResponseCallback on_response = std::move(on_response_);  // Frees the captures on return.
     const ErrorCallback on_error = std::move(on_error_);
     if (error == nullptr) {
       if (!on_response(response_)) on_error({ErrorCode::kInternal, "the answer cannot be read", writes()});
@@ -94,7 +94,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       call_->Cancel();
       reported.may_have_happened = writes();
     } else if (was_waiting && reported.code == ErrorCode::kDeadlineExceeded) {
-      // It never got through: that, and why, says more.
+      // The call timed out while waiting for a connection. The connection error is more useful than the timeout.
       const Status& reason = last_error_.ok() ? core().cluster().last_error() : last_error_;
       if (!reason.ok()) reported = {ErrorCode::kUnavailable, reason.message()};
     }
@@ -114,8 +114,8 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;
   bool reauthenticated_ = false;
-  bool outcome_unknown_ = false;  // by any try
-  Status last_error_;             // why it was sent again
+  bool outcome_unknown_ = false;  // Some attempt may have taken effect.
+  Status last_error_;             // The cause of the last retry.
 };
 
 }  // namespace

@@ -1,6 +1,5 @@
-// Call: one request and its answer, at whichever member gives it.
-//
-// Begun by Client and by the operations that are made of several requests. Thread rule: as Core::Operation.
+// Sends one unary request to the cluster, and handles failover, retries and expired auth tokens. The functions may be
+// called from any thread. Callbacks run as described for Client::Core::Begin.
 #pragma once
 
 #include <functional>
@@ -16,12 +15,13 @@
 
 namespace quorate::client {
 
+// A gRPC method and its retry policy.
 struct Method {
   std::string_view path;
-  bool idempotent;  // sent again though it may have taken effect: it reads, or a second time changes nothing
-  bool blocks_shutdown = false;  // the client waits for it when it ends
-  bool defer_wake = false;       // as Core::Begin has it
-  bool deduplicated = false;     // repeatable by its id: an error says whether any of its tries may have happened
+  bool idempotent;               // The request may be resent even if an earlier attempt may have taken effect.
+  bool blocks_shutdown = false;  // The Client's destructor waits for the call.
+  bool defer_wake = false;       // See Client::Core::Begin.
+  bool deduplicated = false;     // A write that its id makes idempotent. may_have_happened covers all attempts.
 };
 inline constexpr Method MethodOf(const Get&) {
   return {path::kRange, true};
@@ -51,7 +51,7 @@ inline constexpr Method MethodOf(const LookUpLease&) {
   return {path::kLeaseTimeToLive, true};
 }
 
-// False: the answer cannot be read.
+// Returns false if the response cannot be decoded. The call then reports kInternal to its ErrorCallback.
 using ResponseCallback = std::function<bool(std::string_view response)>;
 using ErrorCallback = std::function<void(Error)>;
 void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options,

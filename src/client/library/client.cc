@@ -23,7 +23,7 @@ Keys Keys::Range(std::string first, std::string end) {
 }
 
 Keys Keys::From(std::string first) {
-  const std::string zero(1, '\0');  // the first key of all, and the end that is none
+  const std::string zero(1, '\0');  // Both the smallest key and etcd's marker for "no upper bound".
   if (first.empty()) first = zero;
   return Range(std::move(first), zero);
 }

@@ -11,9 +11,9 @@
 namespace quorate::client {
 namespace {
 
-constexpr std::uint64_t kBackoffNs = 100'000'000;  // after the first round of members that did not help; then longer
+constexpr std::uint64_t kBackoffNs = 100'000'000;  // After the first failed round. Doubles with each further round.
 constexpr std::size_t kBackoffDoublingsMax = 4;
-constexpr std::uint64_t kIdleCheckFactor = 5;  // a watch alone can wait longer than a request
+constexpr std::uint64_t kIdleCheckFactor = 5;  // Liveness checks are less frequent if only streams are open.
 
 std::string ProbeRequest() {
   Get get{Keys::All()};
@@ -24,12 +24,12 @@ std::string ProbeRequest() {
 
 }  // namespace
 
-// A call of our own.
+// An authentication request or a probe.
 struct ClusterConnection::InternalCall : net::ClientCallHandler {
   explicit InternalCall(std::function<void(const Status&, std::string_view)> on_done) : then(std::move(on_done)) {}
   void OnMessage(std::string_view message) override { response = message; }
   void OnDone(const net::CallEnd& end) override {
-    const auto callback = std::move(then);  // which may end this
+    const auto callback = std::move(then);  // The callback may destroy this object.
     const std::string body = std::move(response);
     if (callback) callback(end.status, body);
   }
@@ -71,7 +71,7 @@ net::ClientCall* ClusterConnection::Start(std::string_view path, std::string mes
     if (!std::exchange(recent_unary_call_, true)) ScheduleLivenessCheck(timeout_ns_);
   }
   if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_ * kIdleCheckFactor);
-  if (call == nullptr) FailOver(connection_id_);  // it takes no more calls
+  if (call == nullptr) FailOver(connection_id_);  // The channel accepts no more calls.
   return call;
 }
 
@@ -89,7 +89,7 @@ void ClusterConnection::Connect() {
   if (channel_ != nullptr) {
     if (!connected()) return;
     return authenticated_ ? NotifyWaiters()
-                          : Authenticate();  // a call may come back from a connection that was left long ago
+                          : Authenticate();  // A call on an old connection may retry long after the failover.
   }
   const Endpoint& endpoint = endpoints_[endpoint_index_];
   const std::uint64_t connection_id = ++connection_id_;
@@ -118,7 +118,7 @@ void ClusterConnection::OnState(std::uint64_t connection_id, net::ChannelState s
 
 void ClusterConnection::FailOver(std::uint64_t connection_id) {
   if (connection_id != connection_id_ || channel_ == nullptr) return;
-  draining_channels_.push_back(std::move(channel_));  // not ended here: this may be one of its calls
+  draining_channels_.push_back(std::move(channel_));  // Keep it alive: the caller may be one of its calls.
   if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_);
   endpoint_index_ = (endpoint_index_ + 1) % endpoints_.size();
   ++consecutive_failures_;
@@ -154,7 +154,7 @@ void ClusterConnection::Authenticate() {
       });
   if (channel_->Unary(path::kAuthenticate, EncodeAuthenticateRequest(user_, password_), auth_call_.get(),
                       timeout_ns_) == nullptr) {
-    auth_call_ = nullptr;  // the connection is about to end
+    auth_call_ = nullptr;  // The connection is closing.
   }
 }
 
@@ -188,7 +188,7 @@ bool ClusterConnection::ReauthenticateIfExpired(const Status& refusal) {
 
 void ClusterConnection::NotifyWaiters() {
   last_error_ = Status::Ok();
-  // Each may wait anew at once, behind these.
+  // A waiter may add itself again immediately, so notify only those that are already queued.
   for (std::size_t remaining = waiters_.size(); remaining > 0 && !waiters_.empty(); --remaining) {
     Waiter* const waiter = waiters_.front();
     RemoveWaiter(waiter);
@@ -211,7 +211,7 @@ void ClusterConnection::CheckLiveness() {
     last_error_ = Status::Unavailable(endpoints_[endpoint_index_].ToString() + " does not answer");
     FailOver(connection_id_);
     const std::unique_ptr<net::GrpcChannel> unresponsive =
-        std::move(draining_channels_.back());  // its calls end, and go elsewhere
+        std::move(draining_channels_.back());  // Destroying the channel ends its calls.
     draining_channels_.pop_back();
   }
   std::erase_if(draining_channels_, [](const auto& channel) { return channel->metrics().calls_open == 0; });

@@ -1,10 +1,11 @@
-// Members: the cluster as the library's requests see it: one connection to one member, and the way to the next.
+// ClusterConnection maintains the client library's connection to one member, and fails over to the next member when
+// needed. It runs on the client's thread.
 //
-// Owned by Client::Core; used by its operations. Thread rule: the loop's thread. Invariants:
-//  1. Members are tried in the order given, from the one behind the last; a round without success is followed by a
-//  pause.
-//  2. Calls are only made once the user is signed in. A token that the cluster no longer takes is replaced.
-//  3. A member that leaves calls unanswered and then a question of our own too is left, with all calls.
+// Invariants:
+// 1. Members are tried in round-robin order. After each full round without success, the client backs off exponentially.
+// 2. No call starts before the user is authenticated. An expired auth token is replaced.
+// 3. If a member sends nothing while calls are open and then fails a probe, its connection is closed, which ends those
+//    calls.
 #pragma once
 
 #include <quorate/client.h>
@@ -24,12 +25,12 @@ namespace quorate::client {
 
 class ClusterConnection {
  public:
-  // Somebody with a call to make, who can be told when.
+  // A caller that is waiting for a usable connection.
   class Waiter {
    public:
     virtual ~Waiter() = default;
-    virtual void OnConnected() = 0;                       // try Start again
-    virtual void OnAuthFailed(const Status& status) = 0;  // the cluster does not let this user in
+    virtual void OnConnected() = 0;                       // The waiter should retry Start.
+    virtual void OnAuthFailed(const Status& status) = 0;  // The cluster rejected the credentials.
 
    protected:
     bool is_waiting() const { return waiting_; }
@@ -45,35 +46,41 @@ class ClusterConnection {
   ClusterConnection& operator=(const ClusterConnection&) = delete;
   ~ClusterConnection();
 
-  // A call to the connected member; null if there is none: then Wait. `message` is all that is sent, unless `streams`:
-  // then more may be, and the member ends the call when it has no leader.
+  // Starts a call on the connected member. Returns null if there is no usable connection; the caller should then use
+  // AddWaiter. If `streaming` is true, the caller may send further messages, and the member ends the call when it has
+  // no leader.
   net::ClientCall* Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
                          std::uint64_t timeout_ns, bool streaming = false, net::CallMetadata extra_metadata = {});
+  // Notifies `waiter` once, when a connection is usable. If one already is, the notification may come before AddWaiter
+  // returns.
   void AddWaiter(Waiter* waiter);
   void RemoveWaiter(Waiter* waiter);
 
-  // The connection that Start uses, by number: for what follows.
+  // Identifies the current connection. FailOver and ProbeAndFailOver ignore any other id, so that several failed calls
+  // cause only one failover.
   std::uint64_t connection_id() const { return connection_id_; }
   void ResetBackoff() { consecutive_failures_ = 0; }
-  // The member of that connection could not help: the next call goes to another. Calls that are open stay.
+  // Sends future calls to the next member. Open calls continue on the old connection.
   void FailOver(std::uint64_t connection_id);
-  // The same for one that may be silent: if it is, its open calls end, and go elsewhere.
+  // Like FailOver, but also probes the old member. If the probe times out, the old connection is closed, so that its
+  // open calls can be retried elsewhere.
   void ProbeAndFailOver(std::uint64_t connection_id);
-  // Whether `refusal` is of the token that calls are made with: then there will be another, for who waits.
+  // Returns true if `refusal` means that the auth token has expired and the client has credentials. The caller should
+  // then use AddWaiter, which fetches a new token.
   bool ReauthenticateIfExpired(const Status& refusal);
-  // Why no member is connected.
+  // Returns the most recent reason why no member is connected.
   const Status& last_error() const { return last_error_; }
 
  private:
   struct InternalCall;
 
   bool connected() const { return channel_ != nullptr && channel_->state() == net::ChannelState::kReady; }
-  void Connect();  // if somebody waits
+  void Connect();  // Does nothing if there are no waiters.
   void OnState(std::uint64_t connection_id, net::ChannelState state, const Status& status);
   void Authenticate();
   void OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response);
   void NotifyWaiters();
-  // Once in a while, as long as calls are open.
+  // The liveness check repeats for as long as calls are open.
   void ScheduleLivenessCheck(std::uint64_t delay_ns);
   void CheckLiveness();
 
@@ -82,8 +89,8 @@ class ClusterConnection {
   const std::string user_;
   const std::string password_;
   const std::uint64_t timeout_ns_;
-  std::size_t endpoint_index_ = 0;        // in endpoints_
-  std::size_t consecutive_failures_ = 0;  // members in a row that did not help
+  std::size_t endpoint_index_ = 0;
+  std::size_t consecutive_failures_ = 0;  // Failovers since the last ResetBackoff.
   Status last_error_;
   std::list<Waiter*> waiters_;
   bool authenticated_;
@@ -92,15 +99,15 @@ class ClusterConnection {
   boost::asio::steady_timer backoff_timer_;
   boost::asio::steady_timer liveness_timer_;
   bool liveness_check_scheduled_ = false;
-  bool recent_unary_call_ = false;         // a call that wants an answer was made since the last look
-  bool probe_timed_out_ = false;           // the member did not answer the probe
-  std::uint64_t last_bytes_received_ = 0;  // by the connection, at the last look
+  bool recent_unary_call_ = false;  // A unary call started since the last liveness check.
+  bool probe_timed_out_ = false;
+  std::uint64_t last_bytes_received_ = 0;  // The channel's byte count when the check was scheduled.
   std::unique_ptr<InternalCall> auth_call_;
   std::unique_ptr<InternalCall> probe_;
-  std::list<std::unique_ptr<InternalCall>> suspect_probes_;  // of suspects; they outlive the connections
+  std::list<std::unique_ptr<InternalCall>> suspect_probes_;  // Sent by ProbeAndFailOver. Must outlive the channels.
   std::uint64_t connection_id_ = 0;
   std::unique_ptr<net::GrpcChannel> channel_;
-  std::vector<std::unique_ptr<net::GrpcChannel>> draining_channels_;  // connections whose calls still go on
+  std::vector<std::unique_ptr<net::GrpcChannel>> draining_channels_;  // Old connections that may have open calls.
 };
 
 }  // namespace quorate::client

@@ -102,7 +102,7 @@ Client::Core::Core(const std::string& endpoints, ClientOptions options)
 
 void Client::Core::Run() {
   if (config_error_) return;
-  sigset_t all_signals;  // signals are for the program's own threads
+  sigset_t all_signals;  // Block all signals, so that they go to the application's threads.
   sigset_t previous_mask;
   sigfillset(&all_signals);
   pthread_sigmask(SIG_SETMASK, &all_signals, &previous_mask);

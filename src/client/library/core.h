@@ -1,11 +1,12 @@
-// Client::Core: the library behind a Client: its thread with the event loop, and what goes on there.
+// Client::Core holds the state behind a Client: the client's thread, its event loop, the connection and all running
+// operations. Begin, Wake, Post, RunAndWait and Finish may be called from any thread. Operations run on the client's
+// thread.
 //
-// An Operation is anything that was begun and is not over: a request, a watch, a lease being renewed, a place in a
-// line. Thread rule: Begin, Perform and Finish from any thread; the rest on the loop. Invariants:
-//  1. Every operation ends exactly once: by itself, at its time limit, by its stop token, or with the client.
-//  2. Core outlives the Client as long as somebody has a Lease or a Watcher of it; after Finish nothing begins any
-//  more.
-//  3. Finish waits for the leases of those who stood in a line to be given back: others wait behind them.
+// Invariants:
+// 1. Every operation ends exactly once: it completes, times out, is cancelled by its stop token, or ends with the
+//    client.
+// 2. A Lease, Grant or Watcher keeps the Core alive after the Client is destroyed. No operation starts after Finish.
+// 3. Finish waits until pending lock requests have left their queues, because other clients wait behind them.
 #pragma once
 
 #include <quorate/client.h>
@@ -33,29 +34,34 @@ namespace quorate {
 
 class Client::Core : public std::enable_shared_from_this<Client::Core> {
  public:
+  // Operation is the base class of all asynchronous work, such as a request, a watch, a lease renewer or a lock
+  // request. It implements the timeout and cancellation.
   class Operation : public std::enable_shared_from_this<Operation> {
    public:
     Operation(Core& core, CallOptions options);
     virtual ~Operation() = default;
-    void Begin();                  // by Core
-    void End(const Error& error);  // unless it has ended
-    void Finish();                 // the same without an error: it has what it wanted, or nobody wants it any more
+    void Begin();                  // Called by Core.
+    void End(const Error& error);  // Ends the operation with an error. Does nothing if it has already ended.
+    void Finish();                 // Like End, but without an error: the operation succeeded or is no longer needed.
 
    protected:
     virtual void OnBegin() = 0;
-    virtual void OnEnd(const Error* error) = 0;  // null: Finish; tells who began it
-    // True when calls that it has made still go on, so that it must stay after its end. Then it says Gone.
+    virtual void OnEnd(const Error* error) = 0;  // Reports the result. `error` is null after Finish.
+    // If this returns true when the operation ends, Core keeps the operation alive. The operation must call Unregister
+    // once its calls have ended.
     virtual bool has_open_calls() const { return false; }
     void Unregister();
-    // The last word of something else that ends: the client waits for it.
+    // Returns true for cleanup, such as releasing a lock. Shutdown waits for such an operation instead of cancelling
+    // it.
     virtual bool blocks_shutdown() const { return false; }
-    // Others need it for their last word: when the client ends, it ends after them.
+    // Returns true if shutdown must end this operation after the others, because their cleanup depends on it.
     virtual bool ends_last() const { return false; }
     bool ended() const { return ended_; }
-    std::uint64_t remaining_ns() const;  // of its time; 0: it has no limit
+    std::uint64_t remaining_ns() const;  // Time until the deadline. Zero means no deadline.
     Core& core() const { return core_; }
     const std::vector<FencingToken>& fences() const { return options_.fences; }
-    // What the answer to a step does, unless this has ended since; a step that fails ends it.
+    // Returns a callback for a sub-request. On success the callback runs `action`, and on an error it ends this
+    // operation. It does nothing if the operation has already ended.
     template <class Response, class Action>
     Callback<Response> OnSuccess(Action action) {
       return [self = shared_from_this(), this, action](Reply<Response> reply) {
@@ -78,15 +84,17 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   };
 
   Core(const std::string& endpoints, ClientOptions options);
-  void Run();     // begins the thread
-  void Finish();  // ends everything, and the thread
+  void Run();     // Starts the client's thread.
+  void Finish();  // Ends all operations and stops the thread.
 
-  // `unhurried`: with the next one that begins, or when Wake is called. It costs neither end a turn of its own.
+  // Starts `operation` on the client's thread. If the client is unusable, the operation instead ends with an error on
+  // the calling thread. With `defer_wake`, the operation stays in the inbox until the next Wake, explicit or caused by
+  // another operation, so that requests are sent in batches.
   void Begin(const std::shared_ptr<Operation>& operation, bool defer_wake = false);
   void Wake();
-  // On the loop, soon; false: nothing runs there any more.
+  // Queues `action` for the client's thread. Returns false, and drops `action`, if the client is unusable.
   bool Post(std::function<void()> action, bool defer_wake = false);
-  // The same, and waits for it, unless this is the loop's thread: then at once.
+  // Like Post, but blocks until `action` has run. On the client's thread it runs `action` immediately.
   void RunAndWait(const std::function<void()>& action);
   bool on_loop() { return context_.get_executor().running_in_this_thread(); }
 
@@ -103,22 +111,22 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   void StopIfDrained();
   void StartOperation(const std::shared_ptr<Operation>& operation);
   void DrainInbox();
-  Error UnusableError() const;  // why nothing can begin
+  Error UnusableError() const;  // Explains why no operation can start.
 
   const ClientOptions options_;
-  std::optional<Error> config_error_;  // with the client's arguments
-  const int pid_;                      // a child has the memory of this, but not the thread
+  std::optional<Error> config_error_;  // Set if the endpoints or options are invalid.
+  const int pid_;                      // Detects a forked child, which has no client thread.
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   net::Reactor reactor_;
   std::unordered_set<std::shared_ptr<Operation>> operations_;
-  std::size_t shutdown_blockers_ = 0;  // how many of them are
+  std::size_t shutdown_blockers_ = 0;  // Running operations for which blocks_shutdown() is true.
   bool shutting_down_ = false;
   std::unique_ptr<client::ClusterConnection> cluster_;
 
-  std::mutex mutex_;
+  std::mutex mutex_;  // Guards inbox_, wake_pending_ and finished_.
   std::vector<std::function<void()>> inbox_;
-  bool wake_pending_ = false;  // the loop will look into it
+  bool wake_pending_ = false;  // A call to DrainInbox has been posted.
   bool finished_ = false;
 
   std::thread thread_;

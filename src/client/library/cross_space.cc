@@ -1,4 +1,4 @@
-// The requests of quorate/across.h. proto/quorate/transactions.proto has the numbers of their fields.
+// Implements the requests of quorate/across.h. The field numbers are those of proto/quorate/transactions.proto.
 #include <quorate/across.h>
 
 #include <algorithm>
@@ -19,7 +19,7 @@ bool MayWrite(const Txn& txn) {
   return std::ranges::any_of(txn.then_steps, writes) || std::ranges::any_of(txn.else_steps, writes);
 }
 
-// A part begins as etcd's transaction does, and so does its answer.
+// Part and PartResponse extend etcd's TxnRequest and TxnResponse, so the etcd codecs handle their first fields.
 std::string EncodePart(const SpacePart& part, const std::string& token) {
   std::string fences;
   for (const FencingToken& fence : part.fences) AppendFence(fence.lock, fence.number, &fences);
@@ -56,7 +56,7 @@ bool IsExpiredTokenError(const Error& error) {
          error.text.find("etcdserver: revision of auth store is old") != std::string::npos;
 }
 
-// One request, which is sent once more with new tokens if one of them has ended.
+// Sends one Across request. If an auth token has expired, it reauthenticates in each space and retries once.
 class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall> {
  public:
   CrossSpaceCall(Client::Core& core, Across request, Callback<CommittedAcross> then, CallOptions options)
@@ -125,7 +125,7 @@ class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall>
 namespace quorate {
 
 std::string Across::NewId() {
-  thread_local std::random_device random;  // a generator would give a forked child its parent's ids
+  thread_local std::random_device random;  // A seeded generator would repeat the parent's ids in a forked child.
   return txn::MakeTransactionId(client::WallMs(), std::uint64_t{random()} << 32 | random());
 }
 

@@ -1,4 +1,5 @@
-// An election is an exclusive lock whose owner's text is the leader's value, so that both change in one step.
+// Implements elections. An election is an exclusive lock whose owner text is the leader's value, so the leader and its
+// value change atomically.
 #include <quorate/locks.h>
 
 #include <utility>
@@ -8,9 +9,9 @@
 namespace quorate {
 namespace {
 
-constexpr auto kVacancyPollInterval =
-    std::chrono::milliseconds(200);                             // the server tells of a ticket's end, not of the next
-constexpr auto kLeaderPollInterval = std::chrono::seconds(10);  // in case the member that would tell has gone silent
+// The server can report the end of a ticket but not the next grant, so a vacant election is polled.
+constexpr auto kVacancyPollInterval = std::chrono::milliseconds(200);
+constexpr auto kLeaderPollInterval = std::chrono::seconds(10);  // Bounds the wait if the member stops responding.
 
 class FindElectedOperation final : public Client::Core::Operation {
  public:

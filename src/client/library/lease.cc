@@ -24,7 +24,7 @@ class LeaseRenewer final : public Client::Core::Operation {
 
  private:
   void OnBegin() override { ScheduleRenewal(); }
-  bool ends_last() const override { return true; }  // a lease that is lost is not given back
+  bool ends_last() const override { return true; }  // Ending marks the lease lost, and Release skips a lost lease.
 
   void ScheduleRenewal() {
     renew_timer_.expires_at(renewed_at_ + std::chrono::nanoseconds(ttl_) / 3);
@@ -52,7 +52,7 @@ class LeaseRenewer final : public Client::Core::Operation {
 
   void OnEnd(const Error* error) override {
     renew_timer_.cancel();
-    if (error != nullptr) lost_.request_stop();  // with the client, too: nobody renews it now
+    if (error != nullptr) lost_.request_stop();  // Includes client shutdown, which stops the renewals.
   }
 
   const std::int64_t id_;
@@ -75,9 +75,9 @@ Reply<Done> Lease::Impl::Release() {
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   client::SendWithMethod(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
                          [promise](Reply<Done> done) { promise->set_value(std::move(done)); });
-  if (core_->on_loop()) return Done{};  // it is on its way
+  if (core_->on_loop()) return Done{};  // A callback must not wait for the response.
   Reply<Done> done = promise->get_future().get();
-  // It has run out before, or an earlier try of the same request has ended it.
+  // The lease had already expired, or an earlier attempt of this request revoked it.
   if (!done.ok() && done.error().code == ErrorCode::kNotFound) return Done{};
   return done;
 }

@@ -1,8 +1,7 @@
-// Lease::Impl: a lease that is renewed three times in its life.
+// Lease::Impl keeps a lease alive by renewing it after each third of its TTL. The TTL is counted from the time at which
+// the last successful renewal was sent, so that lost() fires no later than the lease expires in the cluster.
 //
-// Made by BeginLease; owned by the user's Lease. Thread rule: id, lost and Release from any thread, the rest on the
-// loop. Invariant: `lost` is told before the cluster can let the lease run out: time is counted from when the last
-// renewal that succeeded was sent.
+// id, lost and Release may be called from any thread. Renewals run on the client's thread.
 #pragma once
 
 #include <atomic>
@@ -21,7 +20,7 @@ class Lease::Impl {
 
   std::int64_t id() const { return id_; }
   std::stop_token lost() const { return lost_.get_token(); }
-  Reply<Done> Release();  // of one that is lost or released nothing is left to do
+  Reply<Done> Release();  // Does nothing if the lease is already lost or released.
   void StartRenewing(std::chrono::seconds ttl, std::chrono::steady_clock::time_point renewed_at);
 
  private:

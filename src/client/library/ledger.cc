@@ -16,11 +16,11 @@
 namespace quorate::client {
 namespace {
 
-constexpr int kStaleRetriesMax =
-    8;  // an identity changes when a store was restored, and when somebody has looked at that
+// The ledger's identity changes when the store is restored, and again when an operator accepts the restore.
+constexpr int kStaleRetriesMax = 8;
 
 constexpr int kBatchingThreshold = 4;
-constexpr int kBatchSizeMax = 16;  // more decisions together save next to nothing
+constexpr int kBatchSizeMax = 16;  // Larger batches save almost nothing.
 
 struct StoreReply {
   Committed response;
@@ -45,12 +45,12 @@ void AddItems(const Found& found, std::vector<txn::StoredValue>* to) {
     to->push_back({item.key, item.value, item.create_revision, item.mod_revision});
 }
 
-// This library's values, for txn/sql/request.h.
+// Adapts this library's request types to txn/sql/request.h.
 struct RequestBuilder {
-  const Txn* keys;  // the program's, or null
+  const Txn* keys;  // The application's conditions and steps. May be null.
 
   void Add(const txn::Condition& guard, Txn* to) const { to->conditions.push_back(ToCondition(guard)); }
-  // Steps are made where they stay: of one that is moved g++ 12 believes that it was never made.
+  // Steps are constructed in place, because g++ 12 wrongly warns that a moved step is uninitialized.
   void Add(const txn::Write& write, Txn* to) const {
     if (write.value) {
       to->then_steps.emplace_back(Put{write.key, *write.value});
@@ -109,7 +109,8 @@ std::future<Reply<StoreReply>> Send(Client::Core& core, const txn::StoreTransact
   return promise->get_future();
 }
 
-// Asks until the call is done; its first question is on the way.
+// Sends the requests of `call` until it is done. The first request is already in flight, and `first_reply` is its
+// result.
 Reply<Committed> RunToCompletion(Client::Core& core, txn::LedgerCall* call, const Txn* keys,
                                  std::future<Reply<StoreReply>> first_reply) {
   for (;;) {
@@ -118,7 +119,7 @@ Reply<Committed> RunToCompletion(Client::Core& core, txn::LedgerCall* call, cons
     txn::StoreResponse answer;
     try {
       answer = ToAnswer(call->next_request(), *store_reply);
-    } catch (const std::exception&) {  // it lacks what was asked for
+    } catch (const std::exception&) {  // The response lacks an expected result.
       return Error{ErrorCode::kInternal, "the answer cannot be read"};
     }
     if (!call->OnResponse(answer)) return std::move(store_reply->response);
@@ -150,7 +151,8 @@ Reply<txn::Entry> BeginWithFreshIdentity(Client::Core& core, const txn::BeginArg
   return LedgerUnstableError();
 }
 
-// Nobody waits for it: what does not get through is aborted at its limit.
+// Deletes the entries without waiting for the result. If a request is lost, recovery aborts the entry after its limit.
+// If `parting` is true, client shutdown waits for the requests.
 void ReleasePrestarted(Client::Core& core, const std::vector<PrestartedTxn>& unused, bool parting) {
   for (const PrestartedTxn& entry : unused) {
     BeginCall(
@@ -278,7 +280,7 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
     if (!decide.result().ok()) return AsError(decide.result().status());
     LedgerDecision decision{*decide.result(), decide.compares_failed(), {}, decide.began_next()};
     if (keys != nullptr && done->succeeded &&
-        done->results.size() >= keys->then_steps.size()) {  // the program's steps come last
+        done->results.size() >= keys->then_steps.size()) {  // The application's steps come last.
       decision.results.assign(std::make_move_iterator(done->results.end() - std::ssize(keys->then_steps)),
                               std::make_move_iterator(done->results.end()));
     }

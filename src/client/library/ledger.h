@@ -1,7 +1,8 @@
-// The ledger of transactions over databases (txn/sql/ledger.h) in the cluster of a Client: the calls of Transaction.
+// The client library's access to the ledger of SQL transactions (txn/sql/ledger.h). Transaction is built on these
+// functions.
 //
-// Each waits for the store; Begin may wait later. Any thread but the client's own. Repeating a call changes nothing, so
-// the library sends it to other members too, and who has no answer may ask again.
+// Ledger requests are idempotent, so they are retried on other members, and a caller may repeat one whose response was
+// lost. Functions that return a Reply block, and must not be called on the client's thread.
 #pragma once
 
 #include <quorate/client.h>
@@ -20,47 +21,54 @@
 
 namespace quorate::client {
 
-std::uint64_t WallMs();  // since 1970
+std::uint64_t WallMs();  // Milliseconds since the Unix epoch.
 
-// A transaction that has begun with the decision of another one, for a program that has one behind another.
+// A ledger entry that was created together with the previous transaction's decision. It saves one write for a program
+// that runs transactions back to back.
 struct PrestartedTxn {
   std::string id;
   std::vector<std::string> databases;
   std::chrono::milliseconds limit{0};
   std::uint64_t start_ms = 0;
 };
-inline constexpr std::chrono::milliseconds kPrestartedAgeMax = std::chrono::seconds(1);  // then it is taken back
+// An unused entry is deleted after this time.
+inline constexpr std::chrono::milliseconds kPrestartedAgeMax = std::chrono::seconds(1);
 
-// Decisions that wait in the client's inbox for others. Only how soon one is sent hangs on it. Invariant: while any
-// waits, the first of them keeps the time.
+// DecisionBatcher delays decisions briefly in the client's inbox, so that concurrent transactions reach the store
+// together. It affects only latency, not correctness. The first decision of a batch is responsible for the batch's
+// timeout. Thread-safe.
 class DecisionBatcher {
  public:
-  std::atomic<int> preparing = 0;  // transactions whose databases prepare now, so that their decisions are near
+  std::atomic<int> preparing = 0;  // Transactions that are preparing, and will therefore decide soon.
 
-  // One more lies in the inbox. `wait` is called by the first. True: the caller has to send them.
+  // Adds a decision that is already in the inbox to the current batch. If the decision starts a batch that is worth
+  // waiting for, Join calls `wait`, which should block for the linger time. Returns true if the caller must send the
+  // batch with Core::Wake.
   bool Join(const std::function<void()>& wait);
 
  private:
   std::mutex mutex_;
   int waiting_ = 0;
-  std::uint64_t batches_sent_ = 0;  // how often
+  std::uint64_t batches_sent_ = 0;
 };
 
-// What a Client knows of the ledger: who it is, once it was asked, how many transactions are under way, and which have
-// begun ahead.
+// LedgerCache holds a Client's ledger state: the cached ledger identity, the number of open transactions, and the
+// prestarted entries. Thread-safe.
 class LedgerCache {
  public:
   std::atomic<int> open_transactions = 0;
   DecisionBatcher decisions;
 
-  // One of these databases begins now. Nothing: none has begun ahead.
+  // Removes and returns an unexpired prestarted entry with these databases and this limit, if there is one. Also
+  // updates busy().
   std::optional<PrestartedTxn> TakePrestarted(const std::vector<std::string>& databases,
                                               std::chrono::milliseconds limit, std::uint64_t now_ms);
-  // Whether transactions follow one another so closely that another one will.
+  // Returns true if the last two transactions started so close together that another is likely to follow.
   bool busy() const { return busy_; }
-  // True: nobody is going to look after those that are not used (GiveBack) yet.
+  // Stores an entry. Returns true if the caller must schedule the cleanup of unused entries.
   bool AddPrestarted(PrestartedTxn prestarted);
-  // Those that nobody has used in time, or all; `left`: whether there are others.
+  // Removes and returns the expired entries, or all entries if `all` is true. Sets `any_remaining` to whether entries
+  // are left.
   std::vector<PrestartedTxn> TakeUnused(std::uint64_t now_ms, bool all, bool* any_remaining);
 
   std::optional<txn::LedgerIdentity> identity() {
@@ -70,7 +78,7 @@ class LedgerCache {
   void SetIdentity(std::optional<txn::LedgerIdentity> identity) {
     const std::lock_guard lock(mutex_);
     identity_ = std::move(identity);
-    if (!identity_) prestarted_.clear();  // it may be another store
+    if (!identity_) prestarted_.clear();  // The entries may belong to a different store.
   }
 
  private:
@@ -85,23 +93,26 @@ class LedgerCache {
 struct LedgerDecision {
   txn::Outcome outcome = txn::Outcome::kOpen;
   bool conditions_failed = false;
-  std::vector<StepResult> results;  // of the program's steps; none where it was decided before
-  bool next_begun = false;
+  std::vector<StepResult> results;  // Of the application's steps. Empty if the transaction was already decided.
+  bool next_begun = false;          // The entry for DecideArguments::begin_next was created.
 };
 
 Reply<txn::LedgerIdentity> Identify(Client::Core& core);
-// What it gives waits for the answer, once. It asks at once, or, where other transactions ask all the time, together
-// with one of them: nobody needs the answer before the databases have done their work.
+// Starts creating a ledger entry, and returns a function that waits for the result. Call that function once. If many
+// transactions are open, the request is sent along with the next other request, because its result is not needed until
+// the databases have done their work.
 std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::LedgerIdentity& identity,
                                               txn::BeginArguments arguments);
-// `keys`: the program's conditions and steps; null: none. Where many others are about to decide it waits for them, for
-// `linger` at most: together they cost this client and the store one turn, and one sync.
+// Records a commit or abort. `keys` holds the application's conditions and steps, and may be null. If many other
+// transactions are about to decide, the call waits up to `linger` for them, so that the batch costs the client and the
+// store one wakeup and one disk sync.
 Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
                                   std::chrono::nanoseconds linger);
-// For the next one. Where none follows soon it is taken back.
+// Keeps `prestarted` for the next transaction. The entry is deleted if it is not used within kPrestartedAgeMax.
 void CachePrestarted(Client::Core& core, PrestartedTxn prestarted);
-// The client ends: on the loop.
+// Deletes all unused prestarted entries. Called on the client's thread during shutdown.
 void ReleaseAllPrestarted(Client::Core& core);
+// Returns the entries of all attempts of the transaction `id`, oldest first.
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id);
 
 }  // namespace quorate::client

@@ -20,12 +20,13 @@
 #include "net/server/test_server.h"
 #include "quorate/locks.pb.h"
 
+// Tests the client library against fake members: failover, cancellation, authentication, watches, leases and locks.
 namespace quorate {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kLongTimeout = 60s;  // no test waits so long
+constexpr auto kLongTimeout = 60s;  // Never reached in a passing test.
 
 template <class Message>
 Message Parse(std::string_view bytes) {
@@ -34,7 +35,8 @@ Message Parse(std::string_view bytes) {
   return message;
 }
 
-// A member that answers each method as a test says; what has no answer hangs. Touched on the server's thread only.
+// A fake member with one configurable responder per method. A call without a responder hangs. Once the server runs,
+// access the member only on the server's thread.
 struct FakeMember : net::GrpcService {
   using Responder = std::function<void(std::string_view message, net::ServerCall& call)>;
 
@@ -65,7 +67,7 @@ struct FakeMember : net::GrpcService {
   }
 
   void On(std::string_view path, Responder responder) { responders[std::string(path)] = std::move(responder); }
-  // The same answer to all.
+  // Answers every call to `path` with `response`.
   template <class Response>
   void AlwaysRespond(std::string_view path, const Response& response) {
     On(path, [bytes = response.SerializeAsString()](std::string_view, net::ServerCall& call) {
@@ -92,7 +94,8 @@ std::string DeadAddress() {
   return "127.0.0.1:" + std::to_string(acceptor.local_endpoint().port());
 }
 
-// The reason comes when the time is up, if a try has ended by then. How long one takes is the machine's matter.
+// A request reports a connection error at its timeout only if a connection attempt has failed by then. That time
+// depends on the machine, so retry with growing timeouts.
 Reply<Written> PutUntilErrorIsKnown(Client& client) {
   for (auto timeout = 50ms;; timeout *= 2) {
     Reply<Written> put = client.Do(Put{"key"}, {.timeout = timeout});
@@ -136,7 +139,6 @@ TEST(ClientLibrary, InvalidClientOptionsFailEveryRequest) {
   EXPECT_EQ(watcher.Next().error().code, ErrorCode::kInvalidArgument);
 }
 
-// Of a member that is gone before it answered: a read is sent to another, a write is not.
 TEST(ClientLibrary, LostConnectionRetriesReadButNotInFlightWrite) {
   for (const bool reads : {true, false}) {
     FakeMember dying;
@@ -162,7 +164,7 @@ TEST(ClientLibrary, LostConnectionRetriesReadButNotInFlightWrite) {
     EXPECT_EQ(written.error().code, ErrorCode::kUnavailable);
     EXPECT_TRUE(written.error().may_have_happened);
     EXPECT_FALSE(second.Run([&] { return other.request_counts.contains(path); }));
-    EXPECT_TRUE(client.Put("key", "value").ok());  // a new one goes to the other member
+    EXPECT_TRUE(client.Put("key", "value").ok());  // A new write goes to the other member.
   }
 }
 
@@ -200,7 +202,7 @@ TEST(ClientLibrary, HangingRequestEndsOnTimeoutOrCancellation) {
   const Reply<Written> stopped = put.get();
   EXPECT_EQ(stopped.error().code, ErrorCode::kCancelled);
   EXPECT_TRUE(stopped.error().may_have_happened);
-  EXPECT_TRUE(server.Eventually([&] { return hanging.open_calls == 0; }));  // the server hears of it
+  EXPECT_TRUE(server.Eventually([&] { return hanging.open_calls == 0; }));  // The server sees the cancellation.
   EXPECT_EQ(client.Do(Put{"key"}, {.timeout = 50ms}).error().code, ErrorCode::kDeadlineExceeded);
 }
 
@@ -227,7 +229,7 @@ TEST(ClientLibrary, CallbackMayDestroyClientButNotMakeBlockingCalls) {
   std::promise<Error> waited;
   std::promise<void> started;
   client->Start(Get{"key"}, [&](const Reply<Found>&) {
-    started.get_future().wait();  // nobody may end a client that another thread is still in
+    started.get_future().wait();  // The client must not be destroyed while Start is still running.
     const Error error = client->Get("key").error();
     client = nullptr;
     waited.set_value(error);
@@ -331,7 +333,8 @@ etcdserverpb::WatchResponse EventAt(std::int64_t revision) {
   return response;
 }
 
-// A member whose watches begin where they are asked to, and tell of `events` more.
+// Makes `member` accept a watch, record its start revision in `starts`, and send `events` events. If `goes_down` is
+// true, the stream then fails.
 void ServeWatch(FakeMember& member, std::vector<std::int64_t>* starts, int events, bool goes_down) {
   member.On(client::path::kWatch, [=](std::string_view message, net::ServerCall& call) {
     const std::int64_t start = Parse<etcdserverpb::WatchRequest>(message).create_request().start_revision();
@@ -394,7 +397,7 @@ TEST(ClientLibrary, CompactedWatchReturnsOutOfRangeWithCompactRevision) {
   net::TestServer server(&member);
   Client client(server.address());
   Watcher watcher = client.Watch({"key", 5});
-  for (int i = 0; i < 2; ++i) {  // and goes on telling
+  for (int i = 0; i < 2; ++i) {  // Later calls return the same error.
     const Reply<Changes> end = watcher.Next();
     EXPECT_EQ(end.error().code, ErrorCode::kOutOfRange);
     EXPECT_EQ(end.error().compacted_revision, 90);
@@ -441,8 +444,8 @@ TEST(ClientLibrary, DestroyingLeaseOrClientRevokesLeases) {
   Client client(server.address(), {.timeout = kLongTimeout});
   { const Lease lease = client.Do(KeepLease{60s}).value(); }
   EXPECT_EQ(revoked(), 1);
-  // Who stands in line when the client ends leaves it: the others would wait for him.
-  constexpr int kWaiters = 50;  // a client's operations are in no order
+  // Destroying the client must remove its waiters from the lock queue, or other clients would wait behind them.
+  constexpr int kWaiters = 50;  // Many, because shutdown ends operations in an arbitrary order.
   {
     Client waiting(server.address(), {.timeout = kLongTimeout});
     for (int i = 0; i < kWaiters; ++i) (void)waiting.Async(Acquire{"lock"});
@@ -451,7 +454,7 @@ TEST(ClientLibrary, DestroyingLeaseOrClientRevokesLeases) {
   EXPECT_EQ(revoked(), 1 + kWaiters);
 }
 
-// Grants every lock, with the call's number as its ticket, and renews none.
+// Grants every lock, with the call number as the ticket. Renewals get no response.
 struct FakeLockMember : FakeMember {
   FakeLockMember() {
     etcdserverpb::LeaseGrantResponse lease;

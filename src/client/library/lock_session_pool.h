@@ -1,9 +1,10 @@
-// LockSessions: the leases that a client's tickets have given back, so that the next lock costs no new one.
+// LockSessionPool keeps the leases of finished lock requests for reuse, so that the next request does not have to grant
+// a new lease. It runs on the client's thread.
 //
-// Owned by Client::Core, used by ticket.cc. Thread rule: the loop. Invariants:
-//  1. A lease serves one ticket at a time and comes back only when the cluster has said that this is over. So its calls
-//     arrive in order, and no renewal keeps a ticket alive that was given up.
-//  2. Nobody renews those that lie here: they run out.
+// Invariants:
+// 1. A session serves one ticket at a time, and returns to the pool only after the cluster has confirmed that the
+//    ticket ended. Its acquire calls therefore arrive in order, and a renewal never keeps an abandoned ticket alive.
+// 2. Idle sessions are not renewed. They expire.
 #pragma once
 
 #include <algorithm>
@@ -17,18 +18,19 @@ namespace quorate::client {
 
 struct LockSession {
   std::int64_t lease = 0;
-  std::uint64_t call_number = 0;  // the number of its latest acquire
+  std::uint64_t call_number = 0;  // The sequence number of the session's latest Acquire.
   std::chrono::nanoseconds ttl{0};
-  std::chrono::nanoseconds renewed_at{0};  // the BootTime when the last renewal that succeeded was sent
+  std::chrono::nanoseconds renewed_at{0};  // The BootTime at which the last successful renewal was sent.
 
   std::chrono::nanoseconds renew_at() const { return renewed_at + ttl / 4; }
   std::chrono::nanoseconds doubt_at() const { return renewed_at + ttl / 2; }
-  // The rest is for clocks that run at different rates, and for the holder to stop.
+  // The last tenth of the TTL allows for clock drift, and gives the holder time to stop.
   std::chrono::nanoseconds lost_at() const { return renewed_at + ttl / 10 * 9; }
 };
 
 class LockSessionPool {
  public:
+  // Removes and returns an idle session with this TTL that is not yet due for renewal, if there is one.
   std::optional<LockSession> Take(std::chrono::nanoseconds ttl, std::chrono::nanoseconds now) {
     std::erase_if(idle_, [now](const LockSession& session) { return now >= session.renew_at(); });
     const auto found =
@@ -40,7 +42,7 @@ class LockSessionPool {
   }
   void Return(const LockSession& session) { idle_.push_back(session); }
 
-  std::size_t active_tickets = 0;  // that wait or hold
+  std::size_t active_tickets = 0;  // Tickets that are waiting for a lock or holding one.
 
  private:
   std::vector<LockSession> idle_;

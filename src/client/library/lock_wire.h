@@ -1,4 +1,5 @@
-// The messages of proto/quorate/locks.proto as the library needs them, in the manner of wire.h. Thread rule: pure.
+// Encodes and decodes the messages of proto/quorate/locks.proto without the protobuf library, as wire.h does for
+// etcd's. Any thread.
 #pragma once
 
 #include <quorate/locks.h>
@@ -14,7 +15,7 @@ struct TicketInfo {
   std::int64_t token = 0;
   std::string owner = {};
 };
-struct FirstHolder : TicketInfo {};  // without a ticket: the lock is free
+struct FirstHolder : TicketInfo {};  // A ticket of zero means that the lock is free.
 struct TicketEnd {
   std::string reason;
 };
@@ -25,10 +26,10 @@ struct AcquireTicketRequest {
   std::int64_t session;
   std::uint64_t call_number;
 };
-struct TicketRef {  // for Renew and Release
+struct TicketRef {  // The request of Renew and Release.
   using Result = Done;
   std::string_view name;
-  std::uint64_t ticket;  // 0: not known yet
+  std::uint64_t ticket;  // Zero if not yet known. The session and call number then identify the ticket.
   std::int64_t session;
   std::uint64_t call_number;
 };

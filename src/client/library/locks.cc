@@ -1,4 +1,4 @@
-// quorate/locks.h, but for elections (election.cc) and barriers (barrier.cc).
+// Implements quorate/locks.h, except for elections (election.cc) and barriers (barrier.cc).
 #include <quorate/locks.h>
 #include <unistd.h>
 
@@ -11,7 +11,7 @@
 namespace quorate {
 namespace {
 
-// The caller's timeout and stop token, which end a ticket only until it is granted.
+// Applies the caller's timeout and stop token to a lock request. They stop applying once the lock is granted.
 class TakeLockOperation final : public Client::Core::Operation {
  public:
   TakeLockOperation(Client::Core& core, TakeLock request, Callback<Grant> then, CallOptions options)
@@ -47,14 +47,14 @@ std::uint64_t ThisLockThread() {
     std::random_device random;
     return std::uint64_t{random()} << 32 | random();
   }();
-  return number + static_cast<std::uint64_t>(::getpid());  // a forked child is another
+  return number + static_cast<std::uint64_t>(::getpid());  // Differs from the parent's in a forked child.
 }
 
 Grant::Grant(std::shared_ptr<Client::Core> core, std::shared_ptr<Impl> impl)
     : core_(std::move(core)), impl_(std::move(impl)) {}
 Grant::Grant(Grant&&) noexcept = default;
 Grant& Grant::operator=(Grant&& other) noexcept {
-  Grant replaced(std::move(other));  // released here, not when `other` goes
+  Grant replaced(std::move(other));  // Releases the old lock now, not when `other` is destroyed.
   std::swap(core_, replaced.core_);
   std::swap(impl_, replaced.impl_);
   return *this;

@@ -56,7 +56,7 @@ SpacePart SpaceDraft::ToCommitPart(const std::string& space) const {
   return part;
 }
 
-// Around the puts: a transaction writes no key twice.
+// Splits the deleted range around the buffered puts, because a Txn must not write a key twice.
 void SpaceDraft::AddDeletes(Keys rest, Txn* txn) const {
   for (const auto& [key, put] : puts_) {
     if (!IsInRange(key, rest)) continue;

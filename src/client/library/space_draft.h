@@ -1,7 +1,6 @@
-// SpaceDraft: what one try of an interactive transaction has read in one space, and wants to write there.
+// SpaceDraft holds the read set and the buffered writes of one Transact attempt in one space. Not thread-safe.
 //
-// Used by transact.cc. Plain values, no thread rule. Invariant: a put is newer than every deleted range that it lies
-// in.
+// Invariant: a buffered put is newer than every buffered delete that covers its key.
 #pragma once
 
 #include <quorate/across.h>
@@ -16,7 +15,7 @@ namespace quorate::client {
 
 class SpaceDraft {
  public:
-  // Notes what the store has of `keys`, and gives that as the writes would leave it.
+  // Adds `keys` to the read set, and returns `stored` with the buffered writes applied.
   Found Read(const Keys& keys, Found stored, const CommittedInSpace& from);
   void Write(const Put& put) { puts_.insert_or_assign(put.key, put); }
   void Erase(const Keys& keys);
@@ -24,13 +23,14 @@ class SpaceDraft {
 
   bool has_read() const { return !read_set_.empty(); }
   bool writes() const { return !puts_.empty() || !erased_.empty(); }
-  SpacePart ToValidationPart(const std::string& space) const;  // that all is as it was read
-  SpacePart ToCommitPart(const std::string& space) const;      // with the writes
+  SpacePart ToValidationPart(const std::string& space) const;  // Checks that the read set is unchanged.
+  SpacePart ToCommitPart(const std::string& space) const;      // Also includes the writes and fences.
 
  private:
   void AddDeletes(Keys rest, Txn* txn) const;
 
-  // By first and end. Of one key its last change, or 0; of a range the revision at which it was read.
+  // Indexed by (first, end). The value is the mod revision for a single key, or zero if the key was missing. For a
+  // range, it is the revision of the read.
   std::map<std::pair<std::string, std::string>, std::int64_t> read_set_;
   std::uint64_t space_id_ = 0;
   std::map<std::string, Put> puts_;

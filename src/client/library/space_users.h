@@ -1,6 +1,5 @@
-// SpaceUsers: who a client is in other spaces than its own (SignInTo of quorate/across.h).
-//
-// Owned by Client::Core, used by across.cc. Thread rule: any thread.
+// SpaceUsers stores the credentials and auth token that SignInTo (quorate/across.h) established for each space.
+// Thread-safe.
 #pragma once
 
 #include <map>
@@ -13,9 +12,9 @@ namespace quorate::client {
 class SpaceUsers {
  public:
   struct User {
-    std::string name;  // empty: nobody
+    std::string name;  // Empty if the client has not signed in to the space.
     std::string password;
-    std::string token;  // empty: the space has no users
+    std::string token;  // Empty if authentication is disabled in the space.
   };
   User Get(const std::string& space) {
     const std::lock_guard lock(mutex_);

@@ -11,12 +11,13 @@
 namespace quorate {
 namespace {
 
-// Each keeps a call open. A member takes 4,096 on a connection, and renewals must not wait behind them.
+// Each ticket keeps one call open. A member allows 4,096 calls per connection, and renewals must not queue behind the
+// tickets.
 constexpr std::size_t kTicketsMax = 2'000;
-constexpr auto kLockTtlMin = std::chrono::seconds(2);  // a lease's least
+constexpr auto kLockTtlMin = std::chrono::seconds(2);  // The minimum TTL of a lease.
 constexpr auto kLockTtlMax = std::chrono::hours(24);
-constexpr auto kAwaitEndDelay =
-    std::chrono::milliseconds(10);  // what is released sooner is spared the call for its end
+// A lock that is released within this time never sends AwaitEnd.
+constexpr auto kAwaitEndDelay = std::chrono::milliseconds(10);
 constexpr int kRenewalTriesPerTtl = 10;
 
 }  // namespace
@@ -46,14 +47,14 @@ void Grant::Impl::OnBegin() {
 }
 
 void Grant::Impl::OpenSession() {
-  // Repeatable: a lease too many runs out.
+  // Safe to retry: a surplus lease simply expires.
   client::SendWithMethod(
       core(), {client::path::kLeaseGrant, true}, GrantLease{request_.options.ttl},
       [self = shared_from_this(), this, sent_at = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
         if (ended()) return;
         if (!lease_reply.ok()) return End(lease_reply.error());
         const client::LockSession session{lease_reply->lease, 0, request_.options.ttl, sent_at};
-        // Finding a member may have used up its time; now there is one.
+        // Connecting may have used up half of the TTL. A second attempt is fast, because the client is now connected.
         if (client::BootTime() >= session.doubt_at() && !std::exchange(reopened_, true)) return OpenSession();
         StartWithSession(session);
       });
@@ -112,7 +113,7 @@ void Grant::Impl::Tick() {
   const auto now = client::BootTime();
   if (now >= renew_at_) Renew();
   if (now >= long_poll_at_) StartLongPoll();
-  if (ended()) return;  // with the client
+  if (ended()) return;  // The client is shutting down.
   doubt_at_ = session_.doubt_at();
   lost_at_ = session_.lost_at();
   auto next = std::min({renew_at_, long_poll_at_, session_.lost_at()});
@@ -135,7 +136,8 @@ void Grant::Impl::NotifyHolder(bool in_doubt) {
 }
 
 void Grant::Impl::Renew() {
-  // A silent member is left sooner than Members would. The renewal that it has stays open: it may only be slow.
+  // If the previous renewal is unanswered, fail over without waiting for ClusterConnection's liveness check. That
+  // renewal stays open, because the member may only be slow.
   if (renewal_connection_id_) core().cluster().ProbeAndFailOver(*renewal_connection_id_);
   renewal_connection_id_ = core().cluster().connection_id();
   const auto sent_at = client::BootTime();
@@ -143,7 +145,7 @@ void Grant::Impl::Renew() {
   const auto on_reply = [self = shared_from_this(), this, sent_at](const auto& reply) {
     OnRenewal(sent_at, reply.ok() ? nullptr : &reply.error());
   };
-  // The acquire of one who waits may not have arrived yet, so there is no ticket to name.
+  // Before the grant the ticket id is unknown, and the Acquire may not have arrived yet, so renew the lease instead.
   if (granted())
     return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, ticket_ref(), on_reply, {session_.ttl});
   client::SendRequest(core(), RenewLease{session_.lease},
@@ -162,7 +164,7 @@ void Grant::Impl::OnRenewal(std::chrono::nanoseconds sent_at, const Error* failu
   session_.renewed_at = sent_at;
   renew_at_ = session_.renew_at();
   renewal_connection_id_.reset();
-  // A member that was left may never answer, while renewals elsewhere keep the ticket alive.
+  // After a failover, restart the long poll. The old member may never respond, while renewals keep the ticket alive.
   if (long_poll_connection_id_ != core().cluster().connection_id()) long_poll_at_ = {};
   Tick();
 }

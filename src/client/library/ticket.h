@@ -1,10 +1,15 @@
-// Grant::Impl: one ticket, from its request through the queue to its release or loss.
+// Grant::Impl manages one ticket, which is one request for a lock, from queueing through the grant to its release or
+// loss. Once the lock is granted, the user's Grant shares ownership of this object.
 //
-// Begun by TakeLock; the user's Grant shares it from the grant on. Thread rule: the public methods from any thread, the
-// rest on the loop. Invariants:
-//  1. Every call names session and number, or the ticket, so each may be repeated at any member.
-//  2. Time counts from when the last renewal that succeeded was sent. No Grant is handed out that is in doubt already.
-//  3. Nothing is renewed after the end. A lock that is lost is not released: its holder may still be stopping.
+// The public methods may be called from any thread. Everything else runs on the client's thread.
+//
+// Invariants:
+// 1. Every call identifies the ticket, either by its id or by session and call number, so it can be retried on any
+//    member.
+// 2. The TTL is counted from the time at which the last successful renewal was sent. A Grant is never handed out while
+//    it is in doubt.
+// 3. No renewal is sent after the operation ends. A lost lock is not released, because its holder may still be
+//    stopping.
 #pragma once
 
 #include <quorate/locks.h>
@@ -36,9 +41,9 @@ class Grant::Impl final : public Client::Core::Operation {
   void OpenSession();
   void ReturnSession();
   void StartWithSession(const client::LockSession& session);
-  void StartLongPoll();  // for the grant, then for the end
+  void StartLongPoll();  // Waits for the grant or, once granted, for the end of the ticket.
   void OnAcquireReply(const Reply<client::TicketInfo>& reply);
-  void Tick();  // does what is due, and sets the timer
+  void Tick();  // Runs the work that is due, and rearms the timer.
   bool EndIfExpired();
   void Renew();
   void OnRenewal(std::chrono::nanoseconds sent_at, const Error* failure);
@@ -48,26 +53,26 @@ class Grant::Impl final : public Client::Core::Operation {
   client::TicketRef ticket_ref() const { return {request_.name, ticket_, session_.lease, session_.call_number}; }
 
   const TakeLock request_;
-  Callback<Grant> then_;  // empty once it is told
+  Callback<Grant> then_;  // Empty once it has been called.
   client::LockSession session_;
   std::uint64_t ticket_ = 0;
   FencingToken token_;
-  bool counted_ = false;  // in LockSessions::tickets
-  bool reopened_ = false;
+  bool counted_ = false;   // Included in LockSessionPool::active_tickets.
+  bool reopened_ = false;  // OpenSession has already been retried once.
   bool in_doubt_ = false;
   boost::asio::steady_timer timer_;
   std::chrono::nanoseconds renew_at_{0};
-  std::optional<std::uint64_t> renewal_connection_id_;  // where a renewal is unanswered
+  std::optional<std::uint64_t> renewal_connection_id_;  // The connection of the unanswered renewal, if any.
   std::chrono::nanoseconds long_poll_at_{0};
   std::uint64_t long_poll_connection_id_ = 0;
   std::stop_source cancel_long_poll_;
 
-  // For other threads.
+  // Other threads read the following members.
   std::atomic<std::chrono::nanoseconds> doubt_at_{};
   std::atomic<std::chrono::nanoseconds> lost_at_{};
-  std::atomic<bool> released_ = false;          // by its holder
-  std::atomic<bool> session_returned_ = false;  // the cluster has said so, and the session is another's
-  Error lost_error_;                            // written before lost_ is told
+  std::atomic<bool> released_ = false;          // The holder called Release.
+  std::atomic<bool> session_returned_ = false;  // The ticket has ended, and its session is back in the pool.
+  Error lost_error_;                            // Written before lost_ is signalled.
   std::stop_source lost_;
 };
 

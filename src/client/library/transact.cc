@@ -1,5 +1,6 @@
-// The interactive transaction of quorate/across.h. Each read asks, as its condition, that all which was read before
-// is still so: then all of it is of the moment of the last read, and one that writes nothing needs no commit.
+// Implements Transact (quorate/across.h) with optimistic concurrency control. Each read carries the condition that
+// everything read earlier is unchanged. All reads are therefore valid at the time of the last read, and a read-only
+// transaction needs no commit.
 #include <quorate/across.h>
 
 #include <algorithm>
@@ -18,20 +19,20 @@ namespace {
 using std::chrono::nanoseconds;
 using std::chrono::steady_clock;
 
-constexpr int kInitialPauseFactor = 16;                             // at first
-constexpr nanoseconds kConflictPauseMax = std::chrono::seconds(1);  // to which it grows
+constexpr int kInitialPauseFactor = 16;  // The first backoff, in multiples of an attempt's duration.
+constexpr nanoseconds kConflictPauseMax = std::chrono::seconds(1);  // The limit of the exponential growth.
 
 class TransactAttempt final : public Draft {
  public:
   TransactAttempt(Client& client, const TransactOptions& options, steady_clock::time_point start)
       : client_(client), options_(options), start_(start) {}
 
-  // Without `succeeded`: somebody else came first.
+  // A result with `succeeded` false means a conflict.
   Reply<CommittedAcross> Run(const std::function<void(Draft&)>& body) {
     try {
       body(*this);
     } catch (const AttemptAborted&) {
-      if (!result_) throw;  // of a transaction around this one
+      if (!result_) throw;  // The exception belongs to an enclosing Transact.
     }
     if (result_) return *result_;
     if (std::ranges::none_of(spaces_, [](const auto& entry) { return entry.second.writes(); })) {
@@ -49,7 +50,7 @@ class TransactAttempt final : public Draft {
     for (const auto& [name, space] : spaces_) {
       if (space.has_read()) read.parts.push_back(space.ToValidationPart(name));
     }
-    std::vector<std::pair<std::size_t, std::size_t>> positions;  // part and step
+    std::vector<std::pair<std::size_t, std::size_t>> positions;  // The part and step index of each read.
     for (const auto& [space, keys] : reads) {
       auto part = std::ranges::find(read.parts, space, &SpacePart::space);
       if (part == read.parts.end()) part = read.parts.insert(part, SpacePart{space});
@@ -75,7 +76,7 @@ class TransactAttempt final : public Draft {
   void Fence(const std::string& space, FencingToken token) override { spaces_[space].AddFence(std::move(token)); }
 
  private:
-  struct AttemptAborted {};  // no std::exception: it passes the body's own handlers
+  struct AttemptAborted {};  // Not a std::exception, so that the body's handlers for those do not catch it.
 
   [[noreturn]] void AbortAttempt(const Reply<CommittedAcross>& result) {
     result_ = result;
@@ -90,9 +91,9 @@ class TransactAttempt final : public Draft {
 
   Client& client_;
   const TransactOptions& options_;
-  const steady_clock::time_point start_;  // the first try
+  const steady_clock::time_point start_;  // The start of the first attempt.
   std::map<std::string, client::SpaceDraft> spaces_;
-  std::optional<Reply<CommittedAcross>> result_;  // a body that catches everything cannot go on to a commit
+  std::optional<Reply<CommittedAcross>> result_;  // Set on abort, so that a body with catch (...) cannot commit.
 };
 
 void PauseUpTo(nanoseconds max_pause, const std::stop_token& stop) {
@@ -113,7 +114,8 @@ Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)
     const steady_clock::time_point attempt_start = steady_clock::now();
     Reply<CommittedAcross> result = TransactAttempt(client, options, start).Run(body);
     if (!result.ok() || result->succeeded) return result;
-    // In units of a try, which is as long as others need to get through, however far away the cluster is.
+    // Scale the backoff by the attempt's duration, which estimates how long a competing transaction takes at any
+    // latency.
     const nanoseconds elapsed = steady_clock::now() - attempt_start;
     const nanoseconds remaining = options.timeout - (steady_clock::now() - start);
     pause = std::min(std::max(kInitialPauseFactor * elapsed, std::min(4 * pause, kConflictPauseMax)), remaining / 4);

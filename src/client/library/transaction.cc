@@ -25,18 +25,18 @@ using AnswerCode = DatabaseAnswer::Word;
 
 constexpr milliseconds kLimitMax = std::chrono::hours(1);
 constexpr std::size_t kReasonBytesMax = 1'000;
-constexpr std::size_t kStepsMax = 100;    // a store takes 128 operations, the ledger's own among them
-constexpr milliseconds kRetryDelay(100);  // before the store is asked again
-constexpr milliseconds kLingerMax(5);     // of a decision, for others
+constexpr std::size_t kStepsMax = 100;    // A Txn allows 128 operations, including the ledger's own.
+constexpr milliseconds kRetryDelay(100);  // Between attempts to record the decision.
+constexpr milliseconds kLingerMax(5);     // The longest time that a decision waits for a batch.
 constexpr char kInvalidIdMessage[] =
     "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c";
-const std::string kNoLedgerService(16, '0');  // the service's part in a name that no ledger gave
+const std::string kNoLedgerService(16, '0');  // The ledger id in the branch names of one-phase transactions.
 
 Error InvalidArgumentError(std::string message) {
   return {ErrorCode::kInvalidArgument, std::move(message)};
 }
 
-// The keys of the ledger hold outcomes, which would mean nothing if programs wrote them.
+// Applications must not write the ledger's keys, because that could falsify outcomes.
 bool WritesLedger(const std::vector<Step>& steps) {
   const std::string prefix(txn::kLedgerPrefix);
   return std::any_of(steps.begin(), steps.end(), [&prefix](const Step& step) {
@@ -51,13 +51,13 @@ bool WritesLedger(const std::vector<Step>& steps) {
   });
 }
 
-// Whether an error of the store leaves open what it did: then it is asked again.
+// Returns whether the store may have applied a request that failed with `code`. Such a decision is retried.
 bool IsOutcomeUnknown(ErrorCode code) {
   return code == ErrorCode::kUnavailable || code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kUnknown ||
          code == ErrorCode::kInternal;
 }
 
-// Others write databases, too: what they throw is no answer.
+// Applications can implement Database themselves, so an exception is treated as an unknown result.
 template <class Begin>
 Database::Answer StartCatching(Begin begin) {
   try {
@@ -73,7 +73,8 @@ DatabaseAnswer WaitCatching(const Database::Answer& answer) {
     return {AnswerCode::kUnknown, error.what()};
   }
 }
-// From the last that was asked to the first, which has mostly answered by then: the thread sleeps once.
+// Waits in reverse order. The earlier requests have usually finished when the last one does, so the thread blocks only
+// once.
 std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answers) {
   std::vector<DatabaseAnswer> results(answers.size());
   for (std::size_t i = answers.size(); i-- > 0;) results[i] = WaitCatching(answers[i]);
@@ -100,7 +101,7 @@ class Transaction::Impl {
   Impl& operator=(const Impl&) = delete;
 
   std::optional<Error> Begin(const std::vector<Participant>& databases);
-  // `keys`: null to roll back, because of `why`.
+  // Commits with `keys`. If `keys` is null, rolls back with `reason`.
   const Ended& End(const Txn* keys, std::string reason);
   const std::string& id() const { return options_.id; }
 
@@ -135,15 +136,15 @@ class Transaction::Impl {
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
   std::optional<txn::TwoPhaseCommit> two_phase_;
-  std::vector<txn::StepRequest> work_steps_;    // answered when the program has done its part
-  std::optional<txn::StepRequest> begin_step_;  // answered when the ledger's word is wanted
+  std::vector<txn::StepRequest> work_steps_;    // Completed when the application commits or rolls back.
+  std::optional<txn::StepRequest> begin_step_;  // Completed when End needs the ledger entry.
   std::function<Reply<txn::Entry>()> await_begin_;
-  std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
+  std::chrono::nanoseconds linger_{0};  // How long the decision may wait for a batch: half the prepare time.
   Ended result_;
   std::optional<Ended> ended_;
 };
 
-// ---- The beginning
+// ---- Starting a transaction
 
 std::optional<Error> Transaction::Impl::Validate(const std::vector<Participant>& databases) {
   if (!txn::IdTimeMs(id())) return InvalidArgumentError(kInvalidIdMessage);
@@ -169,7 +170,7 @@ std::optional<Error> Transaction::Impl::Begin(const std::vector<Participant>& da
   } else if (!error && (!databases_.empty() || caller_chose_id_)) {
     error = BeginInLedger();
   }
-  if (error && !ended_) ended_.emplace();  // nothing is left to roll back
+  if (error && !ended_) ended_.emplace();  // Nothing is left to roll back.
   return error;
 }
 
@@ -187,7 +188,7 @@ std::optional<Error> Transaction::Impl::BeginInLedger() {
   }
   if (!await_begin_)
     await_begin_ = client::BeginEntry(*core_, *identity, MakeBeginArguments(id(), names, start_ms_, milliseconds(0)));
-  if (caller_chose_id_) {  // its attempt, and with that the branches' names, are the store's to say
+  if (caller_chose_id_) {  // The branch names include the attempt number, which the store assigns.
     const Reply<txn::Entry> entry = await_begin_();
     if (!entry.ok())
       return entry.error().code == ErrorCode::kAlreadyExists ? InvalidArgumentError(entry.error().text) : entry.error();
@@ -226,7 +227,7 @@ std::optional<Error> Transaction::Impl::StartBranches(const std::string& service
   return error;
 }
 
-// ---- The end
+// ---- Ending a transaction
 
 const Ended& Transaction::Impl::End(const Txn* keys, std::string reason) {
   if (ended_) return *ended_;
@@ -275,10 +276,10 @@ Ended Transaction::Impl::EndOnePhase(const Txn* keys) {
 }
 
 Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
-  if (keys == nullptr) two_phase_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
+  if (keys == nullptr) two_phase_->GiveUp();  // Nothing is prepared, so one attempt to record the abort is enough.
   for (const txn::StepRequest& order : work_steps_)
     two_phase_->OnResult(order, keys == nullptr ? txn::StepResult::kRefused : txn::StepResult::kOk);
-  RunPendingSteps(keys);  // rolls back at once, whether or not the store has answered
+  RunPendingSteps(keys);  // A rollback does not wait for the ledger entry.
   Reply<txn::Entry> entry = !caller_chose_id_ ? await_begin_() : Reply<txn::Entry>(txn::Entry());
   if (!entry.ok()) SetReasonIfEmpty(entry.error().text);
   two_phase_->OnResult(*begin_step_, entry.ok() ? txn::StepResult::kOk : txn::StepResult::kRefused);
@@ -287,12 +288,12 @@ Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
                     : two_phase_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
                                                                     : Outcome::kUnknown;
   if (keys == nullptr && result_.outcome == Outcome::kUnknown)
-    result_.outcome = Outcome::kAborted;  // nothing was prepared
+    result_.outcome = Outcome::kAborted;  // Nothing was prepared.
   if (result_.committed()) result_.why.clear();
   return std::move(result_);
 }
 
-// Carries out what the core wants: databases side by side, and the ledger.
+// Runs the steps that TwoPhaseCommit requests, until none is left. Database steps run in parallel.
 void Transaction::Impl::RunPendingSteps(const Txn* keys) {
   for (std::vector<txn::StepRequest> orders = two_phase_->TakeRequests(); !orders.empty();
        orders = two_phase_->TakeRequests()) {
@@ -359,7 +360,7 @@ void Transaction::Impl::DecideInLedger(const txn::StepRequest& order, const Txn*
   }
   Reply<client::LedgerDecision> decision = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
   if (arguments.begin_next && (!decision.ok() || decision->next_begun)) {
-    // Without an answer it may have begun: then it is taken back.
+    // After an error the entry may exist. A start time of zero makes the cleanup delete it without it being used.
     client::CachePrestarted(*core_, {arguments.begin_next->id, arguments.begin_next->databases, options_.limit,
                                      decision.ok() ? arguments.now_ms : 0});
   }
@@ -371,7 +372,8 @@ void Transaction::Impl::DecideInLedger(const txn::StepRequest& order, const Txn*
   }
   SetReasonIfEmpty(decision.error().text);
   if (!IsOutcomeUnknown(decision.error().code)) return two_phase_->OnResult(order, txn::StepResult::kRefused);
-  // Twice its limit: by then recovery has aborted what was not decided, and the store would have said so.
+  // Give up after twice the limit. By then recovery has aborted an undecided transaction, and a working store would
+  // report it.
   if (WallMs() > start_ms_ + 2 * static_cast<std::uint64_t>(options_.limit.count())) two_phase_->GiveUp();
   two_phase_->OnResult(order, txn::StepResult::kUnknown);
   std::this_thread::sleep_for(kRetryDelay);

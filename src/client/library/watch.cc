@@ -14,7 +14,7 @@ namespace quorate {
 namespace client {
 namespace {
 
-// Of an answer that would be the same at every other member, now and later.
+// Returns whether a retry on any member would fail in the same way.
 bool IsPermanentError(StatusCode code) {
   switch (code) {
     case StatusCode::kInvalidArgument:
@@ -59,10 +59,10 @@ class RunningWatch final : public Client::Core::Operation,
     const Changes& changes = message.changes;
     if (!changes.events.empty()) {
       request_.from_revision = changes.events.back().item.mod_revision + 1;
-      const auto callback = on_changes_;  // it may end this
+      const auto callback = on_changes_;  // Keeps the callback alive if it ends this watch.
       return (*callback)(std::move(message.changes));
     }
-    // Of a watch that begins with the past, the first word says nothing about how far it is.
+    // If the watch starts at a past revision, the "created" response does not mean that the watch has caught up.
     if (!message.created || request_.from_revision == 0) {
       request_.from_revision = std::max(request_.from_revision, changes.revision + 1);
     }
@@ -74,12 +74,12 @@ class RunningWatch final : public Client::Core::Operation,
       error.compacted_revision = message.compacted_revision;
       return End(error);
     }
-    // The server quotes its refusal: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
+    // The reason wraps the error: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
     const std::string reason =
         message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
     if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
       reauthenticated_ = true;
-      return call_->Cancel();  // and from OnDone to the next try
+      return call_->Cancel();  // OnDone then retries.
     }
     const bool denied = reason.find("permission denied") != std::string::npos;
     End({denied ? ErrorCode::kPermissionDenied : ErrorCode::kCancelled, reason.empty() ? message.reason : reason});
@@ -104,8 +104,8 @@ class RunningWatch final : public Client::Core::Operation,
   }
   bool has_open_calls() const override { return call_ != nullptr; }
 
-  Watch request_;                                  // its from_revision follows what was seen
-  std::shared_ptr<Callback<Changes>> on_changes_;  // until it has ended
+  Watch request_;                                  // from_revision advances to the resume revision.
+  std::shared_ptr<Callback<Changes>> on_changes_;  // Null after the watch has ended.
   std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;
   bool reauthenticated_ = false;
@@ -121,7 +121,7 @@ std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch re
 
 }  // namespace client
 
-// What a Watcher and its operation share.
+// Connects a Watcher to its operation, and buffers the changes for Next.
 class Watcher::Impl {
  public:
   explicit Impl(std::shared_ptr<Client::Core> core) : core_(std::move(core)) {}
@@ -142,7 +142,7 @@ class Watcher::Impl {
     } else if (!changes_available_.wait_for(lock, timeout, has_more)) {
       return Error{ErrorCode::kDeadlineExceeded, "nothing has changed"};
     }
-    if (!queue_.front().ok()) return queue_.front();  // and so it stays
+    if (!queue_.front().ok()) return queue_.front();  // An error stays queued for later calls.
     Reply<Changes> next = std::move(queue_.front());
     queue_.pop_front();
     return next;
@@ -153,7 +153,7 @@ class Watcher::Impl {
   }
 
  private:
-  const std::shared_ptr<Client::Core> core_;  // outlives its operation
+  const std::shared_ptr<Client::Core> core_;  // Must outlive operation_.
   std::shared_ptr<Client::Core::Operation> operation_;
   std::mutex mutex_;
   std::condition_variable changes_available_;
@@ -176,7 +176,7 @@ Reply<Changes> Watcher::Next(std::chrono::nanoseconds timeout) {
 
 Watcher Client::Watch(quorate::Watch what) {
   const auto impl = std::make_shared<Watcher::Impl>(core_);
-  // Its callback knows it weakly: else the two would keep each other.
+  // A weak pointer avoids a reference cycle between the Impl and its operation.
   impl->SetOperation(client::BeginWatch(*core_, std::move(what), [weak = std::weak_ptr(impl)](Reply<Changes> changes) {
     if (const auto shared = weak.lock()) shared->Add(std::move(changes));
   }));

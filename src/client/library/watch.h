@@ -1,9 +1,9 @@
-// BeginWatch: a watch that goes on at another member when its own is lost.
+// BeginWatch starts a watch that resumes on another member if its member fails. It may be called from any thread. The
+// callback runs as described for Client::Core::Begin.
 //
-// Begun by Client::Watch and by who waits in a line (acquire.cc). Thread rule: as Core::Operation. Invariants:
-//  1. Every event from the first revision on is told once, in order; or an error, as the last thing.
-//  2. The server's news of a quiet time move the place to go on from, so that it does not fall behind what is
-//  compacted.
+// Invariants:
+// 1. Every event from the start revision on is delivered exactly once, in order. An error is the last thing delivered.
+// 2. Progress notifications advance the resume revision, so that an idle watch does not fall behind compaction.
 #pragma once
 
 #include <memory>
@@ -12,7 +12,7 @@
 
 namespace quorate::client {
 
-// Finish ends it without a word to its callback.
+// Calling Finish on the result cancels the watch without calling `on_changes`.
 std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch request, Callback<Changes> on_changes);
 
 }  // namespace quorate::client

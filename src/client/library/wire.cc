@@ -50,7 +50,7 @@ bool ReadStep(std::string_view bytes, StepResult* result, int depth) {
 }
 
 bool ReadCommitted(std::string_view bytes, Committed* committed, int depth) {
-  constexpr int kDepthMax = 100;  // protobuf's own
+  constexpr int kDepthMax = 100;  // protobuf's default recursion limit.
   if (depth > kDepthMax) return false;
   return ForEachField(bytes, [committed, depth](const Field& field) {
     if (field.number == 1) return ReadHeader(field.bytes, &committed->revision);
@@ -64,7 +64,7 @@ std::string EncodeCondition(const Condition& condition) {
   MessageWriter out;
   out.Number(1, static_cast<int>(condition.relation)).Number(2, static_cast<int>(condition.target));
   out.Bytes(3, condition.keys.first);
-  constexpr std::uint32_t kOperands[] = {4, 5, 6, 7, 8};  // by target
+  constexpr std::uint32_t kOperands[] = {4, 5, 6, 7, 8};  // Field numbers, indexed by Condition::Target.
   const std::uint32_t operand = kOperands[static_cast<std::size_t>(condition.target)];
   if (condition.target == Condition::Target::kValue) {
     out.ExplicitBytes(operand, condition.value);

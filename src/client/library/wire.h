@@ -1,9 +1,8 @@
-// The messages of etcd's v3 API as the library needs them, straight between the wire and the values of
-// quorate/values.h: a program that uses the library needs no protobuf, and no quarrel about its version.
+// Converts between the types of quorate/values.h and the wire format of etcd's v3 API. It does not use the protobuf
+// library, so applications need no protobuf and cannot get a version conflict.
 //
-// Encode leaves out what is zero or empty, Decode skips fields that it does not know. proto/etcd/rpc.proto has the
-// numbers; the tests hold both against the code that protoc makes of it. Called by the library's requests. Thread rule:
-// pure.
+// Encode omits zero and empty fields, and Decode skips unknown fields. The field numbers are those of
+// proto/etcd/rpc.proto; wire_test.cc checks both directions against the code that protoc generates. Any thread.
 #pragma once
 
 #include <quorate/values.h>
@@ -23,12 +22,12 @@ std::string Encode(const GrantLease& grant);
 std::string Encode(const RenewLease& renew);
 std::string Encode(const RevokeLease& revoke);
 std::string Encode(const LookUpLease& look_up);
-std::string Encode(const Watch& watch);  // and asks for news of the revision when nothing changes
-// The conditions and steps of Then, as quorate.v1.DecideRequest has them.
+std::string Encode(const Watch& watch);  // Always requests progress notifications.
+// Encodes the conditions and Then steps as a quorate.v1.DecideRequest.
 std::string EncodeDecideRequest(const Txn& txn);
 std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password);
 
-// A message of a watch.
+// A decoded WatchResponse.
 struct WatchMessage {
   Changes changes;
   bool created = false;
@@ -37,7 +36,7 @@ struct WatchMessage {
   std::string reason;
 };
 
-// False: `bytes` is no such message.
+// Each Decode returns false if `bytes` is malformed.
 bool Decode(std::string_view bytes, Found* found);
 bool Decode(std::string_view bytes, Written* written);
 bool Decode(std::string_view bytes, Deleted* deleted);
@@ -45,7 +44,7 @@ bool Decode(std::string_view bytes, Committed* committed);
 bool Decode(std::string_view bytes, Done* done);
 bool Decode(std::string_view bytes, LeaseLife* lease);
 bool Decode(std::string_view bytes, WatchMessage* message);
-// Of any answer: the cluster that it comes from.
+// Reads the cluster id from the header of any response.
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster);
 bool DecodeToken(std::string_view bytes, std::string* token);
 

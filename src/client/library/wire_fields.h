@@ -1,4 +1,4 @@
-// The fields of protobuf's wire format, written and read. For wire.cc and lock_wire.cc. Thread rule: pure.
+// Writes and reads fields in protobuf's wire format. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +12,11 @@ namespace quorate::client {
 
 enum WireType : std::uint32_t { kVarint = 0, kFixed64 = 1, kLengthDelimited = 2, kFixed32 = 5 };
 
-// One message on its way out.
+// MessageWriter builds one encoded message.
 class MessageWriter {
  public:
-  // Without a value on the wire a field is zero or empty; one of several that exclude each other must be there.
+  // Number and Bytes omit a zero or empty value, as proto3 does. Use the Explicit variants for oneof members and
+  // repeated fields, which must always be written.
   MessageWriter& Number(std::uint32_t field, std::int64_t value) {
     return value == 0 ? *this : ExplicitNumber(field, value);
   }
@@ -40,11 +41,12 @@ class MessageWriter {
 
 struct Field {
   std::uint64_t number = 0;
-  std::int64_t value = 0;       // of a varint
-  std::string_view bytes = {};  // of a string or a message
+  std::int64_t value = 0;       // Set for a varint.
+  std::string_view bytes = {};  // Set for a string or a nested message.
 };
 
-// Calls on_field(const Field&) -> bool for each; false: it cannot be read.
+// Calls `bool on_field(const Field&)` for each field. Returns false if the message is malformed or `on_field` returns
+// false.
 template <class OnField>
 bool ForEachField(std::string_view message, OnField on_field) {
   Reader reader(message);

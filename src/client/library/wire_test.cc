@@ -6,7 +6,7 @@
 #include "etcd/rpc.pb.h"
 #include "quorate/transactions.pb.h"
 
-// The library's own reading and writing of messages, against the code that protoc makes of proto/etcd.
+// Tests the library's hand-written codec against the code that protoc generates.
 namespace quorate::client {
 namespace {
 
@@ -14,7 +14,7 @@ template <class Message>
 std::string ParseToDebugString(const std::string& bytes) {
   Message message;
   EXPECT_TRUE(message.ParseFromString(bytes));
-  EXPECT_EQ(message.SerializeAsString().size(), bytes.size());  // nothing of it is unknown or said twice
+  EXPECT_EQ(message.SerializeAsString().size(), bytes.size());  // No unknown or duplicate fields.
   return message.ShortDebugString();
 }
 
@@ -52,7 +52,7 @@ TEST(Wire, EncodedRequestsParseWithProtobuf) {
             "prev_kv: true }");
 }
 
-// What an id has decided is known by its digest, whoever asks.
+// The ledger stores a digest of this encoding, so every client must produce the same bytes.
 TEST(Wire, EncodedDecideRequestParsesWithProtobuf) {
   const Txn txn = Txn().If(Value("a") == "b").Then(Put{"c", "d"});
   EXPECT_EQ(ParseToDebugString<v1::DecideRequest>(EncodeDecideRequest(txn)),

@@ -13,13 +13,13 @@ TEST(PaxosProgress, StaleAcknowledgementDoesNotLowerMatch) {
   EXPECT_EQ(progress.next(), LogIndex(6));
 }
 
-// Otherwise it would learn of the rest with the next write only.
+// Otherwise the follower would not learn that the remaining slots are chosen until the next write.
 TEST(PaxosProgress, AnnouncedChosenIndexDoesNotExceedSentEntries) {
   Progress progress;
   progress.StandsAt(LogIndex());
   progress.OnSent(LogIndex(5), 100, LogIndex(9));
   EXPECT_EQ(progress.told(), LogIndex(5));
-  progress.OnMatch(LogIndex(9));  // it had the rest from a former leader
+  progress.OnMatch(LogIndex(9));  // The follower got the rest from an earlier leader.
   EXPECT_EQ(progress.told(), LogIndex(5));
   progress.OnTold(LogIndex(9));
   EXPECT_EQ(progress.told(), LogIndex(9));

@@ -1,4 +1,4 @@
-// Raft's messages and hard state, byte by byte: members of another build read them, and a start what an older one left.
+// Pins the encoding of Raft messages and hard state, which must stay compatible across builds.
 #include <gtest/gtest.h>
 
 #include "base/testing/golden_bytes.h"

@@ -1,4 +1,5 @@
-// One Raft node under test, driven by hand. Its peers are messages, and its disk finishes when the test says so.
+// ReplicaUnderTest drives one Raft core by hand. The test plays the peers by delivering messages, and writes become
+// durable only when it calls Persist.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -25,7 +26,7 @@ inline std::vector<Entry> MakeLog(const std::vector<std::uint64_t>& terms) {
   return log;
 }
 
-// Node 1 of a cluster, with a disk that finishes when told.
+// The replica under test is always node 1.
 class ReplicaUnderTest {
  public:
   explicit ReplicaUnderTest(std::uint64_t members, std::uint64_t term = 0, std::vector<std::uint64_t> log_terms = {},
@@ -96,7 +97,7 @@ class ReplicaUnderTest {
     return peers;
   }
 
-  // Returns the messages of one kind sent since the last call of Forget, to peer `to` or, if that is 0, to any peer.
+  // Returns the messages of one kind sent since the last ClearOutputs, to peer `to` or, if `to` is 0, to any peer.
   template <class Kind>
   std::vector<Kind> Sent(std::uint64_t to = 0) const {
     std::vector<Kind> found;
@@ -107,7 +108,7 @@ class ReplicaUnderTest {
     }
     return found;
   }
-  // The batch that the latest message had to wait for.
+  // Returns the write that must be durable before the latest message may be sent.
   PersistSeq LastMessagePersistSeq() const { return outbound_.back().after; }
   Term LastMessageTerm() const { return DecodeMessage(outbound_.back().payload)->term; }
   void ClearOutputs() {
@@ -185,7 +186,7 @@ class ReplicaUnderTest {
   std::unique_ptr<Core> core_;
   PersistSeq written_, persisted_;
   HardState hard_state_;
-  std::vector<Entry> log_;  // as written
+  std::vector<Entry> log_;  // Includes writes that are not yet durable.
   SnapshotMeta snapshot_;
   bool installed_with_hard_state_ = false;
   Leadership leadership_;

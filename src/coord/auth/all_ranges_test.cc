@@ -1,4 +1,4 @@
-// Permissions in any order: every three ranges over a few keys, and every range that may be asked for.
+// Tests KeyRanges exhaustively: every sequence of three granted ranges over a few keys, against every requested range.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -9,7 +9,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr unsigned kSegments = 5;  // from each of the letters a to e to the next one, and from e on
+constexpr unsigned kSegments = 5;  // [a, b), [b, c), [c, d), [d, e), and everything from e on.
 
 struct TestRange {
   std::string key, end;

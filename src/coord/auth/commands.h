@@ -1,4 +1,4 @@
-// The commands of users, roles and tokens: their rules, encoding and execution (coord/command_families.h).
+// Declares the rules, encoding and execution of the commands for users, roles and tokens (coord/command_families.h).
 #pragma once
 
 #include <tuple>

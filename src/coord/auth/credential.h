@@ -1,7 +1,8 @@
-// Credential: what a client shows of itself, and what its call asks of who it is. Both travel with a request; who the
-// client is, the group says, by its tables at the moment when it looks.
+// Credential is the proof of identity that a client presents, and Privilege is the access level that a call requires. A
+// frontend attaches the credential to a request. MachineBackend resolves it to an Identity, using the auth tables as
+// they are when it handles the request.
 //
-// Made by frontends, judged by MachineBackend. Plain values, no thread rule.
+// These are plain values and may be used on any thread.
 #pragma once
 
 #include <cstdint>
@@ -13,22 +14,22 @@
 
 namespace quorate::coord {
 
-struct UserCredential {  // by a certificate: at whatever auth revision the group is
+struct UserCredential {  // From a client certificate. Valid at every auth revision.
   std::string name;
 };
-struct TokenCredential {  // of those that the tables know (coord/auth/tokens.h)
+struct TokenCredential {  // A token to look up in the token table (coord/auth/tokens.h).
   LogIndex index;
   std::string secret_digest;
 };
-struct InvalidToken {};  // it is none, or has ended
+struct InvalidToken {};  // A malformed or expired token.
 
-// An Identity holds at its own auth revision only, as a signed token's does, or nobody's.
+// An Identity is either anonymous or, like that of a signed token, valid only at its own auth revision.
 using Credential = std::variant<Identity, UserCredential, TokenCredential, InvalidToken>;
 
 enum class Privilege : std::uint8_t {
-  kNone,   // anybody may, once what was shown is known here
-  kUser,   // whoever is known; for keys the command or the read says more
-  kAdmin,  // who has the role root
+  kNone,   // Any caller, once this replica has applied the entry that issued the caller's token.
+  kUser,   // Any valid user. The command or the read checks key permissions separately.
+  kAdmin,  // A user with the root role.
 };
 
 }  // namespace quorate::coord

@@ -18,9 +18,9 @@ Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const 
 }
 
 Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {
-  // The server's own learners are ZooKeeper's observers, for whom etcd's limit does not hold.
+  // Learners that the server itself adds are ZooKeeper observers, and etcd's limit on learners does not apply to them.
   const bool observer = run.envelope.auth_revision == kServerAuthRevision && run.state.level.now() >= kZnodesLevel;
-  // Nor does it for the nodes of a fleet, of which few need to vote here.
+  // The limit does not apply in a cluster with spaces either, where few nodes need to vote in the system group.
   return run.state.members.Execute(add, observer || !run.state.spaces.all().empty());
 }
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run) {

@@ -1,4 +1,4 @@
-// The commands about the cluster itself: members, feature level, alarms. Their rules, encoding and execution
+// Declares the rules, encoding and execution of the commands for members, the feature level and alarms
 // (coord/command_families.h).
 #pragma once
 

@@ -1,8 +1,8 @@
-// Feed: what the rest of a member sees of Consul's state: the store, after each command the topics that it changed
-// (indexes.h), and what its timers ask of the leader.
+// ChangeFeed exposes the Consul state to the rest of the member. It gives access to the store, tells listeners which
+// topics (indexes.h) each command changed, and produces the commands that expire due timers.
 //
-// Owned by Machine, over all its states. Thread rule: the group's executor thread. Listeners are told between two
-// commands; from there they call neither the backend nor Listen and Leave.
+// GroupMachine owns the feed, which stays valid when a snapshot replaces the state. It runs on the space's strand.
+// Listeners are notified between commands, and must not call the backend, AddListener or RemoveListener from OnChanged.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ class Store;
 class ChangeListener {
  public:
   virtual ~ChangeListener() = default;
-  // The empty topic: anything may have changed, as by a snapshot.
+  // An empty topic means that anything may have changed, for example because a snapshot was installed.
   virtual void OnChanged(const std::string& topic) = 0;
 };
 
@@ -32,15 +32,18 @@ class ChangeFeed {
 
   void AddListener(ChangeListener* listener) { listeners_.push_back(listener); }
   void RemoveListener(ChangeListener* listener) { std::erase(listeners_, listener); }
-  const Store& store() const;    // not to be kept
-  std::uint64_t now_ns() const;  // cluster time, as far as it is known here
+  const Store& store() const;    // Do not keep the reference: a snapshot replaces the store.
+  std::uint64_t now_ns() const;  // The latest cluster time that this member knows.
   std::uint32_t feature_level() const;
 
-  // For the machine.
+  // The following methods are for GroupMachine.
   std::uint64_t bytes() const;
-  std::optional<std::uint64_t> NextDeadline() const;  // cluster time; nothing: no timer runs
+  std::optional<std::uint64_t> NextDeadline() const;  // The cluster time at which the first timer is due, if any.
+  // If any timers are due at `now_ns`, appends one command that expires a batch of them.
   void CollectDueCommands(std::uint64_t now_ns, std::vector<Command>* due) const;
+  // Reports the topics that the last command changed.
   void NotifyListeners();
+  // Switches to `state`, and tells the listeners that anything may have changed.
   void ResetState(const State& state);
 
  private:

@@ -9,7 +9,7 @@
 namespace quorate::coord::consul {
 namespace {
 
-// No client can send this tag, because it is not valid UTF-8. It is on disk.
+// No client can send this tag, because it is not valid UTF-8. The marker is stored on disk, so it must not change.
 const PackedStrings& LinkMarker() {
   static const PackedStrings marker{"\xff"};
   return marker;
@@ -36,7 +36,7 @@ const PackedStrings& TagsOf(const Check& check, const Service* service) {
 }
 
 std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations) {
-  std::map<std::string, std::size_t> max_tag_bytes;  // the largest tags of each service that the operations write
+  std::map<std::string, std::size_t> max_tag_bytes;  // The largest tag size that the operations write, by service key.
   std::uint64_t bytes = 0;
   for (const auto& [verb, record] : operations) {
     if (verb > Verb::kAdd && verb != Verb::kRedefine) continue;

@@ -1,4 +1,5 @@
-// Decides which tags a check of a service stores and shows. Any thread that may read the arguments.
+// Functions that decide which tags a service's check stores and shows. They may be called on any thread that may read
+// their arguments.
 //
 // As in Consul, a check copies the tags of its service when the check is written. One registration with many tags and
 // many checks would therefore store their product. From kLinkedTagsLevel on, a check does not copy more than
@@ -15,7 +16,7 @@ namespace quorate::coord::consul {
 inline constexpr std::uint32_t kLinkedTagsLevel = 11;
 inline constexpr std::size_t kCopiedTagBytesMax = 4 << 10;
 
-// Returns what a check of `service` stores as its tags at feature level `level`.
+// Returns the tags that a check of `service` stores at feature level `level`.
 PackedStrings TagsToStore(const Service& service, std::uint32_t level);
 bool HasLinkedTags(const Check& check);
 // Returns the service whose tags `check` shows, or null if the check has its own copy.

@@ -9,7 +9,8 @@ namespace quorate::coord {
 namespace consul {
 namespace {
 
-// Who destroys a session writes its keys. One that ends by its time or by a check lets go of them anyway.
+// Checks the written keys against the lock guards. Destroying a session counts as a write to the keys that it holds. A
+// session that ends through its TTL or a failed check releases its keys regardless of guards.
 Status CheckGuards(const Operations& operations, const Execution& execution) {
   std::vector<std::pair<std::string, std::string>> ranges;
   const auto add = [&ranges](const std::string& key, bool tree) {

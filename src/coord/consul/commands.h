@@ -1,6 +1,6 @@
-// The one command of Consul's state (coord/command_families.h). Its operations and their outcome are encoded apart
-// (operations.h), so that only who deals with them knows their types. etcd's users have no say here: that port has
-// tokens of its own.
+// ChangeConsul is the only command that changes the Consul state (see coord/command_families.h). Its operations and
+// their outcome are encoded separately (operations.h), so that other code need not know their types. etcd
+// authentication does not apply to it, because the Consul API checks its own ACL tokens.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct Execution;
 
 struct ChangeConsul {
   std::string operations;
-  std::uint64_t adds_bytes = 0;
+  std::uint64_t adds_bytes = 0;  // The size that the quota check counts for this command.
 };
 struct ConsulChanged {
   std::string outcome;

@@ -1,3 +1,4 @@
+// Tests the Consul state machine: row encodings, rollback, timers and tombstones.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -159,7 +160,8 @@ TEST(ConsulStateTest, TombstonesAreBoundedAndIndexesNeverDecrease) {
   }
   EXPECT_EQ(IndexOfKeys(state.store(), "5/"), untouched_index);
   EXPECT_EQ(state.store().count<Tombstone>(), kTombstonesMax);
-  EXPECT_LE(state.store().count<TombstoneRange>(), 92U);  // one more than keys were ever left
+  // At most one more than the number of keys that were left undeleted.
+  EXPECT_LE(state.store().count<TombstoneRange>(), 92U);
 }
 
 TEST(ConsulStateTest, DeletingLargeTreeLeavesOneTombstoneRange) {

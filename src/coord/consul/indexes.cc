@@ -11,7 +11,7 @@ bool IsKeyTopic(std::string_view topic) {
   return topic.starts_with(static_cast<char>(TopicKind::kKey));
 }
 
-// The mark without a topic: where an import or a restore has put all indexes.
+// Returns the floor that an import or a restore has set for all indexes. It is stored as the mark of the empty topic.
 Index FloorIndex(const Store& store) {
   const TopicMark* floor = store.Find<TopicMark>("");
   return floor == nullptr ? 1 : floor->index;
@@ -105,7 +105,8 @@ Index IndexOfCatalog(const Store& store) {
   return index;
 }
 
-// The keys of a large tree become gaps at once: their tombstones would only push each other out.
+// If a command deletes a large tree, its keys go straight into tombstone ranges. Individual tombstones would only evict
+// each other.
 void MarkChanged(Store& store, const Strings& topics, Index index) {
   std::vector<TombstoneRange> ranges;
   for (const std::string& topic : topics) {

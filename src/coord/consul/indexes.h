@@ -1,12 +1,11 @@
-// The indexes of blocking queries. A topic is what a query is about: a key, a service, the list of nodes. Its index is
-// that of the last command that changed it, and so the same on all members.
-//
-// Read by ports, written by Transaction. Thread rule: the store's.
+// Functions that track the indexes used by blocking queries. A topic is the subject of a query, such as a key, a
+// service or the list of nodes. A topic's index is the index of the last command that changed it, so it is the same on
+// all members. These functions run on the space's strand.
 //
 // Invariants:
-//  1. No index is 0, and none ever falls: what is gone leaves a tombstone.
-//  2. Beyond kTombstonesKept the oldest are merged with their neighbours to gaps. Only then an index may rise without
-//     a change: that of something that reaches into a gap.
+// 1. An index is never 0 and never decreases. A deleted record leaves a tombstone that keeps its topic's index.
+// 2. Beyond kTombstonesMax, the oldest tombstones are merged into a TombstoneRange with their neighbors. A query that
+//    overlaps such a range may see its index rise although its result has not changed.
 #pragma once
 
 #include <cstddef>
@@ -19,14 +18,14 @@ namespace quorate::coord::consul {
 
 inline constexpr std::size_t kTombstonesMax = 8'192;
 
-// A topic's first byte. On disk.
+// The first byte of a topic. These values are stored on disk.
 enum class TopicKind : char {
   kKey = 'k',
-  kService = 's',  // its instances, their nodes and their checks
-  kNode = 'n',     // and its services
+  kService = 's',  // The instances of a service, with their nodes and checks.
+  kNode = 'n',     // A node and its services.
   kNodeChecks = 'c',
   kSession = 'e',
-  // These have no name.
+  // The following topics have no name.
   kNodes = 'N',
   kServices = 'S',
   kChecks = 'C',
@@ -39,11 +38,12 @@ enum class TopicKind : char {
 std::string TopicOf(TopicKind kind, std::string_view name = {});
 
 Index IndexOf(const Store& store, std::string_view topic);
-// Of the keys that begin with `prefix`, from `from` on, and up to `last` unless that is empty.
+// Returns the highest index of the existing and deleted keys that begin with `prefix` and lie in [`from`, `last`]. An
+// empty `last` means no upper bound.
 Index IndexOfKeys(const Store& store, std::string_view prefix, std::string_view from = {}, std::string_view last = {});
-Index IndexOfCatalog(const Store& store);  // moves with any node, service, check, query or ACL
+Index IndexOfCatalog(const Store& store);  // Rises when any node, service, check, prepared query or ACL changes.
 
-// The command of this index has changed them.
+// Records that the command at `index` changed `topics`, which must be sorted.
 void MarkChanged(Store& store, const Strings& topics, Index index);
 
 }  // namespace quorate::coord::consul

@@ -26,8 +26,8 @@ std::vector<Instance> InstancesOf(const Store& store, std::string_view name) {
   for (const Service& service : store.Lookup<Service>(By::kName, Lower(name))) {
     instances.push_back(InstanceOf(store, service, instances.empty() ? nullptr : &instances.back()));
   }
-  std::erase_if(instances,
-                [](const Instance& instance) { return instance.node == nullptr; });  // an import may bring it later
+  // An import may write a service before its node.
+  std::erase_if(instances, [](const Instance& instance) { return instance.node == nullptr; });
   return instances;
 }
 

@@ -1,6 +1,8 @@
-// Instance: a service on a node, with the checks that speak about it. What health queries and DNS answer from.
+// An Instance is a service on a node, together with the checks that determine its health. Health queries and DNS build
+// their responses from instances.
 //
-// Thread rule: the store's. It points into the store, and is good until the next command.
+// Functions that take a Store run on the space's strand. An Instance points to stored records, and is valid until the
+// next command unless the store is pinned (Store::Pin).
 #pragma once
 
 #include <algorithm>
@@ -21,10 +23,10 @@ using Checks = std::vector<const Check*>;
 struct Instance {
   const Node* node = nullptr;
   const Service* service = nullptr;
-  Checks checks = {};                              // its own
-  std::shared_ptr<const Checks> node_checks = {};  // shared by the instances of a node; null: none
+  Checks checks = {};                              // The service's own checks.
+  std::shared_ptr<const Checks> node_checks = {};  // Shared by all instances on the node. Null if there are none.
 
-  // Calls `test` with the node's checks and then with its own, until `test` returns true. Returns whether it did.
+  // Returns true if `predicate` holds for any check. Tests the node's checks first, and stops at the first match.
   template <class Predicate>
   bool AnyCheck(Predicate predicate) const {
     return (node_checks != nullptr && std::ranges::any_of(*node_checks, predicate)) ||
@@ -34,7 +36,8 @@ struct Instance {
 
 // Returns the instance of `service`. It shares the checks of the node with `previous` if that is on the same node.
 Instance InstanceOf(const Store& store, const Service& service, const Instance* previous = nullptr);
-std::vector<Instance> InstancesOf(const Store& store, std::string_view name);  // in any case; by node and id
+// Returns the instances of the service `name`, matched in any letter case, ordered by node and id.
+std::vector<Instance> InstancesOf(const Store& store, std::string_view name);
 
 // CheckMatcher finds instances that have a matching check. If the instances come ordered by node, it tests the checks
 // of each node only once.
@@ -60,12 +63,13 @@ class TagMatcher {
  private:
   struct Condition {
     bool required = false, forbidden = false;
-    std::size_t last_seen = 0;  // the value of `services_` when a service last had the tag
+    std::size_t last_seen = 0;  // The value of `service_count_` when a service last had the tag.
   };
   std::map<std::string, Condition> conditions_;
   std::size_t required_count_ = 0, service_count_ = 0;
 };
 
+// Returns true if `meta`, which must be sorted by name, contains every pair in `wanted`.
 bool ContainsAll(const Pairs& meta, const Pairs& wanted);
 
 }  // namespace quorate::coord::consul

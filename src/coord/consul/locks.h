@@ -1,6 +1,5 @@
-// Where Consul's keys meet Quorate's own locks: guards over them, and held keys in the list of locks.
-//
-// For coord/lock and the command line. Thread rule: the store's.
+// Connects Consul's keys to Quorate's own locks. A lock guard can protect Consul keys, and keys that a session holds
+// appear in the list of locks. The functions run on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +13,14 @@ namespace quorate::coord::consul {
 
 class Store;
 
-// Guards (coord/lock/guards.h) whose prefixes begin so are about Consul's keys, and about no others.
+// A guard (coord/lock/guards.h) whose prefix begins with this string protects Consul keys only.
 inline constexpr std::string_view kGuardPrefix("\0quorate/consul/", 16);
-// A held key is listed as a lock of this name and the key.
+// A key that a session holds is listed as a lock whose name is this prefix followed by the key.
 inline constexpr std::string_view kLockPrefix = "consul:";
 
-// Such names from `from` on, as long as `visit` says true.
+// Calls `visit` with the lock name of each held key, in order and starting at `from`, until `visit` returns false.
 void VisitLocks(const Store& store, std::string_view from, const std::function<bool(std::string name)>& visit);
-// Adds the session that holds it, if it is such a lock.
+// If `lock` names a held Consul key, adds the holding session to the lock's holders.
 void AddHolder(const Store& store, std::uint64_t now_ns, LockInfo* lock);
 
 }  // namespace quorate::coord::consul

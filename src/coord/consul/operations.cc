@@ -17,7 +17,7 @@ inline constexpr auto kFields<consul::Outcome> = std::tuple(&consul::Outcome::re
 
 namespace consul {
 
-// Over the quota, locks are still released and checks still report.
+// Only verbs that add data count toward the quota, so locks can be released and checks can report when it is exceeded.
 ChangeConsul EncodeOperations(const Operations& operations) {
   ChangeConsul command{EncodeFieldsRow(operations)};
   for (const auto& [verb, record] : operations) {

@@ -1,8 +1,7 @@
-// Operations: all that can be done to Consul's state. A command is a list of them, done whole or not at all, under one
-// index. One that changes nothing but timers takes none.
+// The operations that read and change the Consul state. A command is a list of operations that is applied atomically
+// and uses one index. A command that changes only timers uses no index.
 //
-// Made by frontend/consul, by who runs checks, by imports and by the leader's timer. Plain values, no thread rule. The
-// numbers are on disk.
+// These are plain values, which may be used on any thread. The numbers of the verbs are stored on disk.
 #pragma once
 
 #include <cstdint>
@@ -17,30 +16,32 @@ namespace quorate::coord::consul {
 
 class Store;
 
-// The record says what is meant; where an index is compared, it is its modify_index.
+// A verb acts on the record in its Operation. A verb that compares an index uses that record's modify_index.
 enum class Verb : std::uint8_t {
-  // Of any record that clients make. What hangs on it follows: a node's services, a check's sessions, a session's keys.
+  // These apply to any client record. Changes cascade to dependent records, such as a node's services, a check's
+  // sessions and a session's keys.
   kSet = 1,
   kCas = 2,
-  kAdd = 3,  // leaves one alone that is there
+  kAdd = 3,  // Like kSet, but leaves an existing record unchanged.
   kDelete = 4,
   kDeleteCas = 5,
-  // As they are given, with their indexes (0: this command's), and nothing follows. TTLs run from now.
+  // These write or remove a record as given, without validation or cascading. An import keeps the record's indexes,
+  // uses the command's index in place of 0, and restarts the record's TTL.
   kImport = 6,
   kErase = 7,
-  // Of entries.
+  // These apply to entries.
   kDeleteTree = 8,
   kLock = 9,
   kUnlock = 10,
-  // Of checks.
-  kRedefine = 11,  // kSet that leaves status and output to one that is there
-  kReport = 12,    // status and output, and its TTL begins anew. No result: there is no such check
-  kRenew = 13,     // of sessions too. A session is its result, if it is there
-  kExpire = 14,    // of a Timer: nothing, unless it is due
-  // Of a Mark.
-  kRaiseIndex = 15,  // no index but that of an entry is below its `index` from now on, nor the group's revision
-  kClear = 16,       // forgets all that clients made
-  // These only read: the first entries, nodes, services and checks; the others entries.
+  // These apply to checks, except where noted.
+  kRedefine = 11,  // Like kSet, but an existing check keeps its status and output.
+  kReport = 12,    // Sets status and output, and restarts the TTL. Has no result if the check does not exist.
+  kRenew = 13,     // Restarts the TTL of a check or a session. Returns the session if it exists.
+  kExpire = 14,    // Applies to a Timer, and has no effect unless the timer is due.
+  // These take a TopicMark.
+  kRaiseIndex = 15,  // Raises the group's revision and all indexes, except those of entries, to at least `index`.
+  kClear = 16,       // Deletes all client records.
+  // These only read. kGet applies to entries, nodes, services and checks; the others apply only to entries.
   kGet = 32,
   kGetOrEmpty = 33,
   kGetTree = 34,
@@ -64,13 +65,13 @@ Operation Op(Verb verb, const Record& record) {
 }
 
 struct Failure {
-  std::uint32_t operation = 0;
-  std::string message;    // Consul's
-  bool declined = false;  // a stale index or another's lock: outside a transaction that is "false", not an error
+  std::uint32_t operation = 0;  // The position of the operation in the command.
+  std::string message;          // Consul's error text.
+  bool declined = false;        // A condition such as an index or a lock failed. /v1/kv reports this as "false".
 };
 struct Outcome {
-  std::vector<PackedRecord> results;  // what was set or read; an entry has its value only where that was asked for
-  std::vector<Failure> failures;      // if there is any, nothing was done
+  std::vector<PackedRecord> results;  // The records written or read. Only the get verbs return an entry's value.
+  std::vector<Failure> failures;      // If not empty, the command had no effect.
 };
 
 ChangeConsul EncodeOperations(const Operations& operations);
@@ -78,9 +79,9 @@ std::optional<Operations> DecodeOperations(const ChangeConsul& command);
 ConsulChanged EncodeOutcome(const Outcome& outcome);
 Outcome DecodeOutcome(const ConsulChanged& response);
 
-// Without the log, of operations that only read.
+// Runs read-only operations directly against `store`, without going through the log.
 Outcome Read(const Store& store, const Operations& operations);
 
-std::string Quote(std::string_view text);  // as names stand in failures
+std::string Quote(std::string_view text);  // Quotes a name for use in a failure message.
 
 }  // namespace quorate::coord::consul

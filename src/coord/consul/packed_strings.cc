@@ -15,8 +15,8 @@ void EncodeField(const PackedStrings& list, Writer* out) {
   out->PutRaw(list.encoded_.view());
 }
 
-// The strings are encoded again rather than copied as a block. An import can bring a length prefix that is longer than
-// necessary, and all versions must store the shortest form.
+// The strings are encoded again rather than copied as a block. An import can contain a length prefix that is longer
+// than necessary, and all versions must store the shortest form.
 void DecodeField(Reader* in, PackedStrings* list) {
   list->count_ = in->GetCount();
   Writer out;

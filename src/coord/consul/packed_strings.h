@@ -1,7 +1,7 @@
-// TextList is an immutable list of strings, kept in the form in which rows store it. Copies share their memory.
+// PackedStrings is an immutable list of strings, kept in the form in which rows store it. Copies share their memory.
 //
 // It holds the tags of services, which checks copy. A std::vector<std::string> would need 32 bytes for an empty tag
-// that takes one byte in its row, and would need them again for each check. Any thread.
+// that takes one byte in its row, and would need them again for each check. It may be used on any thread.
 #pragma once
 
 #include <cstddef>

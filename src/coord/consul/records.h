@@ -1,7 +1,7 @@
-// The records of Consul's state, free of any wire format.
+// The record types of the Consul state, independent of any wire format. They are plain values, which may be used on any
+// thread. Their encoding (records.cc) is stored on disk.
 //
-// Kept by Store, carried by operations (operations.h). Plain values, no thread rule. Their encoding (records.cc) is on
-// disk. Names and ids are found in any letter case, and kept as they were written; keys and secrets are exact.
+// Names and ids match in any letter case, but are stored as they were written. Keys and token secrets match exactly.
 #pragma once
 
 #include <cstdint>
@@ -14,16 +14,17 @@
 
 namespace quorate::coord::consul {
 
-using Index = std::uint64_t;  // a revision of the group
+using Index = std::uint64_t;  // A revision of the group.
 using Strings = std::vector<std::string>;
 
 inline constexpr char kPassing[] = "passing";
 inline constexpr char kWarning[] = "warning";
 inline constexpr char kCritical[] = "critical";
-inline constexpr char kSerfHealth[] = "serfHealth";             // the check that says that a node is there
-inline constexpr char kCoordinateNotePrefix[] = "coordinate/";  // and a node's name: it goes with the node
+inline constexpr char kSerfHealth[] = "serfHealth";  // The id of the check that reports whether a node is alive.
+// A node's coordinate is a Note whose id is this prefix followed by the node's name. It is deleted with the node.
+inline constexpr char kCoordinateNotePrefix[] = "coordinate/";
 
-// The first byte of a row's key. On disk: never reused.
+// The first byte of a row's key. These values are stored on disk, and must never be reused.
 enum class RecordKind : std::uint8_t {
   kTopicMark = 1,
   kTombstone = 2,
@@ -47,13 +48,13 @@ struct Pair {
   friend bool operator==(const Pair&, const Pair&) = default;
 };
 
-using Pairs = std::vector<Pair>;  // sorted by name
+using Pairs = std::vector<Pair>;  // Sorted by name.
 
 struct Entry {
   static constexpr RecordKind kKind = RecordKind::kEntry;
   std::string key = {}, value = {};
   std::uint64_t flags = 0;
-  std::string session = {};  // that holds it
+  std::string session = {};  // The id of the session that holds the lock, if any.
   std::uint64_t lock_index = 0;
   Index create_index = 0, modify_index = 0;
 };
@@ -62,11 +63,11 @@ struct Session {
   static constexpr RecordKind kKind = RecordKind::kSession;
   std::string id = {}, name = {}, node = {};
   std::uint64_t lock_delay_ns = 0;
-  bool deletes_keys = false;  // its keys when it ends; else they are released
-  std::string ttl = {};       // as it was written
-  std::uint64_t ttl_ns = 0;   // it ends twice this after its last renewal; 0: never
-  Strings node_checks = {}, service_checks = {},
-          checks = {};  // all mean the same: it ends when one is critical or gone
+  bool deletes_keys = false;  // If true, held keys are deleted rather than released when the session ends.
+  std::string ttl = {};       // The TTL as the client wrote it.
+  std::uint64_t ttl_ns = 0;   // The session expires twice this long after its last renewal. Zero means never.
+  // The three lists have the same effect: the session ends if any listed check becomes critical or is deleted.
+  Strings node_checks = {}, service_checks = {}, checks = {};
   Index create_index = 0, modify_index = 0;
 };
 
@@ -82,24 +83,24 @@ struct TaggedAddress {
   std::int64_t port = 0;
 };
 
-// One instance.
+// One instance of a service, on one node.
 struct Service {
   static constexpr RecordKind kKind = RecordKind::kService;
   std::string node = {}, id = {}, name = {};
   PackedStrings tags = {};
   std::string address = {};
   std::int64_t port = 0;
-  std::vector<TaggedAddress> tagged_addresses = {};  // sorted by tag
+  std::vector<TaggedAddress> tagged_addresses = {};  // Sorted by tag.
   Pairs meta = {};
   std::int64_t weight_passing = 1, weight_warning = 1;
   bool tag_override = false;
   Index create_index = 0, modify_index = 0;
 };
 
-// How a check finds its status.
+// Describes how a check determines its status.
 struct CheckDefinition {
   std::string http = {}, method = {}, body = {};
-  Pairs header = {};  // a name may come several times
+  Pairs header = {};  // A name may occur more than once.
   bool tls_skip_verify = false;
   std::string tcp = {}, grpc = {};
   bool grpc_tls = false;
@@ -112,13 +113,13 @@ struct CheckDefinition {
 struct Check {
   static constexpr RecordKind kKind = RecordKind::kCheck;
   std::string node = {}, id = {}, name = {}, status = {}, notes = {}, output = {};
-  std::string service_id = {};      // empty: it is of the whole node
-  std::string service_name = {};    // this and the tags are copied when the check is written
-  PackedStrings service_tags = {};  // read them with TagsOf (check_tags.h)
+  std::string service_id = {};      // Empty for a node check.
+  std::string service_name = {};    // The name and tags are copied from the service when the check is written.
+  PackedStrings service_tags = {};  // Read these with TagsOf (check_tags.h).
   std::string type = {};
   CheckDefinition definition = {};
-  bool definition_hidden = false;  // its definition came by /v1/agent, and is shown to nobody
-  bool run_by_agent = false;       // `quorate agent` runs it, no member does
+  bool definition_hidden = false;  // True if registered through /v1/agent. Responses then omit the definition.
+  bool run_by_agent = false;       // True if `quorate agent` runs the check instead of a member.
   Index create_index = 0, modify_index = 0;
 };
 
@@ -150,14 +151,14 @@ struct Policy {
   Index create_index = 0, modify_index = 0;
 };
 
-// The rights that a service or a node of this name usually needs.
+// A service or node identity, which grants the rights that a service or node with this name usually needs.
 struct AclIdentity {
   std::string name = {};
-  Strings datacenters = {};  // empty: all
+  Strings datacenters = {};  // Empty means all datacenters.
 };
 
 struct Grants {
-  Strings policies = {};  // ids
+  Strings policies = {};  // Policy ids.
   std::vector<AclIdentity> services = {}, nodes = {};
 };
 
@@ -170,46 +171,47 @@ struct Role {
 
 struct Token {
   static constexpr RecordKind kKind = RecordKind::kToken;
-  std::string id = {}, secret = {}, description = {};  // the id is its accessor
+  std::string id = {}, secret = {}, description = {};  // `id` is the accessor id.
   Grants grants = {};
-  Strings roles = {};                               // ids
-  std::string legacy_type = {}, legacy_rules = {};  // "client" or "management", of one made by /v1/acl/create
+  Strings roles = {};                               // Role ids.
+  std::string legacy_type = {}, legacy_rules = {};  // The type is "client" or "management" for a legacy token.
   bool local = false;
-  std::int64_t created_ns = 0, expires_ns = 0;  // by the calendar; 0: never
+  std::int64_t created_ns = 0, expires_ns = 0;  // Wall-clock times. An expiry of zero means never.
   Index create_index = 0, modify_index = 0;
 };
 
-// What the port keeps besides: that ACLs were bootstrapped, where a node is.
+// Holds other data of the API: the marker that ACLs were bootstrapped, and the coordinates of nodes.
 struct Note {
   static constexpr RecordKind kKind = RecordKind::kNote;
   std::string id = {}, text = {};
   Index create_index = 0, modify_index = 0;
 };
 
-// ---- what the state keeps for itself
+// ---- Internal records, which the state machine maintains
 
-// Apart from what it is about, so that a renewal writes a few bytes and moves no index.
+// A timer is stored separately from the record that it expires, so that a renewal writes only a few bytes and changes
+// no index.
 struct Timer {
   static constexpr RecordKind kKind = RecordKind::kTimer;
-  std::string name = {};     // see TimerOf
-  std::uint64_t due_ns = 0;  // cluster time
+  std::string name = {};     // See TimerName.
+  std::uint64_t due_ns = 0;  // In cluster time.
 };
 
-// When a topic (indexes.h) changed last.
+// The index at which a topic (indexes.h) last changed.
 struct TopicMark {
   static constexpr RecordKind kKind = RecordKind::kTopicMark;
   std::string topic = {};
   Index index = 0;
 };
 
-// When it went.
+// The index at which the subject of a topic was deleted.
 struct Tombstone {
   static constexpr RecordKind kKind = RecordKind::kTombstone;
   std::string topic = {};
   Index index = 0;
 };
 
-// Old tombstones with nothing alive between them, and the newest of their indexes.
+// Replaces a run of tombstones that has no live record in between. `index` is the highest of their indexes.
 struct TombstoneRange {
   static constexpr RecordKind kKind = RecordKind::kTombstoneRange;
   std::string first = {}, last = {};
@@ -220,7 +222,7 @@ struct TombstoneRange {
   X(Node) X(Service) X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note)
 #define QUORATE_CONSUL_RECORDS(X) X(TopicMark) X(Tombstone) X(TombstoneRange) X(Timer) QUORATE_CONSUL_CLIENT_RECORDS(X)
 
-// A record of any kind. `bytes` is its row's value.
+// An encoded record of any kind. `bytes` is the value of its row.
 struct PackedRecord {
   RecordKind kind = RecordKind::kEntry;
   std::string bytes;
@@ -228,12 +230,13 @@ struct PackedRecord {
 template <class Record>
 PackedRecord Pack(const Record& record);
 template <class Record>
-std::optional<Record> Unpack(const PackedRecord& packed);  // nothing: it is damaged, or of another kind
+std::optional<Record> Unpack(const PackedRecord& packed);  // Returns nullopt if damaged or of another kind.
 
-// What it is found by: Lower of its name or id, OnNode for services and checks, an entry's key as it is.
+// Returns the record's primary key. For most records this is the name or id in lower case. Services and checks use
+// NodeScopedKey, and an entry uses its key unchanged.
 template <class Record>
 std::string KeyOf(const Record& record);
-std::string Lower(std::string_view text);  // of ASCII letters
+std::string Lower(std::string_view text);  // Converts only ASCII letters.
 std::string NodeScopedKey(std::string_view node, std::string_view id);
 
 enum class TimerKind : char { kSession = 's', kCheck = 'c', kCriticalService = 'r', kLockDelay = 'l', kToken = 't' };

@@ -1,4 +1,5 @@
-// Rows of table kConsul on their way into another cluster. For restores and etcd's file. Plain functions, any thread.
+// Functions that rewrite rows of the kConsul table for use in another cluster, when a backup is restored or exported to
+// etcd's file format. They may be called on any thread.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +10,14 @@
 
 namespace quorate::coord::consul {
 
-// Clients may have seen later indexes than a backup has. So the restored state has this row, the first of its table,
-// and its keys count as written at `revision`.
+// Clients may have seen higher indexes than the backup contains. A restore therefore adds FloorRow under kFloorKey, the
+// first key of the table, and uses RowWithRevision to set the modify index of every entry to `revision`.
 inline constexpr std::string_view kFloorKey = "\x01";
 std::string FloorRow(Revision revision);
 std::string RowWithRevision(std::string_view key, std::string_view row, Revision revision);
 
-// For a cluster whose time begins anew, where it was `now_ns`: a timer keeps what it had left.
+// Adapts a timer row to a cluster whose time restarts at zero, keeping the time that remained at `now_ns`. Other rows
+// are returned unchanged.
 std::string RowWithRebasedTimer(std::string_view key, std::string_view row, std::uint64_t now_ns);
 
 }  // namespace quorate::coord::consul

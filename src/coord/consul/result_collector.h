@@ -1,6 +1,5 @@
-// Results: what the operations of one list have given so far; and the operations that only read.
-//
-// For Transaction, and for reads without the log. Thread rule: the store's.
+// ResultCollector gathers the results and failures of one list of operations. It also executes the read-only
+// operations, both inside a Transaction and for reads that bypass the log. It runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +13,7 @@ namespace quorate::coord::consul {
 inline constexpr std::uint64_t kResultBytesMax = 64 << 20;
 inline constexpr std::uint64_t kResultOverheadBytes = 100;
 
+// Returns an error that is reported with Failure::declined set.
 inline Status Declined(std::string message) {
   return {StatusCode::kAborted, std::move(message)};
 }
@@ -21,7 +21,7 @@ inline Status NoSuchOperation() {
   return Status::InvalidArgument("quorate: there is no such operation");
 }
 
-// As failures name it: `service "a" on node "b"`.
+// These describe a record for a failure message, for example `service "a" on node "b"`.
 std::string Describe(const Entry& entry);
 std::string Describe(const Node& node);
 std::string Describe(const Service& service);
@@ -34,10 +34,11 @@ class ResultCollector {
   void AddRecord(const Record& record) {
     Add(Pack(record));
   }
-  void AddRecord(const Entry& entry);  // without its value
+  void AddRecord(const Entry& entry);  // Omits the entry's value.
   Status Read(const Store& store, const Operation& operation);
-  void FinishOperation(const Status& status);  // of one operation
-  bool full() const;                           // the list has failed by that, and goes no further
+  void FinishOperation(const Status& status);  // Call once after each operation.
+  bool full() const;  // If true, the size limit was exceeded: the list has failed and must stop.
+  // Returns the outcome. If any operation failed, the outcome has no results.
   Outcome Take() &&;
 
  private:

@@ -17,7 +17,7 @@ constexpr std::uint64_t kRowOverheadBytes = 200;
 struct SecondaryKey {
   By by;
   std::string owner;
-  std::string rank = {};  // orders them before their keys do
+  std::string rank = {};  // Sorts the records of one owner, ahead of their primary keys.
 };
 using SecondaryKeys = std::vector<SecondaryKey>;
 
@@ -71,10 +71,10 @@ SecondaryKeys SecondaryKeysOf(const Other&) {
   return {};
 }
 
-// What the store does with a record whose type it has forgotten.
+// The type-specific operations on a type-erased record.
 struct RecordOps {
   std::string (*encode)(const void* record);
-  std::shared_ptr<const void> (*decode)(std::string_view key, std::string_view row);  // null: damaged
+  std::shared_ptr<const void> (*decode)(std::string_view key, std::string_view row);  // Returns null for a damaged row.
   SecondaryKeys (*secondary_keys)(const void* record);
 };
 template <class Record>

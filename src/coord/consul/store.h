@@ -1,8 +1,8 @@
-// Store: the records of Consul's state by their keys, and by what else they are looked for. It knows none of Consul's
-// rules: those are Transaction's.
+// Store holds the records of the Consul state, indexed by primary key and by secondary keys. It enforces none of
+// Consul's rules; Transaction does that.
 //
-// Owned by State; ports read it (feed.h). Thread rule: the owner's thread. A view of table kConsul, whole in memory; an
-// empty one allocates nothing. What it hands out is good until the next command.
+// The store is a complete in-memory view of the kConsul table, and allocates nothing while it is empty. It runs on the
+// space's strand. Pointers and ranges that it returns are valid until the next command.
 #pragma once
 
 #include <array>
@@ -23,15 +23,16 @@ class Tables;
 
 namespace quorate::coord::consul {
 
-// What a record is found by besides its key. Owners are keys, or Lower of names.
+// The secondary indexes. Lookup takes an owner, which is a primary key or a name in lower case.
 enum class By : char {
-  kName,      // services, checks (their service's), queries, policies, roles; nodes by id, tokens by secret
-  kNode,      // services, checks, sessions
-  kInstance,  // checks, by OnNode(node, service_id)
-  kCheck,     // sessions
-  kSession,   // entries, queries
-  kOrder,     // no owner: timers by when they are due, tombstones by age, held entries by key
-  kTags,      // checks that show the tags of their service (check_tags.h), by OnNode(node, service_id)
+  // Services, queries, policies and roles by name; checks by service name; nodes by id; tokens by exact secret.
+  kName,
+  kNode,      // Services, checks and sessions by node.
+  kInstance,  // Checks by NodeScopedKey(node, service_id).
+  kCheck,     // Sessions by the key of each check that they depend on.
+  kSession,   // Entries and prepared queries by session.
+  kOrder,     // Has no owner. Orders timers by due time, tombstones by index, and held entries by key.
+  kTags,      // Checks with linked tags (check_tags.h), by NodeScopedKey(node, service_id).
 };
 
 class Store {
@@ -55,7 +56,7 @@ class Store {
     std::pair<Rows::const_iterator, Rows::const_iterator> bounds;
   };
 
-  explicit Store(Tables& tables);  // reads kConsul
+  explicit Store(Tables& tables);  // Loads the kConsul table.
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
   ~Store();
@@ -65,21 +66,23 @@ class Store {
   // used there. Each pin adds work to every commit, so hold only a few at a time.
   std::shared_ptr<const void> Pin() const;
 
-  // By KeyOf; null: there is none.
+  // Returns the record whose KeyOf is `key`, or null.
   template <class Record>
   const Record* Find(std::string_view key) const {
     return static_cast<const Record*>(Find(Record::kKind, key));
   }
-  // Those whose keys begin with `prefix` and are not below `from`, in the order of their keys.
+  // Returns the records whose keys begin with `prefix` and are not less than `from`, in key order.
   template <class Record>
   Range<Record> All(std::string_view prefix = {}, std::string_view from = {}) const {
     return {PrefixRange(rows(Record::kKind), prefix, from)};
   }
+  // Returns the records of `owner` in the secondary index `by`, starting at `from`.
   template <class Record>
   Range<Record> Lookup(By by, std::string_view owner = {}, std::string_view from = {}) const {
     const std::string prefix = SecondaryPrefix(Record::kKind, by, owner);
     return {PrefixRange(secondary_index_, prefix, from.empty() ? std::string() : prefix + std::string(from))};
   }
+  // Returns the record with the greatest key less than `key`, or null.
   template <class Record>
   const Record* FindBefore(std::string_view key) const {
     auto it = rows(Record::kKind).lower_bound(key);
@@ -89,9 +92,9 @@ class Store {
   std::size_t count() const {
     return rows(Record::kKind).size();
   }
-  std::uint64_t bytes() const { return bytes_; }  // about what it takes in memory
+  std::uint64_t bytes() const { return bytes_; }  // Estimates the memory in use.
 
-  // ---- for Transaction. What is replaced or erased stays readable until Commit or Rollback.
+  // ---- Writes, for Transaction. A replaced or erased record stays readable until Commit or Rollback.
   template <class Record>
   const Record& Put(Record record) {
     auto stored = std::make_shared<const Record>(std::move(record));
@@ -102,9 +105,9 @@ class Store {
   void Erase(std::string key) {  // NOLINT(performance-unnecessary-value-param): the check misses the move
     SetAndJournal(Record::kKind, std::move(key), nullptr);
   }
-  void Commit(Strings topics);  // to the table
+  void Commit(Strings topics);  // Writes the changes to the table, and remembers the changed topics.
   void Rollback();
-  Strings TakeChangedTopics() { return std::exchange(changed_topics_, {}); }  // the topics of the last Commit
+  Strings TakeChangedTopics() { return std::exchange(changed_topics_, {}); }  // Returns the topics of the last Commit.
 
  private:
   using RecordPtr = std::shared_ptr<const void>;
@@ -115,8 +118,8 @@ class Store {
   };
   using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1>;
   struct PinState {
-    Rows originals;  // by row key, what each changed row held when it was pinned; null: the row did not exist
-    std::shared_ptr<const AllRows> orphans;  // the rows of a store that was destroyed
+    Rows originals;  // The pinned version of each changed row, by row key. Null if the row did not exist.
+    std::shared_ptr<const AllRows> orphans;  // Keeps the rows alive after the store is destroyed.
   };
 
   static std::pair<Rows::const_iterator, Rows::const_iterator> PrefixRange(const Rows& rows, std::string_view prefix,
@@ -125,7 +128,7 @@ class Store {
   const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
   const void* Find(RecordKind kind, std::string_view key) const;
   void SetAndJournal(RecordKind kind, std::string key, RecordPtr record);
-  RecordPtr SetRow(RecordKind kind, const std::string& key, const RecordPtr& record);  // returns what was there
+  RecordPtr SetRow(RecordKind kind, const std::string& key, const RecordPtr& record);  // Returns the previous record.
   void KeepPinnedRecords();
 
   Tables& tables_;

@@ -56,7 +56,7 @@ void Transaction::Touch(const Record& record) {
     if (record.service_id.empty()) TouchServicesOn(record.node);
     if (!record.service_name.empty()) Touch(TopicKind::kService, record.service_name);
     const Service* service = store_.Find<Service>(NodeScopedKey(record.node, record.service_id));
-    if (service != nullptr) Touch(TopicKind::kService, service->name);  // it may have been renamed since
+    if (service != nullptr) Touch(TopicKind::kService, service->name);  // The service may have been renamed.
   } else if constexpr (std::is_same_v<Record, Event>) {
     Touch(TopicKind::kEvents);
   } else if constexpr (std::is_same_v<Record, PreparedQuery>) {
@@ -143,7 +143,7 @@ Status Transaction::Run(Verb verb, Record record) {
       return Set(std::move(record));
     case Verb::kAdd:
       return old != nullptr ? Status() : Set(std::move(record));
-    case Verb::kDeleteCas:  // a key that is not there counts as deleted, nothing else does
+    case Verb::kDeleteCas:  // Deleting a missing key succeeds, but deleting any other missing record fails.
       if (old == nullptr ? !std::is_same_v<Record, Entry> : !index_matches) return StaleIndexError("delete", record);
       [[fallthrough]];
     case Verb::kDelete:
@@ -160,7 +160,7 @@ Status Transaction::Run(Verb verb, Record record) {
   }
 }
 
-// A renewal may have come between the leader's look and this.
+// Checks the due time again, because a renewal may have been applied since the expiry was proposed.
 Status Transaction::Run(Verb verb, const Timer& timer) {
   if (verb != Verb::kExpire || timer.name.empty()) return NoSuchOperation();
   const Timer* running = store_.Find<Timer>(timer.name);

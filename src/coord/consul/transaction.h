@@ -1,10 +1,11 @@
-// Transaction: Consul's rules. Executes the operations of one command on the store, each seeing those before it, and
-// takes all back if one fails. transaction.cc has what all records share, transaction_keys.cc keys and sessions,
-// transaction_catalog.cc the rest.
+// Transaction applies the operations of one command to the store, following Consul's rules. Each operation sees the
+// effects of the earlier ones. If any operation fails, all are rolled back. Transaction is deterministic, and runs on
+// the space's strand.
 //
-// Made by Execute for one command. Thread rule: the store's. Deterministic.
+// transaction.cc has the logic that all records share, transaction_keys.cc handles keys and sessions, and
+// transaction_catalog.cc handles the other records.
 //
-// Invariant: each change of a client's record ends in Keep, Drop or Import, which note the topics that it touches.
+// Invariant: every change to a client record goes through Upsert, Remove or Import, which record the changed topics.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +24,8 @@ class Transaction {
   Transaction(Store& store, Index index, std::uint64_t now_ns, std::uint32_t level)
       : store_(store), index_(index), now_ns_(now_ns), level_(level) {}
 
-  Outcome Run(const Operations& operations);        // once
-  Index used_index() const { return used_index_; }  // 0: none
+  Outcome Run(const Operations& operations);        // May be called only once.
+  Index used_index() const { return used_index_; }  // Zero if the command used no index.
 
  private:
   Status Run(const Operation& operation);
@@ -57,7 +58,7 @@ class Transaction {
   const Check& StoreCheck(Check check);
   void ExpireCheck(TimerKind kind, const Check& check);
 
-  // With what hangs on it.
+  // Delete removes a record together with the records that depend on it.
   void Delete(const Session& session);
   void Delete(const Node& node);
   void Delete(const Service& service);
@@ -71,17 +72,16 @@ class Transaction {
     for (const Record* record : ToVector(range)) Delete(*record);
   }
 
-  // Their timers begin anew.
   void RestartTimers(const Session& session);
   void RestartTimers(const Check& check);
   void RestartTimers(const Token& token);
-  void SetTimer(TimerKind kind, std::string_view key, std::uint64_t after_ns);  // 0: it does not run
+  void SetTimer(TimerKind kind, std::string_view key, std::uint64_t after_ns);  // Zero cancels the timer.
 
   void Touch(TopicKind kind, std::string_view name = {}) { touched_.insert(TopicOf(kind, name)); }
   void TouchServicesOn(std::string_view node);
   template <class Record>
   void Touch(const Record& record);
-  // Gives it its indexes; nothing happens if it is there just so.
+  // Stores `record` and sets its indexes. Changes nothing if an identical record is already stored.
   template <class Record>
   const Record& Upsert(Record record);
   template <class Record>
@@ -91,7 +91,7 @@ class Transaction {
     results_.AddRecord(Upsert(std::move(record)));
     return {};
   }
-  // To walk while the store changes.
+  // Copies a range, so that the caller can change the store while iterating.
   template <class Record>
   static std::vector<const Record*> ToVector(Store::Range<Record> range) {
     std::vector<const Record*> list;
@@ -103,7 +103,7 @@ class Transaction {
   Index index_;
   Index used_index_ = 0;
   const std::uint64_t now_ns_;
-  const std::uint32_t level_;  // the feature level
+  const std::uint32_t level_;  // The feature level.
   std::set<std::string> touched_;
   std::set<std::string> nodes_with_touched_services_;
   ResultCollector results_;

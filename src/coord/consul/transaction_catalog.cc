@@ -1,4 +1,4 @@
-// Transaction: nodes, services and checks; events, prepared queries and ACLs.
+// The part of Transaction that handles nodes, services, checks, events, prepared queries and ACLs.
 #include "coord/consul/check_tags.h"
 #include "coord/consul/transaction.h"
 
@@ -11,7 +11,7 @@ Status RequireNode(const Store& store, std::string_view name) {
   return store.Find<Node>(Lower(name)) != nullptr ? Status() : Status::NotFound("Missing node registration");
 }
 
-// A node with another id gives its name up only when it is not known to be alive.
+// A node may take the name of a node with another id only if that node's serfHealth check is missing or critical.
 Status CheckNameIsFree(const Store& store, const Node& node, bool renamed) {
   const Node* other = store.Find<Node>(KeyOf(node));
   if (other == nullptr || Lower(other->id) == Lower(node.id) || (other->id.empty() && !renamed)) return {};
@@ -35,7 +35,7 @@ Status Transaction::Set(Node node) {
   if (!node.id.empty()) {
     const Node* same_id_node = store_.Lookup<Node>(By::kName, Lower(node.id)).first();
     RETURN_IF_ERROR(CheckNameIsFree(store_, node, same_id_node != nullptr));
-    if (same_id_node != nullptr && KeyOf(*same_id_node) != KeyOf(node)) {  // it keeps its age, and nothing else
+    if (same_id_node != nullptr && KeyOf(*same_id_node) != KeyOf(node)) {  // A rename keeps only the create index.
       Delete(*same_id_node);
       store_.Put(Node{.name = node.name, .create_index = same_id_node->create_index});
     }
@@ -176,7 +176,7 @@ Status Transaction::Set(Token token) {
   return UpsertAndReturn(std::move(token));
 }
 
-// The port refuses it by the calendar; this only tidies up, and never earlier.
+// The API rejects an expired token by wall-clock time. This timer only deletes the record, and never fires earlier.
 void Transaction::RestartTimers(const Token& token) {
   const auto ttl_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
   SetTimer(TimerKind::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : ttl_ns);

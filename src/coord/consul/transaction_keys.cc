@@ -1,4 +1,4 @@
-// Transaction: keys, their locks, and sessions.
+// The part of Transaction that handles keys, key locks and sessions.
 #include <algorithm>
 
 #include "base/bug.h"
@@ -11,7 +11,7 @@ constexpr std::uint64_t kLockDelayMaxNs = 60'000'000'000;
 
 }  // namespace
 
-// Locks are advisory: whoever writes leaves the holder, and as in Consul the count of holders begins anew.
+// Locks are advisory, so a plain write succeeds and keeps the holder. As in Consul, it resets the lock index.
 Status Transaction::Set(Entry entry) {
   const Entry* old = store_.Find<Entry>(entry.key);
   entry.session = old == nullptr ? "" : old->session;
@@ -50,7 +50,7 @@ Status Transaction::Lock(Entry entry) {
   return UpsertAndReturn(std::move(entry));
 }
 
-// As in Consul, these failures come before all others.
+// As in Consul, lock delay failures are reported before any other failure.
 Outcome Transaction::CheckLockDelays(const Operations& operations) const {
   Outcome outcome;
   for (std::uint32_t i = 0; i < operations.size(); ++i) {
@@ -87,7 +87,7 @@ Status Transaction::RunSpecificVerb(Verb verb, const Session& session) {
   return {};
 }
 
-// Clients count on the factor: they ask for half of what they want.
+// As in Consul, a session expires after twice its TTL. Clients rely on this, and request half the TTL that they want.
 void Transaction::RestartTimers(const Session& session) {
   SetTimer(TimerKind::kSession, KeyOf(session), session.ttl_ns * (QUORATE_BUG(consul_session_ends_at_its_ttl) ? 1 : 2));
 }

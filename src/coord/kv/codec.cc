@@ -1,5 +1,5 @@
-// The encoding of what has flags or nests: puts, deletions, ranges and transactions. On disk:
-// docs/reference/disk-format.md.
+// Encodes the requests that have flags or nest: puts, deletions, ranges and transactions. The bytes are stored on disk
+// (docs/reference/disk-format.md).
 #include <cstddef>
 #include <memory>
 #include <variant>
@@ -60,8 +60,8 @@ void EncodeOps(const std::vector<RequestOp>& ops, Writer* out) {
   for (const RequestOp& op : ops) std::visit([out](const auto& request) { EncodeOp(request, out); }, op);
 }
 
-// Sort options and compare operators are the client's bytes: kept as they are, and judged by CheckTxn and when
-// executed. Refusing them here would halt every member on one client's mistake.
+// Sort options and compare operators come from the client and are decoded without validation. CheckTxn and apply
+// validate them, so that a client's mistake is reported as an invalid request and not as a damaged log entry.
 void DecodeRange(BodyReader* in, RangeRequest* range) {
   const std::uint8_t flags = GetFlags(in, kFlagKeysOnly | kFlagCountOnly);
   range->keys_only = (flags & kFlagKeysOnly) != 0;
@@ -87,7 +87,7 @@ void DecodeCompare(BodyReader* in, Compare* compare) {
 }
 
 void DecodeTxn(BodyReader* in, TxnRequest* txn, std::size_t depth);
-// Grows op by op, so that a hostile count costs no more memory than the bytes that back it.
+// Grows `ops` one element at a time, so that a forged count cannot allocate more memory than the input justifies.
 void DecodeOps(BodyReader* in, std::vector<RequestOp>* ops, std::size_t depth) {
   const std::size_t count = in->GetCount();
   for (std::size_t i = 0; i < count && in->ok(); ++i) {
@@ -162,7 +162,7 @@ void DecodeBody(BodyReader* in, PutRequest* put) {
   put->lease = in->GetSigned();
 }
 std::string_view KeyOfPutBody(Reader* in) {
-  in->Get8();  // its flags
+  in->Get8();  // Skips the flags.
   return in->GetBytes();
 }
 void DecodeBody(BodyReader* in, DeleteRangeRequest* erase) {

@@ -42,9 +42,9 @@ auto ExecuteOnKeys(const Request& request, const Execution& run) {
 
 }  // namespace
 
-// ---- plans
+// ---- Plans
 
-// Who attaches a key to a lease has a say in the other keys' lives.
+// As in etcd, attaching a key to a lease requires write permission for all keys of that lease.
 void AddKeyAccesses(const PutRequest& put, KeyAccesses* accesses) {
   accesses->Writes(put.key, {});
   if (put.lease != 0) accesses->KeepsSessionKeys(put.lease);
@@ -90,7 +90,7 @@ void Need(const TxnRequest& txn, const State& state, store::ReadSet* reads) {
   state.kv.Need(txn, reads);
 }
 
-// ---- execution
+// ---- Execution
 
 Result<PutResponse> Execute(const PutRequest& put, const Execution& run) {
   return ExecuteOnKeys(put, run);
@@ -105,7 +105,7 @@ Result<TxnResponse> Execute(const TxnRequest& txn, const Execution& run) {
 Result<CompactResponse> Execute(const CompactRequest& compact, const Execution& run) {
   store::Keyspace& keys = run.keys();
   if (compact.revision == 0 && keys.compact_revision() == 0) {
-    return CompactResponse{};  // as etcd: nothing was compacted yet, and nothing is
+    return CompactResponse{};  // As in etcd, this succeeds and does nothing before the first compaction.
   }
   if (compact.revision <= keys.compact_revision()) return errors::Compacted();
   if (compact.revision > keys.revision()) return errors::FutureRevision();

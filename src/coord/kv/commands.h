@@ -1,4 +1,4 @@
-// The commands on keys: their rules, encoding, plans and execution (coord/command_families.h).
+// Declares the rules, encoding, plans and execution of the key-value commands (coord/command_families.h).
 #pragma once
 
 #include <cstdint>
@@ -42,6 +42,7 @@ void EncodeBody(const TxnRequest& txn, Writer* out);
 void DecodeBody(BodyReader* in, PutRequest* put);
 void DecodeBody(BodyReader* in, DeleteRangeRequest* erase);
 void DecodeBody(BodyReader* in, TxnRequest* txn);
+// Returns the key of an encoded PutRequest without decoding the rest.
 std::string_view KeyOfPutBody(Reader* in);
 
 void AddKeyAccesses(const PutRequest& put, KeyAccesses* accesses);
@@ -55,6 +56,7 @@ bool MayReadValues(const TxnRequest& txn);
 std::uint64_t AddsBytes(const PutRequest& put);
 std::uint64_t AddsBytes(const TxnRequest& txn);
 
+// Adds to `reads` the records that must be loaded from disk before the command can be applied.
 void Need(const PutRequest& put, const State& state, store::ReadSet* reads);
 void Need(const DeleteRangeRequest& erase, const State& state, store::ReadSet* reads);
 void Need(const TxnRequest& txn, const State& state, store::ReadSet* reads);

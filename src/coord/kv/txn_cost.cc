@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t kVisitCountBatch = 32;
 constexpr std::uint64_t kBytesPerVisit = 2048;      // A large record counts as several keys.
-constexpr std::uint64_t kResponseBytesPerKey = 80;  // besides the key and the value
+constexpr std::uint64_t kResponseBytesPerKey = 80;  // Overhead in addition to the key and the value.
 
 // The operations of all branches, at every level of nesting.
 struct FlatTxn {
@@ -45,12 +45,12 @@ struct FlatTxn {
     if (!end.empty()) scans.push_back({key, end});
   }
 
-  absl::InlinedVector<Scan, kKeyspacePassesMax> scans;                  // of more than one key
-  absl::InlinedVector<const RangeRequest*, kKeyspacePassesMax> ranges;  // that answer with keys
+  absl::InlinedVector<Scan, kKeyspacePassesMax> scans;                  // Accesses to more than one key.
+  absl::InlinedVector<const RangeRequest*, kKeyspacePassesMax> ranges;  // Ranges that return keys.
   absl::InlinedVector<const PutRequest*, kKeyspacePassesMax> puts;
 };
 
-// Tells how much of a range the transaction itself may write. The index does not have those keys yet.
+// Counts the transaction's own puts that fall into a range. The keyspace's index does not have those keys yet.
 class OwnPuts {
  public:
   struct Sum {
@@ -111,7 +111,7 @@ Status CheckVisits(const Machine& machine, const FlatTxn& txn, std::size_t spare
   return {};
 }
 
-// The bytes that a range without values brings into memory.
+// Returns the bytes that a keys-only range loads into memory.
 Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& range) {
   RangeRequest probe{.key = range.key, .end = range.end, .limit = LimitOfReading(range), .revision = range.revision};
   const bool loads_records = range.revision > 0 || range.target == RangeRequest::SortTarget::kValue;

@@ -19,14 +19,14 @@ Status ValidateTicketRef(const TicketRef& ref) {
   return Status::InvalidArgument("quorate: name the session, and the ticket or the call");
 }
 
-// To end another user's ticket would be to break the lock.
+// Ending another user's ticket amounts to breaking the lock, so only root may do it.
 Status CheckTicketUser(const Ticket& ticket, const Execution& run) {
   if (ticket.user.empty() || ticket.user == run.envelope.principal) return {};
   const bool is_admin = run.state.access.CheckAdmin({run.envelope.principal, run.envelope.auth_revision}).ok();
   return is_admin ? Status() : errors::TicketNotOwned(ticket);
 }
 
-// Null: it has ended, or never was.
+// Returns null if the ticket has ended or never existed, and an error if it belongs to another session, lock or user.
 Result<const Ticket*> FindOwnTicket(const TicketRef& ref, const Execution& run) {
   RETURN_IF_ERROR(ValidateTicketRef(ref));
   const Locks& locks = run.state.locks;
@@ -39,7 +39,7 @@ Result<const Ticket*> FindOwnTicket(const TicketRef& ref, const Execution& run) 
 
 }  // namespace
 
-// ---- forms
+// ---- Validation
 
 Status ValidateCommand(const AcquireLock& acquire) {
   RETURN_IF_ERROR(CheckLockName(acquire.lock));
@@ -74,7 +74,7 @@ Status ValidateCommand(const RemoveGuard& remove) {
   return CheckSize("why", remove.reason, 0, kLockTextBytesMax);
 }
 
-// ---- plans: a lock is for who may write the key of its name
+// ---- Plans. Using a lock requires write permission for the key with the same name.
 
 void AddKeyAccesses(const AcquireLock& acquire, KeyAccesses* accesses) {
   accesses->Writes(acquire.lock, {});
@@ -96,7 +96,7 @@ void AddKeyAccesses(const RemoveGuard& remove, KeyAccesses* accesses) {
   accesses->Guards(remove.prefix);
 }
 
-// ---- execution
+// ---- Execution
 
 Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
   RETURN_IF_ERROR(ValidateCommand(acquire));
@@ -122,7 +122,7 @@ Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
 Result<TicketState> Execute(const RenewLock& renew, const Execution& run) {
   const Result<const Ticket*> ticket = FindOwnTicket(renew.ref, run);
   if (!ticket.ok()) return ticket.status();
-  // A ticket on a private session dates from a lower feature level.
+  // A ticket on a private session can exist only if it was acquired below kPrivateSessionsLevel.
   if (*ticket == nullptr || IsPrivateSession(run.state, renew.ref.session))
     return errors::TicketUnknown(renew.ref.lock);
   run.state.sessions.Prolong(renew.ref.session, run.now_ns());
@@ -134,7 +134,7 @@ Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run) {
   if (!ticket.ok()) return ticket.status();
   if (*ticket == nullptr) {
     if (IsPrivateSession(run.state, release.ref.session)) return LocksChanged{0};
-    run.state.locks.MarkCallUsed(release.ref.session, release.ref.call);  // its acquire may still be on the way
+    run.state.locks.MarkCallUsed(release.ref.session, release.ref.call);  // The acquire may still be in flight.
     return LocksChanged{0};
   }
   run.state.locks.End((*ticket)->id, {});

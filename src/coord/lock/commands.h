@@ -1,4 +1,4 @@
-// The commands of locks and guards: their rules, encoding, plans and execution (coord/command_families.h).
+// Declares the rules, encoding, plans and execution of the commands for locks and guards (coord/command_families.h).
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,8 @@ namespace quorate::coord {
 struct Execution;
 class KeyAccesses;
 
-// None adds bytes that a quota counts: they have limits of their own, and who is to make room may need a lock for it.
+// These commands do not count toward the storage quota. Locks have their own limits, and a client may need a lock in
+// order to free space.
 using LockKinds = Kinds<
     Kind<AcquireLock, TicketState,
          KindRules{.number = 40,
@@ -54,7 +55,8 @@ inline constexpr auto kFields<RemoveGuard> =
 template <>
 inline constexpr auto kFields<ResolveDeadlock> = std::tuple(&ResolveDeadlock::cycle);
 
-// What is wrong with a command in any state. Frontends ask, so that it does not reach the log; Execute asks again.
+// Runs the checks that need no state. Frontends call it to keep invalid commands out of the log, and Execute repeats
+// the checks.
 Status ValidateCommand(const AcquireLock& acquire);
 Status ValidateCommand(const RenewLock& renew);
 Status ValidateCommand(const ReleaseLock& release);
@@ -77,7 +79,9 @@ Result<LocksChanged> Execute(const RemoveGuard& remove, const Execution& run);
 Result<LocksChanged> Execute(const ExpireLockWaits& end, const Execution& run);
 Result<LocksChanged> Execute(const ResolveDeadlock& end, const Execution& run);
 
-// Who ends a session by a call releases its tickets and deletes its keys. Ok: the command must now do so.
+// Checks that the caller may revoke or close `session`, which releases its tickets and deletes its keys. The tokens
+// that the session holds count as presented. If the result is OK, the command must end the session, because a forced
+// write may already have been recorded as an incident.
 Status AuthorizeSessionRelease(std::int64_t session, const Execution& run);
 
 }  // namespace quorate::coord

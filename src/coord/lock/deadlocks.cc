@@ -21,6 +21,7 @@ class WaitGraph {
     for (auto& [thread, tickets] : threads_) Add(thread, &tickets);
   }
 
+  // Repeatedly removes the threads whose waits can all be granted, and treats their locks as released.
   void Reduce() {
     std::vector<std::string_view> pending_locks;
     pending_locks.reserve(queues_.size());
@@ -42,7 +43,7 @@ class WaitGraph {
     }
   }
 
-  // After the reduction every waiter has a holder before it, and every holder waits: any walk comes round.
+  // After Reduce, every remaining waiter is blocked by a holder that waits too, so every walk ends in a cycle.
   std::vector<TicketId> FindCycle() {
     const auto blocked =
         std::find_if(threads_.begin(), threads_.end(), [](const auto& entry) { return !entry.second.waits.empty(); });
@@ -62,12 +63,12 @@ class WaitGraph {
   }
 
  private:
-  // Of threads that both hold and wait; all others finish when they are let.
+  // The graph has only threads that both hold and wait. Any other thread finishes once its locks are granted.
   struct Tickets {
     std::set<TicketId> holds, waits;
   };
   struct Queue : Tickets {
-    TicketId first_blocked = 0;  // who is before it in the lock's queue can be served
+    TicketId first_blocked = 0;  // The waiters ahead of this ticket in the lock's queue can be granted.
   };
 
   Tickets& ThreadOf(TicketId id) { return threads_[Locks::ThreadOf(locks_.ticket(id))]; }

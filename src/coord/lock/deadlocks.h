@@ -1,11 +1,13 @@
-// FindDeadlock: waiters that can never be granted, because each waits for a lock that the next one's thread holds.
+// FindDeadlock finds waiters that can never be granted, because each waits for a lock that the next waiter's thread
+// holds. The leader runs it periodically on the space's strand, and proposes the result as a ResolveDeadlock command.
 //
-// Called by the leader's chore; what it finds goes through the log (EndDeadlock). Thread rule: that of the locks.
+// A "thread" here is a client thread: all tickets with the same nonzero Ticket::thread, or otherwise the tickets of one
+// session. A thread is assumed to release nothing while it waits. If a ticket waits for a lock that its own thread
+// holds, the ticket is assumed to come from another thread of the same program, and is ignored.
 //
-// A thread is the tickets with one number `thread`, or else those of one session. It releases nothing while it waits.
-// Who waits for a lock that its own thread holds is taken for another thread of the same program. A cycle alone is no
-// deadlock, since a semaphore's other holders may make room: so first everybody who can finish is taken away (graph
-// reduction, as in Holt's model of reusable resources). It looks at holders, and at queues that they hold up.
+// A cycle alone is not a deadlock, because another holder of a semaphore may release its place. The search therefore
+// first removes every thread that can finish (graph reduction, as in Holt's model of reusable resources). It visits
+// only the holders, and the queues that they block.
 #pragma once
 
 #include <vector>
@@ -14,7 +16,8 @@
 
 namespace quorate::coord {
 
-// As EndDeadlock::cycle, its youngest waiter first. Empty: there is none.
+// Returns a cycle in the format of ResolveDeadlock::cycle, starting with its youngest waiter. Returns an empty vector
+// if there is no deadlock.
 std::vector<TicketId> FindDeadlock(const Locks& locks);
 
 }  // namespace quorate::coord

@@ -1,4 +1,4 @@
-// Who is ended as the victim of a deadlock, and who never is.
+// Tests which waiter is chosen as the victim of a deadlock, and that no ticket is ended without a deadlock.
 #include <map>
 #include <random>
 #include <set>
@@ -17,7 +17,7 @@ TEST_F(DeadlocksTest, YoungestWaiterInCycleGetsDeadlockError) {
   Acquire("c", 1);
   Acquire("b", 2);
   const Ticket youngest = Acquire("a", 3);
-  Acquire("a", 1);  // waits for the cycle, and is no part of it
+  Acquire("a", 1);  // Waits behind the cycle, but is not part of it.
   RunLeaderTick();
   RunLeaderTick();
   EXPECT_EQ(PollTicket(youngest).end_status.message(),
@@ -52,7 +52,8 @@ TEST_F(DeadlocksTest, StaleCycleEndsNoTicket) {
   EXPECT_EQ(QueueString("a"), "1|2");
 }
 
-// The judge is the machine itself: who waits for nothing leaves, until nobody does. Some stay exactly if one was found.
+// Uses the machine itself as the oracle. Sessions that wait for nothing are revoked until none is left to revoke. Some
+// sessions must remain exactly if a deadlock was found.
 TEST_F(DeadlocksTest, DeadlockIsFoundExactlyWhenWaiterWouldBlockForever) {
   m_.check_hash = false;
   RunLeaderTick();

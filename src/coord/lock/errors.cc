@@ -6,7 +6,7 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::size_t kQuotedBytesMax = 100;
-constexpr std::size_t kCycleTicketsMax = 12;  // clients take errors of a few KiB
+constexpr std::size_t kCycleTicketsMax = 12;  // Clients accept error messages of only a few KiB.
 
 std::string Quote(std::string_view bytes, bool utf8) {
   constexpr std::string_view kDigits = "0123456789abcdef";

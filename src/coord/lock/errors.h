@@ -1,7 +1,8 @@
-// What locks say to people: why a call is refused, why a ticket has ended, and names and keys as they stand in that.
+// Builds the error messages of locks, and formats the names, keys and tickets in them. The functions may be called from
+// any thread.
 //
-// For coord/lock/ and its frontends. Stateless, no thread rule. Incidents keep some of these words in their rows, where
-// all members must have the same: Quote*, Describe and DescribeCycle change with a feature level only.
+// Incident rows store some of this text and must be equal on all replicas. The output of QuoteName, QuoteKey, Describe
+// and DescribeCycle may therefore change only with a new feature level.
 #pragma once
 
 #include <cstddef>
@@ -14,11 +15,12 @@
 
 namespace quorate::coord {
 
-// In quotes, cut if long, without control characters. Of a key, which need not be text, ASCII alone stays as it is.
+// These quote the text, truncate it if it is long, and escape control characters. A key need not be text, so QuoteKey
+// also escapes non-ASCII bytes.
 std::string QuoteName(std::string_view text);
 std::string QuoteKey(std::string_view bytes);
 std::string Describe(const Ticket& ticket);
-std::string DescribeCycle(const std::vector<const Ticket*>& cycle);  // as in EndDeadlock
+std::string DescribeCycle(const std::vector<const Ticket*>& cycle);  // `cycle` is ordered as in ResolveDeadlock.
 
 Status CheckSize(std::string_view field_name, std::string_view text, std::size_t min, std::size_t max);
 Status CheckLockName(std::string_view lock);
@@ -32,7 +34,7 @@ Status TicketEnded(std::string_view lock, const std::string& reason);
 Status TicketUnknown(std::string_view lock);
 Status TicketNotOwned(const Ticket& ticket);
 Status LockLimit(std::size_t limit, std::string_view resource);
-// `given`, `current`: 0 for none.
+// `given` and `current` are tokens, or 0 if there is none.
 Status Fenced(const std::string& reason, Revision given, Revision current);
 
 }  // namespace errors

@@ -14,11 +14,11 @@
 namespace quorate::coord {
 namespace {
 
-// What is written below the guards of one lock.
+// Summarizes the writes that the guards of one lock cover.
 struct GuardedWrites {
   Guards::Match guard;
-  std::string_view key, end;   // the first
-  std::size_t last_index = 0;  // its place among the ranges
+  std::string_view key, end;   // The first covered range.
+  std::size_t last_index = 0;  // The index in WriteSet::ranges of the range that was counted last.
   std::size_t other_count = 0;
 
   std::string Describe() const {
@@ -28,20 +28,21 @@ struct GuardedWrites {
   }
 };
 
-// Written ranges that meet the same guards.
+// A group of written ranges that overlap the same guards.
 struct RangeGroup {
-  std::size_t first_index = 0;  // its place among the ranges
+  std::size_t first_index = 0;  // The index in WriteSet::ranges of the group's first range.
   std::size_t count = 0;
 };
 
-// A lease may have a million keys below a prefix that thousands of locks guard. Grouping avoids the product.
+// A lease may have a million keys under a prefix that thousands of locks guard. Grouping the keys keeps the cost from
+// being the product of the two numbers.
 std::vector<RangeGroup> GroupByGuards(const Guards& guards, const WriteSet& writes) {
   std::vector<RangeGroup> groups;
-  std::map<std::tuple<std::string_view, std::string_view, std::size_t>, std::size_t> group_indexes;  // in `groups`
+  std::map<std::tuple<std::string_view, std::string_view, std::size_t>, std::size_t> group_indexes;  // Into `groups`.
   for (std::size_t index = 0; index < writes.ranges.size(); ++index) {
     const auto matched = guards.FindOverlapping(writes.ranges[index].first, writes.ranges[index].second);
     if (matched.empty()) continue;
-    // The first prefix, the last one and their number determine all of them.
+    // The first prefix, the last prefix and the count identify the whole list of matches.
     const auto [it, inserted] =
         group_indexes.try_emplace({matched.front()->first, matched.back()->first, matched.size()}, groups.size());
     if (inserted) groups.push_back({index});

@@ -1,14 +1,18 @@
-// Fencing: whether a command may write the keys that it is about to, by the tokens that it shows.
+// Fencing decides whether a command may write its keys, based on the fencing tokens that the command presents. A token
+// is valid while the ticket that it was granted to holds its lock. The rules are:
+// 1. Every token in the envelope must be valid, even if no guard covers the keys. A client that presents a token asks
+//    to write only while it holds the lock.
+// 2. For each guard that overlaps a written range, the command must present a valid token of the guard's lock. The
+//    token of a shared holder does not count. A command that revokes or closes a session implicitly presents that
+//    session's tokens.
+// 3. Without such a token, guarded keys change only if an operator forces the write (Force) or if their session
+//    expires. Both cases are recorded as incidents.
 //
-// Owned by State. Asked by every command that writes or deletes keys, last before its first write: only when the
-// compares have chosen the branches is it known what is written, and a compare may show a token. Thread rule: the
-// owner's thread. Deterministic. Below kLocksLevel it has no opinion, as older builds have none.
+// A command runs the check just before its first write, and not during admission. Only the compares determine which
+// branch writes, and a compare can also present a token. Below kLocksLevel every write is allowed, as in builds without
+// locks.
 //
-// Rules:
-//  1. Every token in the envelope holds, guard or not: who shows one means "only while I hold".
-//  2. For each guard that a written range meets, a token of that lock is shown which holds, and not as a reader. A
-//     session that is ended by a call shows its own.
-//  3. Without, only an operator writes (Force), and keys go whose time is over. Both are recorded.
+// Fencing is deterministic and runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -26,44 +30,48 @@
 
 namespace quorate::coord {
 
-// A compare on this and a lock's name looks at the lock.
+// A compare on the key kFenceKeyPrefix + NAME tests the token of the lock NAME instead of a stored key.
 inline constexpr std::string_view kFenceKeyPrefix("\0quorate/fence/", 15);
 
 struct WriteSet {
-  std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest
-  std::vector<Fence> fences = {};                                     // besides the envelope's; they need not hold
-  bool is_consul = false;                                             // coord/consul/locks.h
+  std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest.
+  std::vector<Fence> fences = {};  // Tokens besides the envelope's. An invalid one is not an error.
+  bool is_consul = false;          // The keys are Consul's (coord/consul/locks.h).
 };
 
 class Fencing {
  public:
-  // What one ZooKeeper transaction has proven so far. It keeps views of tickets and guards, which such a transaction
-  // does not change.
+  // The tokens that one ZooKeeper transaction has presented so far. It holds views into tickets and guards, which such
+  // a transaction never changes.
   struct ZnodeWriter {
     void AddHolder(const Ticket& holder);
 
-    std::set<std::string_view> locks;     // that it may write under
-    std::set<std::string_view> prefixes;  // whose guards it has passed
+    std::set<std::string_view> locks;     // Locks whose guards the transaction may pass.
+    std::set<std::string_view> prefixes;  // Guarded prefixes that have already been checked.
   };
 
   Fencing(const Locks& locks, const Guards& guards, Incidents& incidents, const FeatureLevel& level)
       : locks_(locks), guards_(guards), incidents_(incidents), level_(level) {}
 
-  // False: Admit would, whatever is written. Every put passes here.
+  // Returns false if Admit would allow any write with this envelope. This is the fast path of every put.
   bool AppliesTo(const Envelope& envelope) const {
     return (!guards_.empty() || !envelope.fences.empty()) && level_.now() >= kLocksLevel;
   }
-  // Ok: the command must now run.
+  // Checks `writes` against the rules above. If the result is OK, the command must perform the writes, because forced
+  // writes have already been recorded as incidents.
   Status Admit(const Envelope& envelope, WriteSet writes);
-  // Rule 2, by the guards of subtrees, which in turn say nothing about keys.
+  // Applies rule 2 to a znode. Only guards of subtrees apply to znodes, and those guards do not cover etcd keys.
   bool AdmitsZnode(std::string_view path, ZnodeWriter* writer) const;
+  // Records an incident for each lock that guards one of the `keys` of an expiring session.
   void OnKeysExpire(const Envelope& envelope, std::int64_t session, const std::vector<std::string_view>& keys);
 
-  // The lock that a compare on [key, end) looks at, if it does at one.
+  // Returns the name of the lock if a compare on [key, end) addresses a fence key.
   std::optional<std::string_view> LockNameOf(std::string_view key, std::string_view end) const;
+  // Returns the token that `compare` presents if it tests a fence key for equality.
   std::optional<Fence> FenceOf(const Compare& compare) const;
-  // What such a compare finds: a key whose revisions, version and value are the token. Of several holders it is the one
-  // that is asked for, else the newest. Nothing: the lock is free.
+  // Returns the key that a compare on the fence key of `lock` sees, or nullopt if the lock is free. The key's
+  // revisions, version and value all equal a holder's token. Of several holders, this is the one whose token `compare`
+  // names, or otherwise the newest.
   std::optional<store::KeyValue> VirtualKey(std::string_view lock, const Compare& compare) const;
 
  private:

@@ -1,4 +1,4 @@
-// Every door to a guarded key, with every kind of token; and who may.
+// Tests every way to write a guarded key with every kind of token, and the permissions that locks require.
 #include "coord/lock/fencing.h"
 
 #include <memory>
@@ -110,7 +110,7 @@ TEST_F(FencingTest, RevokingLeaseWithGuardedKeysRequiresToken) {
   EXPECT_EQ(recorded[1].description, "key \"g/1\" of lease 1");
 }
 
-// All ranges over a small alphabet, against guards that lie in and beside each other.
+// Tries all ranges over a small alphabet against nested and adjacent guards.
 TEST_F(FencingTest, RangeNeedsTokenOfEveryOverlappingGuard) {
   m_.check_hash = false;
   std::vector<std::string> keys{""};

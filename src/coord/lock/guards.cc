@@ -51,7 +51,8 @@ std::vector<const Guards::Index::value_type*> Guards::FindOverlapping(std::strin
   std::vector<const Index::value_type*> matches;
   const bool open_ended = end == std::string_view("\0", 1);
   if (!end.empty() && !open_ended && end <= key) return matches;
-  // The prefixes of the first key, longest first: none is longer than what the key shares with the guard before it.
+  // Finds the guards that are prefixes of `key`, longest first. No such guard is longer than the common prefix of
+  // `rest` and the guard that sorts just before it.
   for (std::string_view rest = key; !rest.empty();) {
     auto before = locks_by_prefix_.upper_bound(rest);
     if (before == locks_by_prefix_.begin()) break;

@@ -1,7 +1,7 @@
-// Guards: which prefixes of etcd's keys are written with the token of which lock only. They may overlap, and outlast
-// every holder.
+// Guards stores the guards. A guard binds a key prefix to a lock: Fencing lets a command write under the prefix only if
+// it presents a token of that lock. Guards may overlap, and a guard exists whether or not its lock is held.
 //
-// Owned by State; asked by Fencing. Thread rule: the owner's thread. A view of rows of kLock.
+// The class is an in-memory index of rows in Table::kLock, and runs on the space's strand.
 #pragma once
 
 #include <cstddef>
@@ -25,13 +25,13 @@ class Guards {
 
   Guards(Tables& tables, const LockLimits& limits);
 
-  // False: it was so before.
+  // Both return false if nothing changed. Add fails if the limit on guards is reached.
   Result<bool> Add(const Guard& guard);
   bool Remove(const Guard& guard);
 
   bool empty() const { return count_ == 0; }
-  // Those that cover a key of [key, end), as in RangeRequest, whether or not that key exists.
-  // Each element is a prefix with its locks. The prefixes of `key` come first, from the longest to the shortest.
+  // Returns the guards that cover a key of [key, end), as in RangeRequest, whether or not that key exists. Each element
+  // is a prefix with its locks. The prefixes of `key` come first, from the longest to the shortest.
   std::vector<const Index::value_type*> FindOverlapping(std::string_view key, std::string_view end) const;
   const Index& prefixes_by_lock() const { return prefixes_by_lock_; }
 
@@ -41,8 +41,8 @@ class Guards {
 
   const std::size_t limit_;
   LockRows<LockRow::kGuard, Guard> rows_;
-  Index locks_by_prefix_;   // by prefix
-  Index prefixes_by_lock_;  // by lock
+  Index locks_by_prefix_;
+  Index prefixes_by_lock_;
   std::size_t count_ = 0;
 };
 

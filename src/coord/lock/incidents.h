@@ -1,7 +1,8 @@
-// Incidents: the record of what happened to locks and guarded keys without a token. The last few of each kind are kept,
-// so that keys which expire all day do not push out what an operator has done.
+// Incidents is the audit log of locks. It records broken locks, deadlocks, removed guards, and guarded keys that
+// changed without a token. Each kind of incident has its own limit, so frequent key expiries cannot push out an
+// operator's actions.
 //
-// Owned by State. Thread rule: the owner's thread. A view of rows of kLock.
+// The class is an in-memory copy of rows in Table::kLock, and runs on the space's strand.
 #pragma once
 
 #include <cstddef>
@@ -20,10 +21,11 @@ class Incidents {
  public:
   Incidents(Tables& tables, const LockLimits& limits);
 
-  // User and time are those of `command`.
+  // Adds an incident with the user and time of `envelope`. If its kind is over the limit, drops the oldest of that
+  // kind.
   void Record(LockIncident::Kind kind, std::string_view lock, std::string description, const Envelope& envelope,
               const Force& force = {});
-  const std::map<std::uint64_t, LockIncident>& all() const { return incidents_; }  // the oldest first
+  const std::map<std::uint64_t, LockIncident>& all() const { return incidents_; }  // Oldest first.
 
  private:
   const std::size_t limit_;

@@ -10,8 +10,8 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::uint64_t kMillisecondNs = 1'000'000;
-constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years; more would not fit into cluster time
-constexpr std::size_t kExpiredWaitsMax = 500;            // by one command
+constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years. A longer wait could overflow cluster time.
+constexpr std::size_t kExpiredWaitsMax = 500;            // Per command.
 
 Ticket MakeTicket(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
   return {.lock = request.lock,
@@ -75,7 +75,7 @@ void Locks::Load() {
   });
 }
 
-// ---- changes
+// ---- Changes
 
 Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
   Ticket new_ticket = MakeTicket(request, user, now_ns);
@@ -86,14 +86,15 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
     return errors::SessionNotFound(AsSession(new_ticket.session));
   RETURN_IF_ERROR(CheckCapacity(new_ticket, lock));
   if (!grant_now && request.no_wait) {
-    MarkCallUsed(new_ticket.session,
-                 new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
+    // Otherwise a delayed duplicate could be granted after the client has seen the refusal.
+    MarkCallUsed(new_ticket.session, new_ticket.call);
     return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
   }
   if (new_ticket.owns_session)
     RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
   MarkCallUsed(new_ticket.session, new_ticket.call);
-  // A revision, so that a restore raises it; and not the token's, or who mixes the two up would get by until it waits.
+  // The id is a revision, so that a restore raises it. It differs from the token. Otherwise a client that confuses the
+  // two would appear to work until it first has to wait.
   const TicketId id = new_ticket.id = static_cast<TicketId>(timeline_.AllocateRevision());
   if (grant_now) {
     new_ticket.token = NextToken(new_ticket.lock);
@@ -129,7 +130,7 @@ void Locks::End(TicketId id, Status reason) {
   ticket_rows_.Erase(OrderedNumber(id), ended);
   locks_to_grant_.insert(ended.lock);
   notices_.push_back({id, ended.lock, std::move(reason)});
-  // One that its client has put to other uses lives out its TTL.
+  // A session that was opened for this ticket ends with it, unless the session has keys or other tickets.
   const bool idle =
       ended.owns_session && sessions_.KeyCount(ended.session) == 0 && TicketsOfSession(ended.session).empty();
   if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
@@ -181,7 +182,7 @@ void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
       End(next.id, std::move(expired));
       continue;
     }
-    // Places share no token: that of one which has ended would go on writing.
+    // Each semaphore holder gets its own token. A shared token would let a former holder keep writing.
     if (token == 0 || next.mode == LockMode::kSemaphore) token = NextToken(name);
     const Ticket before = next;
     Unindex(next);
@@ -195,7 +196,7 @@ void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
   }
 }
 
-// The leader's timer comes up to a tick later.
+// The leader proposes expiries up to a tick late, so a grant checks the deadlines itself.
 Status Locks::CheckWaiterNotExpired(const Ticket& waiter, std::uint64_t now_ns) const {
   if (waiter.wait_until_ns != 0 && waiter.wait_until_ns <= now_ns) return errors::WaitTimedOut(waiter);
   return sessions_.IsOverdue(waiter.session, now_ns) ? errors::TicketEnded(waiter.lock, "its session is over")
@@ -249,7 +250,7 @@ void Locks::EvictFreeLocks() {
   }
 }
 
-// ---- reads
+// ---- Reads
 
 bool Locks::IsCallUsed(std::int64_t session, std::uint64_t call) const {
   const auto used = calls_.find(session);

@@ -1,13 +1,15 @@
-// Locks: who holds which lock, and who waits for it in which order.
+// Locks tracks the holders of each lock and its FIFO queue of waiters. Each holder or waiter is a Ticket, stored as a
+// row in Table::kLock. The holder sets and queues are in-memory indexes of those rows.
 //
-// Owned by State; changed by the commands of this folder and by those that end sessions. Thread rule: the owner's
-// thread. Tickets are rows of kLock; holders and queues are views of them.
+// Lock commands and commands that end sessions change it, on the space's strand.
 //
-// Invariants, between commands:
-//  1. The holders of a lock are one exclusive ticket, or shared ones, or at most so many as a semaphore has places.
-//  2. Grants follow the tickets' order, and the first who waits does not fit beside the holders.
-//  3. A token is a revision taken for that grant alone; only readers who are granted together share one.
-//  4. Every ticket's session exists.
+// Invariants between commands:
+// 1. A lock is held by one exclusive ticket, by shared tickets, or by at most as many semaphore tickets as it has
+//    places.
+// 2. Tickets are granted in the order of their ids, and the first waiter is not compatible with the current holders.
+// 3. Each grant allocates a new revision as its token. Only shared tickets that are granted together have the same
+//    token.
+// 4. The session of every ticket exists.
 #pragma once
 
 #include <cstddef>
@@ -29,32 +31,38 @@
 
 namespace quorate::coord {
 
-// Whether `ticket` may hold beside so many holders, which are all like `holder`.
+// Returns true if `ticket` may hold the lock together with `holders` other tickets that have the mode of `holder`.
 bool IsCompatible(const Ticket& ticket, const Ticket& holder, std::size_t holders);
 
 class Locks {
  public:
   struct Lock {
-    Revision newest_token = 0;  // token
+    Revision newest_token = 0;
     absl::btree_set<TicketId> holders, waiters;
     std::size_t semaphore_tickets = 0;
-    std::uint32_t places = 0;  // that those name
+    std::uint32_t places = 0;  // The capacity that the semaphore tickets requested.
   };
   using ByName = std::map<std::string, Lock, std::less<>>;
-  using Thread = std::pair<std::uint64_t, std::int64_t>;  // its number, or else its session
+  using Thread = std::pair<std::uint64_t, std::int64_t>;  // A client thread: {thread, 0}, or else {0, session}.
 
   Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, const LockLimits& limits);
 
-  // ---- changes. A command first ends all that it ends, then calls Grant: nobody is granted who is about to end.
-  // REQUIRES a call that is not used.
+  // ---- Changes. A command first ends all tickets that it ends, and then calls GrantPending. This order ensures that
+  // no ticket is granted just before it ends.
+  //
+  // Creates a ticket that holds the lock or waits for it. If the lock is busy and `no_wait` is set, creates no ticket
+  // and returns the error in TicketState::end_status. REQUIRES that the request's call number is unused.
   Result<TicketState> Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns);
+  // Ends a ticket. `reason` is OK for a normal release.
   void End(TicketId id, Status reason);
-  std::size_t ExpireWaits(std::uint64_t now_ns);  // a bounded number of those that are over
+  // Ends a bounded number of waiters whose deadline has passed, and returns their number.
+  std::size_t ExpireWaits(std::uint64_t now_ns);
   void OnSessionEnded(std::int64_t session);
   void MarkCallUsed(std::int64_t session, std::uint64_t call);
+  // Grants waiters of the locks that lost a ticket. Returns a notice for each ticket that was granted or ended.
   std::vector<LockNotice> GrantPending(std::uint64_t now_ns);
 
-  // ---- reads; pointers hold until the next change, null: there is none
+  // ---- Reads. A returned pointer is valid until the next change, and is null if nothing was found.
   bool IsCallUsed(std::int64_t session, std::uint64_t call) const;
   const Ticket& ticket(TicketId id) const { return tickets_.at(id); }
   const Ticket* Find(TicketId id) const;
@@ -62,10 +70,10 @@ class Locks {
   const Ticket* FindHolder(Revision token) const;
   const Lock* FindLock(std::string_view name) const;
   const Ticket* NewestHolder(std::string_view name) const;
-  Revision NewestToken(std::string_view name) const;  // of a forgotten lock, an upper bound
+  Revision NewestToken(std::string_view name) const;  // For an evicted or unknown lock, returns an upper bound.
   std::vector<const Ticket*> TicketsOfSession(std::int64_t session) const;
   TicketInfo Info(const Ticket& ticket, std::uint64_t now_ns) const;
-  const ByName& all() const { return locks_; }  // free ones, too
+  const ByName& all() const { return locks_; }  // Includes free locks.
   bool HasExpiredWait(std::uint64_t now_ns) const {
     return !wait_deadlines_.empty() && wait_deadlines_.begin()->first <= now_ns;
   }
@@ -98,14 +106,14 @@ class Locks {
   absl::btree_map<std::int64_t, UsedCalls> calls_;
   std::map<TicketId, Ticket> tickets_;
 
-  absl::btree_set<std::tuple<std::int64_t, std::uint64_t, TicketId>> by_session_;  // and call
-  absl::btree_set<std::pair<Revision, TicketId>> holding_;                         // by token
+  absl::btree_set<std::tuple<std::int64_t, std::uint64_t, TicketId>> by_session_;  // {session, call, ticket}
+  absl::btree_set<std::pair<Revision, TicketId>> holding_;                         // Ordered by token.
   absl::btree_set<std::pair<Thread, TicketId>> waiting_;
-  absl::btree_set<std::pair<std::uint64_t, TicketId>> wait_deadlines_;  // waiters, by the end of their wait
-  absl::btree_map<Revision, ByName::iterator> free_locks_;              // by newest token
+  absl::btree_set<std::pair<std::uint64_t, TicketId>> wait_deadlines_;  // Waiters, ordered by deadline.
+  absl::btree_map<Revision, ByName::iterator> free_locks_;              // Keyed by newest token.
 
-  // Of the command that runs.
-  absl::btree_set<std::string> locks_to_grant_;  // locks that a ticket has left
+  // The state of the command that is being applied.
+  absl::btree_set<std::string> locks_to_grant_;  // Locks that have lost a ticket.
   std::vector<LockNotice> notices_;
 };
 

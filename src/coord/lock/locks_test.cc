@@ -1,4 +1,5 @@
-// Queues, tokens, repeats, time and limits. The simulator holds the same against a model (sim/checkers/lock_model.h).
+// Tests queues, tokens, retries, timeouts and limits of locks. The simulator checks the same behavior against a model
+// (sim/checkers/lock_model.h).
 #include <rapidcheck.h>
 
 #include <set>
@@ -102,7 +103,7 @@ TEST_F(LocksTest, ExpiredWaiterIsNotGranted) {
   EXPECT_EQ(QueueString("l"), "1|233");
   Apply(RenewLock{RefOf(later)});
   m_.time_ns = 10 * kSecond;
-  Release(held);  // before the leader's timer has come
+  Release(held);  // The leader has not proposed the expiries yet.
   EXPECT_THAT(PollTicket(dead).end_status.message(), testing::EndsWith("its session is over"));
   EXPECT_EQ(ReasonOf(PollTicket(later).end_status), Reason::kLockBusy);
   EXPECT_EQ(QueueString("l"), "3|");
@@ -211,7 +212,7 @@ TEST_F(SmallLockLimitsTest, TicketsGuardsFreeLocksAndIncidentsAreLimited) {
   EXPECT_EQ(List().incidents[0].reason + List().incidents[1].reason, "firstthird");
 }
 
-// A change here is a change of the format on disk.
+// A change to these bytes is a change of the disk format.
 TEST_F(SmallLockLimitsTest, RowsMatchGoldenBytes) {
   Release(Acquire("a", 1));
   Acquire("b", 1);

@@ -1,4 +1,4 @@
-// For the tests of this folder: a machine that knows locks, with leases 1 to 9 of ten seconds.
+// LockFixture is a test fixture with a machine at kLocksLevel and leases 1 to 9, each with a TTL of ten seconds.
 #pragma once
 
 #include <gmock/gmock.h>
@@ -60,7 +60,7 @@ class LockFixture : public testing::Test {
   LockList List(std::string lock = {}) {
     return *m_->locks().List(ServerIdentity(), {std::move(lock), "", "", 99, 99, true});
   }
-  // The sessions that hold, a bar, those that wait.
+  // Returns the sessions of the holders, a '|', and the sessions of the waiters, such as "1|23".
   std::string QueueString(const std::string& lock) {
     const LockInfo info = List(lock).locks.at(0);
     std::string line;
@@ -69,7 +69,7 @@ class LockFixture : public testing::Test {
     for (const Ticket& ticket : info.waiters) line += std::to_string(ticket.session);
     return line;
   }
-  // Of a ticket that was granted or has ended.
+  // Returns the state of a ticket that was granted or has ended. For a waiting ticket, `end_status` is CANCELLED.
   TicketState PollTicket(const Ticket& ticket) {
     std::optional<Result<TicketState>> result;
     m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true},
@@ -77,7 +77,7 @@ class LockFixture : public testing::Test {
     m_->locks().CancelAwait({ticket.id});
     return result->ok() ? **result : TicketState{result->status(), {}};
   }
-  // What a leader does by itself in a second.
+  // Advances time by one second and applies the leader's periodic commands.
   void RunLeaderTick() {
     consensus::Leadership leadership;
     leadership.role = consensus::Role::kLeader;

@@ -1,8 +1,7 @@
-// LockChores: on the leader, what locks need without anybody asking: the end of waits whose time is over, and of
-// deadlocks.
+// LockPeriodicTasks runs on the leader and finds expired lock waits and deadlocks. It changes no replicated state. It
+// only produces commands, which check their condition again when they are applied.
 //
-// Owned by Machine. Thread rule: the owner's thread. Local to a member: what it asks for goes through the log, where it
-// is looked at again.
+// It runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +16,9 @@ namespace quorate::coord {
 class LockPeriodicTasks {
  public:
   static constexpr std::uint64_t kSearchIntervalNs = 250'000'000;
-  static constexpr std::uint64_t kPausePerTicketNs = 20'000;  // so that searching takes a few per cent at most
+  static constexpr std::uint64_t kPausePerTicketNs = 20'000;  // Keeps the search at a few percent of the time.
 
-  // `now_ns` is cluster time.
+  // Appends the commands that are due to `due`. `now_ns` is cluster time.
   void AddDue(const Locks& locks, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due) {
     if (locks.HasExpiredWait(now_ns)) due->push_back({Envelope{}, ExpireLockWaits{}});
     if (monotonic_ns < next_search_ns_) return;

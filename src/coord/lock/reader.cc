@@ -13,11 +13,11 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::size_t kEndNoticesMax = 4'096;
-constexpr std::size_t kListedItemsMax = 2'000;  // tickets and guards, after which a page takes no further lock
+constexpr std::size_t kListedItemsMax = 2'000;  // A page takes no further lock after this many tickets and guards.
 
 }  // namespace
 
-// ---- news
+// ---- Notifications
 
 void LockReader::Rebase(const State& state) {
   state_ = &state;
@@ -39,7 +39,7 @@ void LockReader::OnNotice(LockNotice notice) {
 
 void LockReader::Pump() {
   if (changed_.empty()) return;
-  std::vector<std::pair<TicketCallback, TicketState>> due;  // who is told may ask again at once
+  std::vector<std::pair<TicketCallback, TicketState>> due;  // Run last, because a callback may call Await.
   for (const TicketId ticket : std::exchange(changed_, {})) {
     for (auto it = listeners_.lower_bound({ticket, 0}); it != listeners_.end() && it->first.first == ticket;) {
       std::optional<TicketState> update = FindUpdate(it->second.query);
@@ -87,7 +87,7 @@ void LockReader::CancelAwait(const CancelAwaitTicket& stop) {
     listener.mapped().callback(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
 }
 
-// ---- tokens and lists
+// ---- Tokens and lists
 
 std::size_t LockReader::holders() const {
   return state_->locks.holding().size();
@@ -127,7 +127,7 @@ void LockReader::ListPage(const Identity& identity, const LocksQuery& query, Loc
   const std::string from = std::max(query.prefix, query.after + '\0');
   std::set<std::string> names;
   const auto gather = [&](const auto& by_name, const auto& in_use) {
-    std::size_t count = 0;  // one more than a page tells that there are more
+    std::size_t count = 0;  // One name beyond the page shows that more names follow.
     for (auto it = by_name.lower_bound(from); it != by_name.end() && count <= query.locks_max; ++it) {
       if (!it->first.starts_with(query.prefix)) break;
       if (!in_use(it->second) || !state_->access.CheckSeesLock(identity, it->first).ok()) continue;

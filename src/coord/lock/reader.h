@@ -1,9 +1,12 @@
-// LockReader: what this member tells its clients about locks without the log: tokens, lists, and the news that a ticket
-// was granted or has ended.
+// LockReader serves the lock queries that do not go through the log: token checks, listings, and waits for a ticket to
+// be granted or to end.
 //
-// Owned by Machine, and there as long as it, also when a snapshot takes the state's place. Local to a member: all hear
-// of every ticket, and the one whose client waits passes it on. Thread rule: the group's executor thread. Who awaits is
-// answered from Await, Stop or Pump, never from inside an Apply.
+// Its state is local to one replica. Every replica sees every ticket change, and the replica that has a waiting client
+// notifies that client. Machine keeps one LockReader for its whole lifetime, so waits survive the installation of a
+// snapshot.
+//
+// It runs on the space's strand. Callbacks run inside Await, CancelAwait or Pump, and never while an entry is being
+// applied.
 #pragma once
 
 #include <cstddef>
@@ -29,13 +32,19 @@ class LockReader {
   using TicketCallback = std::function<void(Result<TicketState>)>;
 
   explicit LockReader(const State& state) : state_(&state) {}
+  // Switches to the state of a newly installed snapshot. The next Pump checks every awaited ticket again.
   void Rebase(const State& state);
+  // Records that a command has granted or ended a ticket.
   void OnNotice(LockNotice notice);
+  // Runs the callbacks of the awaited tickets that have changed.
   void Pump();
 
   Result<TokenInfo> CheckToken(const Identity& identity, const TokenQuery& query) const;
   Result<LockList> List(const Identity& identity, const LocksQuery& query) const;
+  // Calls `callback` once, when the ticket has ended or, if `notify_on_grant` is set, is granted. If that is already
+  // the case, or on an error, `callback` runs before Await returns.
   void Await(const Identity& identity, AwaitTicket query, TicketCallback callback);
+  // Completes the matching Await with CANCELLED if it is still pending.
   void CancelAwait(const CancelAwaitTicket& stop);
 
   std::size_t listeners() const { return listeners_.size(); }
@@ -55,8 +64,8 @@ class LockReader {
 
   const State* state_;
   std::multimap<std::pair<TicketId, std::uint64_t>, Listener> listeners_;
-  std::vector<TicketId> changed_;  // of those that somebody awaits
-  // Why tickets have ended lately: who was told "it waits" may ask a moment too late.
+  std::vector<TicketId> changed_;  // Awaited tickets that have changed since the last Pump.
+  // The reasons why recent tickets ended. A client's Await may arrive just after its ticket has ended.
   std::map<TicketId, LockNotice> end_notices_;
   std::deque<TicketId> end_notice_order_;
 };

@@ -1,7 +1,7 @@
-// The rows of table kLock (docs/reference/disk-format.md). A key's first byte says what the row is; a value is a format
-// version and fields, as coord/fields.h writes them.
+// Defines the rows of Table::kLock (docs/reference/disk-format.md). The first byte of a key is the row type. A value is
+// a format version followed by fields in the encoding of coord/fields.h.
 //
-// For coord/lock/, and for restores. Thread rule: that of the tables. These bytes are on disk.
+// These bytes are stored on disk. LockRows is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +18,12 @@
 
 namespace quorate::coord {
 
+// Each comment gives the rest of the key, then the value.
 enum class LockRow : char {
-  kMaxEvictedToken = 'f',  // -> no token of a lock without a row is higher
+  kMaxEvictedToken = 'f',  // (empty) -> an upper bound on the tokens of all locks that have no row
   kGuard = 'g',            // the Guard's fields -> Guard
   kIncident = 'i',         // number -> LockIncident
-  kLock = 'l',             // name -> its newest token
+  kLock = 'l',             // name -> the lock's newest token
   kCalls = 's',            // session -> UsedCalls
   kTicket = 't',           // id -> Ticket
 };
@@ -47,13 +48,14 @@ inline constexpr auto kFields<Ticket> = std::tuple(
     &Ticket::lock, &Ticket::owner, &Ticket::user, &Ticket::session, &Ticket::owns_session, &Ticket::call,
     &Ticket::thread, &Ticket::mode, &Ticket::places, &Ticket::since_ns, &Ticket::wait_until_ns, &Ticket::token);
 
-// The rows of one kind, each by the rest of its key.
+// Reads and writes the rows of one type. A row is addressed by its key without the type byte.
 template <LockRow kRow, class Value>
 class LockRows {
  public:
   explicit LockRows(Tables& tables) : tables_(tables) {}
 
-  // take(rest, value) says whether the row makes sense.
+  // Calls visit(key_suffix, value) for each row. If a row does not decode or `visit` returns false, reports the table
+  // as damaged.
   template <class Visitor>
   void Load(Visitor visit) {
     tables_.Scan(store::Table::kLock, [&](std::string_view key, std::string_view row) {
@@ -62,7 +64,7 @@ class LockRows {
       if (!value || !visit(key.substr(1), *std::move(value))) tables_.Damaged("the table of locks");
     });
   }
-  // `before`: what the row holds; null if there is none.
+  // `before` is the row's current value, or null if the row does not exist.
   void Put(std::string_view key_suffix, const Value* before, const Value& value) {
     if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(key_suffix), Bytes(EncodeFieldsRow(value)));
     tables_.Replace(store::Table::kLock, Key(key_suffix), EncodeFieldsRow(*before), Bytes(EncodeFieldsRow(value)));

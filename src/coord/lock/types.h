@@ -1,7 +1,8 @@
-// Commands, questions and answers about locks, free of any wire format. docs/guide/locks.md has what they promise.
+// Defines the commands, queries and responses of locks, independent of any wire format. docs/guide/locks.md describes
+// their guarantees. The comment after a command or query names its response type.
 //
-// A ticket is one acquire, from its place in the queue to its release. It belongs to a session (a lease or a native
-// one) and ends with it. Plain values, no thread rule.
+// A ticket represents one acquisition of a lock, from entering the queue until the release. It belongs to a session (a
+// lease or a native session) and ends with that session. All types are plain values and may be used on any thread.
 #pragma once
 
 #include <cstddef>
@@ -16,67 +17,67 @@ namespace quorate::coord {
 
 inline constexpr std::uint32_t kLocksLevel = 6;
 
-inline constexpr std::size_t kLockNameBytesMax = 512;  // and of a guarded prefix
-inline constexpr std::size_t kLockTextBytesMax = 256;  // owner, who, why
+inline constexpr std::size_t kLockNameBytesMax = 512;  // Also limits a guarded prefix.
+inline constexpr std::size_t kLockTextBytesMax = 256;  // Limits an owner, an actor and a reason.
 
-// Apply judges by them, so they are the same on all members: others than these in tests only.
+// Apply enforces these limits, so they must be equal on all replicas. Only tests change them.
 struct LockLimits {
-  std::size_t waiters = 100'000;  // of one lock
+  std::size_t waiters = 100'000;  // Per lock.
   std::size_t tickets = 250'000;
   std::size_t guards = 10'000;
-  std::size_t free_locks = 10'000;  // whose newest token is remembered
-  std::size_t incidents = 250;      // of each kind
+  std::size_t free_locks = 10'000;  // The number of free locks whose newest token is remembered.
+  std::size_t incidents = 250;      // Per kind.
 };
 
 enum class LockMode : std::uint8_t { kExclusive = 0, kShared = 1, kSemaphore = 2 };
-using TicketId = std::uint64_t;  // rises in the order of the log; never 0
+using TicketId = std::uint64_t;  // Increases in log order. Never 0.
 
 struct Ticket {
   TicketId id = 0;
   std::string lock, owner, user;
   std::int64_t session = 0;
-  bool owns_session = false;  // which was opened for it, and ends with it
+  bool owns_session = false;  // The session was opened for this ticket, and ends with it.
   std::uint64_t call = 0;
   std::uint64_t thread = 0;
   LockMode mode = LockMode::kExclusive;
   std::uint32_t places = 0;
-  std::uint64_t since_ns = 0;       // cluster time of the grant; before that, of the request
-  std::uint64_t wait_until_ns = 0;  // 0: it holds, or waits without a limit
-  Revision token = 0;               // 0: it waits
+  std::uint64_t since_ns = 0;       // Cluster time of the grant, or of the request while the ticket waits.
+  std::uint64_t wait_until_ns = 0;  // Zero if the ticket holds the lock or waits without a deadline.
+  Revision token = 0;               // Zero while the ticket waits.
 };
 struct TicketInfo : Ticket {
   std::uint64_t age_ms = 0, ttl_ms = 0, ttl_left_ms = 0, wait_left_ms = 0;
 };
 struct TicketState {
-  Status end_status;  // ok: it waits or holds
+  Status end_status;  // OK while the ticket waits or holds the lock.
   TicketInfo ticket;
 };
 
-// A command has granted a ticket that waited, or ended one.
+// Reports that a command has granted a waiting ticket, or has ended a ticket.
 struct LockNotice {
   TicketId ticket = 0;
   std::string lock;
-  Status end_status;  // ok: granted, or released
+  Status end_status;  // OK if the ticket was granted or released normally.
 };
 
-// ---- commands
+// ---- Commands
 
 struct AcquireLock {  // TicketState
   std::string lock, owner;
   std::int64_t session = 0;
-  std::uint64_t ttl_ms = 0;  // not 0: the session is opened now, for this ticket alone
-  std::uint64_t call = 0;    // by which a repeat is known in its session; 0: there are none
-  std::uint64_t thread = 0;  // coord/lock/deadlocks.h
+  std::uint64_t ttl_ms = 0;  // If nonzero, the command opens `session` with this TTL, for this ticket alone.
+  std::uint64_t call = 0;    // Identifies retries of this request within the session. Zero disables that.
+  std::uint64_t thread = 0;  // Identifies the client thread for deadlock detection (coord/lock/deadlocks.h).
   LockMode mode = LockMode::kExclusive;
-  std::uint32_t places = 0;
+  std::uint32_t places = 0;  // The capacity of a semaphore. Zero in the other modes.
   bool no_wait = false;
-  std::uint64_t wait_ms = 0;  // 0: no limit
+  std::uint64_t wait_ms = 0;  // Zero means no limit.
 };
 struct TicketRef {
   std::string lock;
   std::int64_t session = 0;
   TicketId ticket = 0;
-  std::uint64_t call = 0;  // where the ticket is not known
+  std::uint64_t call = 0;  // Identifies the ticket if `ticket` is 0.
 };
 struct RenewLock {  // TicketState
   TicketRef ref;
@@ -86,7 +87,7 @@ struct ReleaseLock {
 };
 struct BreakLock {
   std::string lock;
-  TicketId ticket = 0;  // 0: all holders
+  TicketId ticket = 0;  // Zero means all holders.
   std::string actor, reason;
 };
 struct AddGuard {
@@ -95,17 +96,18 @@ struct AddGuard {
 struct RemoveGuard {
   std::string lock, prefix, actor, reason;
 };
-struct ExpireLockWaits {};  // the leader's timer found some past their limit
-// A waiter, the holder that it waits for, the waiter of that one's thread, and so on round. The first one ends, if all
-// are still what they were.
+struct ExpireLockWaits {};  // Proposed by the leader when a waiter's deadline has passed.
+// Ends the first ticket of `cycle`. The cycle alternates between a waiter and the holder that blocks it, and each
+// holder is followed by a waiter of the same thread. If a ticket has ended or been granted in the meantime, the command
+// does nothing.
 struct ResolveDeadlock {
   std::vector<TicketId> cycle;
 };
 struct LocksChanged {
-  std::uint64_t count = 0;  // of tickets, or guards
+  std::uint64_t count = 0;  // The number of tickets or guards that changed.
 };
 
-// ---- questions
+// ---- Queries
 
 struct TokenQuery {  // TokenInfo
   std::string lock;
@@ -125,10 +127,10 @@ struct LockIncident {
 };
 
 struct LocksQuery {  // LockList
-  std::string lock;  // empty: all that are held or guard something, and begin with `prefix`
+  std::string lock;  // If empty, lists all locks that start with `prefix` and are held or have a guard.
   std::string prefix, after;
   std::size_t locks_max = 0;
-  std::size_t tickets_max = 0;  // of a lock's holders, and of its waiters
+  std::size_t tickets_max = 0;  // Per lock. Applies to the holders and to the waiters separately.
   bool incidents = false;
 };
 struct LockInfo {
@@ -144,14 +146,14 @@ struct LockList {
   std::vector<LockIncident> incidents;
 };
 
-// Answered when the ticket has ended, or was granted if that is asked for; however long that takes.
+// Is answered when the ticket ends or, if `notify_on_grant` is set, is granted. The wait has no timeout.
 struct AwaitTicket {  // TicketState
   std::string lock;
   TicketId ticket = 0;
   bool notify_on_grant = false;
-  std::uint64_t listener = 0;  // drawn by who asks
+  std::uint64_t listener = 0;  // Chosen by the caller, to identify this query in CancelAwaitTicket.
 };
-// That question is answered CANCELLED, if it is still open.
+// Completes the matching AwaitTicket with CANCELLED if it is still pending.
 struct CancelAwaitTicket {  // std::monostate
   TicketId ticket = 0;
   std::uint64_t listener = 0;

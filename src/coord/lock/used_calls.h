@@ -1,7 +1,9 @@
-// UsedCalls: the numbers under which one session has asked for locks, so that none is granted twice.
+// UsedCalls is the set of call numbers that one session has used to acquire locks. It ensures that a retried request is
+// not granted twice.
 //
-// Kept by Locks. A plain value. Numbers rise, but threads and connections overtake each other: so it keeps runs of
-// numbers, not the highest alone. Beyond kRunsMax the oldest gap is closed, and a call that late counts as ended.
+// A client's call numbers increase, but requests from different threads and connections can arrive out of order. The
+// set therefore stores runs of consecutive numbers, and not only the highest number. Beyond kRunsMax runs the oldest
+// gap is closed, and a request from that gap counts as already ended. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -30,7 +32,7 @@ struct UsedCalls {
     if (runs.size() > kRunsMax) MergeWithNext(0);
   }
 
-  std::vector<Run> runs;  // ascending, with gaps between
+  std::vector<Run> runs;  // Ascending, with a gap between neighbors.
 
  private:
   std::size_t RunIndexOf(std::uint64_t call) const {

@@ -7,10 +7,10 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::uint64_t kLeaseBytes = 64;  // as etcd estimates
+constexpr std::uint64_t kLeaseBytes = 64;  // etcd's estimate.
 
-// `end` ends some of these leases or sessions: their keys go in one revision, then their znodes, then their locks pass
-// on.
+// Calls `end`, which ends some of the sessions in `ids` and deletes their keys in one revision. Then deletes the
+// ephemeral znodes of the ended sessions, and grants their locks to the next waiters.
 template <typename End>
 auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End end) {
   run.state.timeline->Begin();
@@ -25,7 +25,7 @@ auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End
   return response;
 }
 
-// Where there is no such one, that is the answer.
+// Succeeds if there is no such session of this kind, so that the command itself reports the missing session.
 Status AuthorizeSessionEnd(std::int64_t id, SessionRecord::Kind kind, const Execution& run) {
   const Sessions& sessions = run.state.sessions;
   return sessions.Exists(id) && sessions.record(id).kind == kind ? AuthorizeSessionRelease(id, run) : Status();
@@ -78,7 +78,7 @@ Result<ExpireResponse> Execute(const ExpireRequest& due, const Execution& run) {
   return EndSessions(expire.leases, run, [&] { return run.state.sessions.Expire(expire, run.now_ns()); });
 }
 
-// Its stamp, which every command has, is all that it is for.
+// The command exists only to carry a timestamp, which Machine applies for every command.
 Result<AdvanceTimeResponse> Execute(const AdvanceTime&, const Execution&) {
   return AdvanceTimeResponse{};
 }

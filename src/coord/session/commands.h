@@ -1,4 +1,4 @@
-// The commands of leases, native sessions, and the time that they live by: their rules, encoding, plans and execution
+// Declares the rules, encoding, plans and execution of the commands for leases, native sessions and cluster time
 // (coord/command_families.h).
 #pragma once
 

@@ -1,7 +1,8 @@
-// Keeps ZooKeeper's sessions out of reach of the etcd and lock APIs.
+// These functions keep ZooKeeper sessions out of reach of the etcd and lock APIs.
 //
-// Leases, the sessions of locks and ZooKeeper's sessions share one table and one range of ids, and every ephemeral
-// znode shows the id of its session. Consul's sessions are in a table of their own. Thread rule: the state's thread.
+// Leases, lock sessions and ZooKeeper sessions share one table and one id space, and every ephemeral znode reveals the
+// id of its session. Without this check, a client could use that id as a lease. Consul sessions have their own table.
+// Call the functions on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,7 @@ inline bool IsPrivateSession(const State& state, std::int64_t id) {
          state.znodes.sessions().contains(SessionId(static_cast<std::uint64_t>(id)));
 }
 
-// Whether a put may attach its key to `lease`. A put without a lease has 0.
+// Returns true if a put may attach its key to `lease`. A put without a lease passes 0.
 inline bool MayAttachTo(const State& state, std::int64_t lease) {
   return lease == 0 || (state.sessions.Exists(lease) && !IsPrivateSession(state, lease));
 }

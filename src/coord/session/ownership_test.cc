@@ -1,3 +1,4 @@
+// Tests that the etcd and lock APIs cannot use a ZooKeeper session from kPrivateSessionsLevel on.
 #include "coord/session/ownership.h"
 
 #include "coord/errors.h"

@@ -1,5 +1,6 @@
-// The commands of spaces: their bodies, rules and execution (coord/command_families.h). The first three change the
-// fleet's table in group 1, the last is a space's own. Rows travel as they are stored (coord/space/rows.h).
+// Declares the bodies, rules and execution of the commands for spaces (coord/command_families.h). PutSpace, EraseSpace
+// and PutPolicy change the space table in the system group. SetDesiredConfig goes to the log of the space itself. The
+// commands carry rows in their stored encoding (coord/space/rows.h).
 #pragma once
 
 #include <cstdint>
@@ -16,17 +17,17 @@ namespace quorate::coord {
 
 struct Execution;
 
-struct PutSpace {  // a Space, in the place of the version before it
+struct PutSpace {  // Stores a Space. Its version must be the stored version plus one.
   std::string row;
 };
 struct EraseSpace {
   GroupId group;
   std::uint64_t version = 0;
 };
-struct PutPolicy {  // a FleetPolicy, in the place of the version before it
+struct PutPolicy {  // Stores a PlacementPolicy. Its version must be the stored version plus one.
   std::string row;
 };
-struct SetDesiredConfig {  // a Charter; one of an earlier generation changes nothing
+struct SetDesiredConfig {  // Stores a DesiredConfig. Does nothing unless its generation is higher than the stored one.
   std::string row;
 };
 

@@ -1,4 +1,5 @@
-// The refusals about spaces that programs tell by their Reason (coord/errors.h). Plain functions, any thread.
+// Builds the errors about spaces that callers distinguish by their Reason (coord/errors.h). The functions may be called
+// from any thread.
 #pragma once
 
 #include <string>

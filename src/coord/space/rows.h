@@ -1,7 +1,7 @@
-// The rows of table kSpace: 's' and a group's id for each space, 'p' for the policy, and in a space 'c' for its
-// charter.
+// Encodes and decodes the rows of Table::kSpace. The system group has one row per space, keyed by 's' and the group id,
+// and the placement policy under 'p'. Each space has its own DesiredConfig under 'c'.
 //
-// For SpaceTable and who proposes to it. Plain functions, any thread. These bytes are on disk.
+// These bytes are stored on disk. The functions may be called from any thread.
 #pragma once
 
 #include <optional>
@@ -18,7 +18,7 @@ std::string SpaceRowKey(GroupId group);
 std::string EncodeRow(const Space& space);
 std::string EncodeRow(const PlacementPolicy& policy);
 std::string EncodeRow(const DesiredConfig& config);
-// Nothing: damaged, of a newer format, or against what types.h says of it.
+// These return nullopt if the row is damaged, has a newer format, or has field values that types.h does not allow.
 std::optional<Space> DecodeSpaceRow(std::string_view row);
 std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row);
 std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row);

@@ -1,11 +1,10 @@
-// SpaceTable: the view of table kSpace. In group 1 it has the fleet's spaces and policy, in a space that one's charter.
-//
-// Owned by State; read by fleet/. Thread rule: the owner's thread.
+// SpaceTable is the in-memory view of Table::kSpace. In the system group it holds all spaces and the placement policy.
+// In any other group it holds that space's DesiredConfig. It runs on the space's strand.
 //
 // Invariants:
-//  1. A row is replaced by its next version only: whoever changes it has seen what it replaces.
-//  2. No two spaces have one name, or one port.
-//  3. A charter's generation never falls, and what is closed stays so.
+// 1. A space or policy row is replaced only by its next version, so every writer has seen the row that it replaces.
+// 2. No two spaces have the same name or the same port.
+// 3. The generation of the DesiredConfig never decreases, and a closed space stays closed.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +21,10 @@ class Tables;
 
 class SpaceTable {
  public:
-  explicit SpaceTable(Tables& tables);  // reads kSpace
+  explicit SpaceTable(Tables& tables);  // Loads Table::kSpace.
 
+  // These apply the commands of coord/space/commands.h. The first three return errors::VersionConflict() if the version
+  // does not match. Put also fails if the name or a port is in use, or if there would be more than kSpacesMax spaces.
   Status Put(std::string_view row);
   Status Erase(GroupId group, std::uint64_t version);
   Status SetPolicy(std::string_view row);
@@ -35,7 +36,8 @@ class SpaceTable {
   const PlacementPolicy& policy() const { return policy_; }
   const DesiredConfig& desired_config() const { return desired_config_; }
 
-  std::uint64_t change_count() const { return change_count_; }  // rises when anything here may have changed
+  std::uint64_t change_count() const { return change_count_; }  // Increases whenever the table may have changed.
+  // Keeps change_count() increasing when this table replaces `previous` after a snapshot is installed.
   void ContinueChangeCount(const SpaceTable& previous) { change_count_ = previous.change_count_ + 1; }
 
  private:
@@ -43,7 +45,7 @@ class SpaceTable {
   void Index(const Space& space);
   void Unindex(const Space& space);
   Status CheckNameAndPortsUnused(const Space& space) const;
-  void WriteRow(std::string key, const std::string& before, std::string after);  // `before` empty: there was none
+  void WriteRow(std::string key, const std::string& before, std::string after);  // An empty `before` inserts the row.
 
   Tables& tables_;
   std::map<GroupId, Space> spaces_;

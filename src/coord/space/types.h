@@ -1,8 +1,9 @@
-// Space: a keyspace with a group of its own, as the fleet's table has it. FleetPolicy: how copies are placed. Charter:
-// what a space has itself logged of that.
+// Defines the records that describe spaces. A space is a keyspace with its own consensus group. Space is its row in the
+// system group's space table, and PlacementPolicy holds the cluster-wide placement settings. DesiredConfig is the
+// desired membership as recorded in the space's own log.
 //
-// Made by fleet/, kept by SpaceTable. Plain values, no thread rule. A *node* is a member of group 1; a *copy* is a
-// space's replica on one node.
+// A node is a member of the system group, and a replica is one node's instance of a space. All types are plain values
+// and may be used on any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +16,14 @@
 
 namespace quorate::coord {
 
-inline constexpr GroupId kSystemGroup{1};  // has the members, the table of spaces, and the keys of kDefaultSpace
+inline constexpr GroupId kSystemGroup{1};  // Holds the members, the space table and the keys of kDefaultSpace.
 inline constexpr std::string_view kDefaultSpace = "default";
 inline constexpr std::size_t kSpacesMax = 10'000;
 inline constexpr std::uint32_t kReplicasMax = 9;
 
-// A copy's id is the generation that placed it, above the low bits of its node's id. So it is new at each placement (an
-// old one would come back without its votes), and says where it lives without any table, which might be behind.
+// A replica id has the generation that placed the replica in its high bits, and the node tag (the low 40 bits of the
+// node's id) in its low bits. Each placement therefore gets a new id, so a replica never returns under an old id
+// without its voting history. The id also identifies the node without a lookup in a table that might be stale.
 using NodeTag = Id<struct SeatTag>;
 inline constexpr int kNodeTagBits = 40;
 inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kNodeTagBits)) - 1;
@@ -34,7 +36,7 @@ constexpr std::uint64_t GenerationOf(ReplicaId replica) {
 constexpr ReplicaId MakeReplicaId(ReplicaId node, std::uint64_t generation) {
   return ReplicaId(generation << kNodeTagBits | NodeTagOf(node).value);
 }
-// 0: none of them is there.
+// Returns the element of `replicas` that is on `node`, or 0 if there is none.
 inline ReplicaId ReplicaOnNode(ReplicaId node, const std::vector<ReplicaId>& replicas) {
   for (const ReplicaId replica : replicas) {
     if (NodeTagOf(replica) == NodeTagOf(node)) return replica;
@@ -42,43 +44,44 @@ inline ReplicaId ReplicaOnNode(ReplicaId node, const std::vector<ReplicaId>& rep
   return {};
 }
 
-// Every node opens it, and it leads to the space.
+// A port that every node opens, and whose clients are served by this space.
 struct SpacePort {
   enum class Wire : std::uint8_t { kEtcd = 1, kZooKeeper = 2, kConsul = 3, kDns = 4 };
   Wire wire = Wire::kEtcd;
-  std::string host;  // empty: where each node serves its other clients
+  std::string host;  // If empty, each node uses the address on which it serves its other clients.
   std::uint32_t port = 0;
   friend bool operator==(const SpacePort&, const SpacePort&) = default;
 };
 
 struct Space {
   enum class Phase : std::uint8_t {
-    kRestoring = 1,  // its one copy is being filled from a snapshot; nobody is served
+    kRestoring = 1,  // The only replica is being restored from a snapshot. Clients are not served.
     kServing = 2,
-    kDeleting = 3,       // deleted: it logs that itself, ends its transactions, and leaves the table
-    kForceDeleting = 4,  // deleted without its quorum: it leaves the table when each node has dropped its copy
+    kDeleting = 3,       // The space logs its deletion and finishes its transactions. Then its row is removed.
+    kForceDeleting = 4,  // Deleted without a quorum. The row is removed once every node has dropped its replica.
   };
 
-  GroupId group;              // drawn: a number that counts would come twice after a restore
-  std::uint64_t version = 0;  // of this row, from 1
+  GroupId group;              // Random, because a counter would repeat ids after a restore.
+  std::uint64_t version = 0;  // The version of this row, starting at 1.
   std::string name;
   Phase phase = Phase::kServing;
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   std::int64_t created_ms = 0;
 
-  // ---- what was asked for
+  // ---- Settings
   std::uint32_t replica_count = 0;
-  std::vector<std::string> nodes;  // by name: copies are on these only; empty = on any
-  bool distinct_zones = false;     // no two in one
-  std::int64_t quota_bytes = 0;    // 0 = none
+  std::vector<std::string> nodes;  // Names of the nodes that may have replicas. Empty means all nodes.
+  bool distinct_zones = false;     // If true, no two replicas may be in the same zone.
+  std::int64_t quota_bytes = 0;    // Zero means no quota.
   std::vector<SpacePort> ports;
 
-  // ---- where it is. Ids of copies, ascending; no node has two in `wanted` and `leaving` together
-  std::uint64_t generation = 0;           // rises when `wanted` changes, and at its deletion
-  std::vector<ReplicaId> initial_voters;  // what its consensus began with
-  std::vector<ReplicaId> voters;          // as its leader said last
+  // ---- Placement. The vectors hold replica ids in ascending order. `desired` and `leaving` together have at most one
+  // replica per node.
+  std::uint64_t generation = 0;           // Increases when `desired` changes and when the space is deleted.
+  std::vector<ReplicaId> initial_voters;  // The voters that the group started with.
+  std::vector<ReplicaId> voters;          // The voters that the space's leader last reported.
   std::vector<ReplicaId> desired;
-  std::vector<ReplicaId> leaving;  // were wanted, and may still be needed
+  std::vector<ReplicaId> leaving;  // Removed from `desired`, but possibly still needed.
 
   bool moving() const { return voters != desired || !leaving.empty(); }
   std::vector<ReplicaId> placed() const {
@@ -89,20 +92,21 @@ struct Space {
 };
 
 struct NodeZone {
-  std::string node, zone;  // by name: who replaces a node stands where it stood
+  std::string node, zone;  // Nodes are identified by name, so a replacement node inherits the zone.
 };
 struct PlacementPolicy {
   std::uint64_t version = 0;
-  std::uint64_t replace_after_ms = 600'000;  // the copies of a node that is silent for so long; 0 = never
+  // Replace the replicas of a node that is silent this long. Zero means never.
+  std::uint64_t replace_after_ms = 600'000;
   std::uint32_t moves_at_once = 16;
   std::vector<NodeZone> zones;
-  std::vector<ReplicaId> draining;  // nodes that are to have no copies
+  std::vector<ReplicaId> draining;  // Nodes whose replicas must move elsewhere.
 };
 
 struct DesiredConfig {
-  std::uint64_t generation = 0;  // 0: it is as it began
+  std::uint64_t generation = 0;  // Zero means that the space still has its initial configuration.
   std::vector<ReplicaId> desired;
-  bool closed = false;  // for good: it refuses its clients
+  bool closed = false;  // The space is deleted, and permanently refuses client requests.
 };
 
 }  // namespace quorate::coord

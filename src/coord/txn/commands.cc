@@ -23,7 +23,7 @@ PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, 
   Intents& intents = run.state.participant->intents();
   const AttemptSpec& spec = intent.spec;
   if (spec.mode == CommitMode::kByLedger) {
-    intents.Erase(spec.attempt);  // nobody learns the outcome from here
+    intents.Erase(spec.attempt);  // The ledger keeps the outcome, so no resolver reads it here.
   } else {
     intents.Put({{spec.attempt, spec.mode, spec.groups}, final_state, run.index, 0, result.revision});
   }

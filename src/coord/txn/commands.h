@@ -1,5 +1,6 @@
-// The commands by which a space takes part in transactions across spaces: their bodies, rules and execution
-// (coord/command_families.h). What stands in their strings: coord/txn/messages.h.
+// Declares the bodies, rules and execution of the commands by which a space participates in cross-space transactions
+// (coord/command_families.h). A "part" is the share of a transaction that belongs to one space. The string fields hold
+// encoded messages of coord/txn/messages.h. txn/cross_space/attempt.h explains the protocol.
 #pragma once
 
 #include <cstdint>
@@ -15,28 +16,34 @@
 
 namespace quorate::coord {
 
-// A compare: no key of [key, end) has changed, come or gone after that revision, as far as compaction lets one tell.
+// A compare that holds if no key in [key, end) was created, modified or deleted after revision `since`. It also fails
+// if compaction may have hidden such a change.
 struct UnchangedRange {
   std::string key, end;
   Revision since = 0;
 };
 
-struct PreparePart {  // answers a Vote
-  std::string spec;
-  std::shared_ptr<const TxnRequest> request = {};  // never null where it is encoded or executed
+// Asks the space to vote on its part. The reply is an encoded Vote.
+struct PreparePart {
+  std::string spec;                                // An encoded AttemptSpec.
+  std::shared_ptr<const TxnRequest> request = {};  // Must not be null when the command is encoded or applied.
   std::vector<UnchangedRange> unchanged = {};
 };
-struct ApplyPartActions {  // answers a Settled for each
+// Applies an encoded vector of PartAction. The reply has one PartActionResult per action.
+struct ApplyPartActions {
   std::string actions;
 };
-struct ForgetOutcomes {  // a bounded number of those whose ids were made before
+// Deletes a bounded number of stored outcomes whose transaction ids are older than `before_ms`.
+struct ForgetOutcomes {
   std::uint64_t before_ms = 0;
 };
-struct SetPrepareGate {  // no part is prepared for so long
+// Closes or opens the gate `id`. While a gate is closed the space prepares no new part, so that a backup can wait for
+// the prepared parts to finish.
+struct SetPrepareGate {
   std::uint64_t id = 0;
-  std::uint64_t closed_ms = 0;  // 0: it opens, and is refused if it has by itself
+  std::uint64_t closed_ms = 0;  // How long to close the gate. Zero opens it, and fails if it has already expired.
 };
-struct PartQuery {  // a Question
+struct PartQuery {  // Carries an encoded PartReadRequest or Precheck.
   std::string bytes;
 };
 struct PartReply {

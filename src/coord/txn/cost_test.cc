@@ -17,7 +17,7 @@ namespace {
 
 using OpAt = std::function<RequestOp(const std::string& key)>;
 
-// A space whose commands must all succeed.
+// A space in which every applied command is expected to succeed.
 class TestSpace {
  public:
   TestSpace() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
@@ -25,7 +25,7 @@ class TestSpace {
   static std::string KeyAt(std::size_t i) { return Numbered("k", 1'000'000 + static_cast<std::int64_t>(i)); }
   static RequestOp Put(const std::string& key) { return MachineHarness::MakePut(key, "v"); }
   static RequestOp ReadBelow(const std::string& key) { return RangeRequest{key + "/", key + "0"}; }
-  // One operation for each of n keys in descending order, then the same for the next kind of operation.
+  // Builds a transaction that has, for each of `kinds` in turn, one operation on each of `n` keys in descending order.
   static TxnRequest ForKeys(std::size_t n, const std::vector<OpAt>& kinds) {
     TxnRequest request;
     for (const OpAt& kind : kinds) {

@@ -1,5 +1,5 @@
-// The refusals of transactions across spaces. After Reason::kHeld the same request may succeed a moment later.
-// Plain functions, any thread.
+// Builds the errors of cross-space transactions. A request that fails with Reason::kHeld may succeed if it is retried.
+// The functions may be called from any thread.
 #pragma once
 
 #include <string>

@@ -1,8 +1,11 @@
-// HoldIndex: who holds what. Two holds are at odds when they have a key in common and one of them is alone.
+// IntentLockIndex finds the owners whose intent locks conflict with a set of requested locks. Two locks conflict if
+// they have the same target, share a key, and at least one of them is exclusive.
 //
-// Used by Intents and Claims. Thread rule: the owner's thread. What it answers follows from what is in it, not from
-// the order in which that came. Single keys are in one index. Ranges, which are rare, are kept for each owner. Both
-// sides of a comparison are merged first, so its cost is the sum of their sizes and not the product.
+// Locks on single keys are in one ordered index. Range locks are rare and are stored per owner. Both sides of a
+// comparison are sorted and merged first, so its cost grows with the sum of their sizes and not with the product.
+// Results depend only on the contents of the index and not on the insertion order, so they are equal on all replicas.
+//
+// Not thread-safe.
 #pragma once
 
 #include <compare>
@@ -15,7 +18,7 @@
 
 namespace quorate::coord::cross_space {
 
-// [key, end) as in RangeRequest.
+// These functions interpret [key, end) as RangeRequest does.
 bool Covers(std::string_view key, std::string_view end, std::string_view point);
 bool Overlap(std::string_view key, std::string_view end, std::string_view other_key, std::string_view other_end);
 // Returns the end of the union of two ranges that overlap.
@@ -23,10 +26,10 @@ std::string_view LaterEnd(std::string_view end, std::string_view other_end);
 
 class IntentLockIndex {
  public:
-  // `holds` are all that the owner has. They stay where they are until they are removed.
+  // `locks` must be all locks of `owner`. The index keeps views into them, so they must not move until Remove.
   void Add(const AttemptId& owner, const IntentLocks& locks);
   void Remove(const AttemptId& owner, const IntentLocks& locks);
-  std::vector<AttemptId> FindConflicts(const IntentLocks& requested) const;  // ascending, each once
+  std::vector<AttemptId> FindConflicts(const IntentLocks& requested) const;  // Sorted, without duplicates.
 
  private:
   struct Entry {
@@ -38,10 +41,10 @@ class IntentLockIndex {
   };
   struct Span {
     IntentLock::Target target;
-    std::string_view key, end;  // as in RangeRequest
+    std::string_view key, end;  // As in RangeRequest.
     auto operator<=>(const Span&) const = default;
   };
-  using Spans = std::vector<Span>;  // sorted, disjoint and not empty
+  using Spans = std::vector<Span>;  // Sorted and disjoint. No span is empty.
   struct MergedLocks {
     Spans shared, exclusive;
   };

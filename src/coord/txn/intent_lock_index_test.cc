@@ -1,3 +1,4 @@
+// Compares IntentLockIndex with a pairwise comparison of random locks.
 #include "coord/txn/intent_lock_index.h"
 
 #include <gtest/gtest.h>

@@ -78,7 +78,7 @@ inline constexpr auto kFields<cross_space::OutcomeBounds> =
 
 namespace cross_space {
 
-using coord::DecodeField;  // for the elements of lists, which are looked up where their type is
+using coord::DecodeField;  // Lets argument-dependent lookup find these for vector elements of this namespace.
 using coord::EncodeField;
 
 template <class Message>

@@ -10,10 +10,10 @@ namespace quorate::coord::cross_space {
 namespace {
 
 constexpr std::string_view kBoundsKey = "b";
-constexpr std::uint64_t kNewestStepMs = 1'000;       // so that the bounds are seldom written
+constexpr std::uint64_t kNewestStepMs = 1'000;       // newest_ms rises in steps, so the bounds are rarely rewritten.
 constexpr std::uint64_t kCountBucketMs = 1'000;      // The rows in the engine are counted per second of their ids.
-constexpr std::uint64_t kRowOverheadBytes = 256;     // besides its bytes
-constexpr std::uint64_t kBatchBytesMax = 512 << 10;  // of what one command forgets, and of the flushed rows in memory
+constexpr std::uint64_t kRowOverheadBytes = 256;     // Added to the size of each row in a batch.
+constexpr std::uint64_t kBatchBytesMax = 512 << 10;  // Limits one Forget, and the flushed rows that stay in memory.
 
 std::string OutcomeKey(std::uint64_t id_time_ms, std::string_view id) {
   Writer key(1 + sizeof id_time_ms + id.size());
@@ -46,7 +46,7 @@ Outcomes::RowKey Outcomes::RowKeyOf(const AttemptSpec& spec) {
   return {spec.id_time_ms, OutcomeKey(spec.id_time_ms, spec.id)};
 }
 
-// As much as Forget may take, and one row more.
+// Reads one row, or as many rows as one Forget can delete plus one more.
 Status Outcomes::Scan(const store::EngineView& view, const Span& span, Rows* rows) {
   if (span.one_row) {  // Unlike a scan, a lookup cannot skip a damaged file.
     const Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, span.begin);
@@ -81,7 +81,8 @@ bool Outcomes::CanForget(const LoadCallback& on_loaded) {
   return false;
 }
 
-// If the scan was cut off, its last second cannot be checked. The next scan that passes that second checks it.
+// Returns false if the scan returned fewer cold rows than cold_counts_ expects. If the scan was cut off, its last
+// second cannot be checked. The next scan that passes that second checks it.
 bool Outcomes::IsComplete(const Rows& oldest) const {
   std::uint64_t cost = 0;
   for (const auto& [key, row] : oldest) cost += kRowOverheadBytes + row.size();
@@ -159,7 +160,8 @@ void Outcomes::Add(const AttemptSpec& spec, const StoredOutcome& outcome) {
     SetBounds({bounds_.last_forgotten_key, spec.id_time_ms, bounds_.newest_ms});
 }
 
-// What was read for the next entry may be of before the last flush, and is whole only together with memory.
+// Does nothing while a prefetch for the next entry exists. The prefetch may predate the last flush, and is then
+// complete only together with the rows in memory.
 void Outcomes::EvictFlushed() const {
   if (fully_evicted_at_ == buffer_.flushed() || (prefetch_ && prefetch_->applied_index == buffer_.applied())) return;
   fully_evicted_at_ = buffer_.flushed();
@@ -179,7 +181,8 @@ void Outcomes::Evict(std::uint64_t keep_bytes) const {
   }
 }
 
-// Members differ in what they have flushed, and not in the first rows of engine and memory together.
+// Replicas differ in which rows they have flushed. Merging the engine's rows with those in memory gives the same oldest
+// rows on every replica.
 void Outcomes::Forget(std::uint64_t before_ms) {
   if (bounds_.oldest_ms == 0) return;
   Rows rows = ReadFromEngine(OldestSpan());

@@ -1,11 +1,13 @@
-// Outcomes: what committed transactions gave in this space, by their ids, so that a repeat is told the same.
+// Outcomes stores the result of each committed transaction in this space under its transaction id, so that a retry gets
+// the same result and does not run again.
 //
-// Owned by Participant. Thread rule: the owner's thread. Rows of kDedup, in the order in which the ids were made. Two
-// hours of them fit no memory: it has the newest, and so a new id is known as new without the disk.
+// The rows are in Table::kDedup, ordered by the time in their ids. They are kept for two hours, which can be too many
+// for memory, so only the newest rows are cached. A new id normally sorts after all uncached ("cold") rows, and is
+// recognized as new without a disk read. The class runs on the space's strand.
 //
 // Invariants:
-//  1. Every row that is not in the engine yet, or whose key is above cold_, is in memory.
-//  2. An id at or before the last that was forgotten is expired, whatever any clock says.
+// 1. Every row that is not yet flushed to the engine, or whose key is above max_cold_key_, is in memory.
+// 2. An id that sorts at or before the last forgotten id is expired, regardless of any clock.
 #pragma once
 
 #include <compare>
@@ -27,22 +29,29 @@ class Outcomes {
  public:
   using LoadCallback = std::function<void(Status)>;
 
-  Outcomes(Tables& tables, store::WriteBuffer& buffer);  // walks all rows, for their size
+  Outcomes(Tables& tables, store::WriteBuffer& buffer);  // Scans all rows to count them and their bytes.
 
-  // Whether the next entry's Find, or Forget, has all that it needs. If not, that is read. Without these they block.
+  // These return true if Find or Forget can run for the next log entry without a disk read. Otherwise they start the
+  // read, return false, and call `on_loaded` with its status. If they are skipped, Find and Forget block on the disk.
   bool CanFind(const AttemptSpec& spec, const LoadCallback& on_loaded);
   bool CanForget(const LoadCallback& on_loaded);
 
+  // Returns the stored outcome, or nullopt if there is none. Fails if the id has expired or was used with another
+  // digest.
   Result<std::optional<StoredOutcome>> Find(const AttemptSpec& spec) const;
-  void Add(const AttemptSpec& spec, const StoredOutcome& outcome);  // REQUIRES that there is none
+  void Add(const AttemptSpec& spec, const StoredOutcome& outcome);  // REQUIRES that the id has no outcome yet.
+  // Deletes a bounded number of the oldest rows whose id time is below `before_ms`.
   void Forget(std::uint64_t before_ms);
-  std::uint64_t oldest_ms() const { return bounds_.oldest_ms; }  // 0: there are none
-  std::uint64_t bytes() const { return bytes_; }                 // of the rows
+  std::uint64_t oldest_ms() const { return bounds_.oldest_ms; }  // The lowest id time, or 0 if there are no rows.
+  std::uint64_t bytes() const { return bytes_; }                 // The total size of the rows.
 
-  // Between entries. Neither changes what an entry finds.
-  void CheckKnown(const AttemptSpec& spec,
-                  std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
-  void EvictFlushed() const;                              // what the engine has leaves memory
+  // Call the next two methods only between log entries. Neither affects the result of an entry.
+  //
+  // Calls `done` with false if the id is certainly new, and with true if it has an outcome, has expired or cannot be
+  // read. `done` may run before CheckKnown returns.
+  void CheckKnown(const AttemptSpec& spec, std::function<void(bool)> done) const;
+  // Drops the rows that have been flushed to the engine from memory.
+  void EvictFlushed() const;
 
  private:
   using Rows = std::map<std::string, Bytes>;
@@ -51,7 +60,7 @@ class Outcomes {
     bool one_row = false;
   };
   struct RowKey {
-    std::uint64_t id_time_ms;  // with which the key begins: most comparisons need no more
+    std::uint64_t id_time_ms;  // Also the start of `key`. It decides most comparisons.
     std::string key;
     auto operator<=>(const RowKey&) const = default;
   };
@@ -81,9 +90,9 @@ class Outcomes {
   OutcomeBounds bounds_;
   std::uint64_t bytes_ = 0;
   mutable absl::btree_map<RowKey, CachedRow> recent_;
-  mutable absl::btree_map<std::uint64_t, std::uint64_t> cold_counts_;  // Rows that are not in recent_, by second.
+  mutable absl::btree_map<std::uint64_t, std::uint64_t> cold_counts_;  // Counts the cold rows per second of id time.
   mutable std::string max_cold_key_;
-  mutable LogIndex evicted_at_, fully_evicted_at_;  // the engine's flushed index then
+  mutable LogIndex evicted_at_, fully_evicted_at_;  // The engine's flushed index at the last such eviction.
   std::shared_ptr<Prefetch> prefetch_;
 };
 

@@ -14,7 +14,8 @@ std::string ReservationNameOf(const AttemptSpec& spec) {
   return "t" + spec.id;
 }
 
-// A plain command has no name. Who is taken for another at worst loses a turn.
+// An ordinary command has no id, so its reservation is named after a hash of its first lock. If two commands get the
+// same name, one of them at worst loses its place in the order.
 std::string ReservationNameOf(const IntentLocks& locks) {
   return "p" + std::to_string(ExtendCrc32c(Crc32c(locks.front().key), locks.front().end));
 }
@@ -85,7 +86,8 @@ Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& locks)
   if (spec.mode == CommitMode::kSingleSpace) return Admit(locks);
   if (intents_.full()) return errors::TooManyRequests();
   if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
-    // In a later space it would hold what the backup is waiting for.
+    // A part waits at the gate only in its first space. In a later space it would keep the locks that the backup is
+    // waiting for.
     const GroupId first = spec.groups[FirstParticipantIndex(spec, state_.level.now() >= kDefaultLastLevel)];
     if (spec.may_wait && first == state_.admission.group()) blocker_ = gate;
     return errors::Blocked("transactions across spaces wait for a backup to begin");
@@ -115,7 +117,7 @@ bool Participant::IsBlocking(const AttemptId& blocker) const {
 
 Status Participant::LockedError(const AttemptId& intent) const {
   const std::string& id = intents_.Find(intent)->spec.id;
-  return errors::LockedBy(id.substr(0, id.find('/')));  // a record's attempt stands behind
+  return errors::LockedBy(id.substr(0, id.find('/')));  // The id of a ledger part ends in "/" and the attempt number.
 }
 
 bool Participant::is_needed_for_recovery() const {
@@ -136,7 +138,7 @@ Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succee
       for (const store::KeyValue& kv : keys.Range(change.key, change.value_or_end, {.keys_only = true}).kvs)
         erase(kv.key.view());
     } else if (change.lease != 0 && !sessions.Exists(change.lease)) {
-      erase(change.key);  // a lock's own session, which has ended with its ticket: as if just after this
+      erase(change.key);  // The session ended with its lock ticket. Act as if that happened just after this put.
     } else {
       keys.Put(change.key, Bytes::Copy(change.value_or_end), change.lease);
       sessions.Attach(change.key, change.lease);

@@ -1,4 +1,4 @@
-// What a Participant says without the log.
+// Implements the queries that Participant answers without going through the log.
 #include <algorithm>
 
 #include "coord/fields.h"
@@ -44,7 +44,7 @@ Result<PreparePart> DecodeAndAuthorizeRead(const State& state, const Identity& i
   return part;
 }
 
-// Who is going to be refused needs nothing, and so learns of no transaction.
+// A read that will be refused needs no locks, so an unauthorized caller learns nothing about pending transactions.
 IntentLocks RequiredLocksForRead(const State& state, const Identity& identity, const Query& query) {
   if (const auto* request = std::get_if<RangeQuery>(&query)) {
     const RangeRequest& range = request->range;
@@ -112,7 +112,7 @@ Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQ
   const Result<PreparePart> part = DecodeAndAuthorizeRead(state_, identity, *read_request);
   RETURN_IF_ERROR(part.status());
   const store::Keyspace& keys = state_.timeline->keyspace(store::Model::kEtcd);
-  // A lock's release takes no revision, so nobody can tell that there was none.
+  // Releasing a client lock allocates no revision, so a compare on a lock always counts as changed.
   const auto changed = [&](const IntentLock& read) {
     return read.target != IntentLock::Target::kKeys || keys.ChangedSince(read.key, read.end, read_request->since);
   };
@@ -123,7 +123,8 @@ Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQ
   const bool compares_hold = ComparesOfPartHold(state_, *part, reads);
   const DryRunResult success = compares_hold ? DryRun(state_, *part->request, true, reads) : DryRunResult();
   Vote vote = MakeVote(compares_hold, success, DryRun(state_, *part->request, false, reads), keys.revision());
-  // It can be counted on without a second look unless a holder, which may be committed, has come while it waited.
+  // `sealed` tells the coordinator that this result needs no second read. That is not so if a transaction, which may be
+  // committed already, has locked the keys while the read waited.
   vote.state.sealed = idle() || intents_.lock_index().FindConflicts(RequiredLocks(state_, *part, {}, true)).empty();
   return PartReply{Encode(vote)};
 }

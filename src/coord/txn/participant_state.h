@@ -1,8 +1,18 @@
-// Standing: where one attempt of a transaction stands in one space, and After: all the ways in which that changes. It
-// is the participant's half of the protocol; txn/cross_space/attempt.h is the other.
+// ParticipantState is the state of one transaction attempt in one space, and NextState is its transition function. They
+// are the participant's side of the cross-space commit protocol, which txn/cross_space/attempt.h explains.
 //
-// Plain values, no thread rule. The numbers are on disk. Invariant: a stage never falls, and no outcome becomes
-// another.
+// A successful PreparePart moves an attempt from kUnknown to kPrepared (coord/txn/voting.cc). All other transitions are
+// in NextState:
+// - If the attempt is unknown, every action except kForget aborts it, so that a late PreparePart is refused.
+// - kResolve only reports the vote of a prepared attempt.
+// - kWithdraw aborts a prepared attempt, unless its vote is sealed.
+// - kSeal makes the vote of a prepared attempt irrevocable, and records the deleted spaces that the sender knows.
+// - kFinish commits or aborts a prepared attempt. It is ignored if the sender does not know a recorded deleted space,
+//   because the sender may have counted the vote of that space.
+// - kForget moves the attempt to kForgotten, unless it is prepared.
+//
+// Invariant: the stage never decreases, and one outcome never changes into another. The enum values are stored on disk.
+// All types are plain values and may be used on any thread.
 #pragma once
 
 #include <compare>
@@ -14,32 +24,32 @@ namespace quorate::coord::cross_space {
 
 enum class Stage : std::uint8_t {
   kUnknown = 0,
-  kPrepared = 1,          // it has voted yes, and holds its keys
-  kCommittedSuccess = 2,  // committed: the branch `success`
-  kCommittedFailure = 3,  // committed: the branch `failure`
+  kPrepared = 1,          // The space has voted, and holds its intent locks.
+  kCommittedSuccess = 2,  // Committed with the success branch.
+  kCommittedFailure = 3,  // Committed with the failure branch.
   kAborted = 4,
-  kForgotten = 5,  // it was aborted, or has ended in all spaces
+  kForgotten = 5,  // The attempt was aborted, or has finished in all spaces.
 };
 constexpr bool IsCommitted(Stage stage) {
   return stage == Stage::kCommittedSuccess || stage == Stage::kCommittedFailure;
 }
 
-using ParticipantMask = std::uint32_t;  // a bit for each of a transaction's spaces
+using ParticipantMask = std::uint32_t;  // One bit per space, in the order of AttemptSpec::groups.
 
 struct ParticipantState {
   Stage stage = Stage::kUnknown;
   bool compares_hold = false;
-  bool can_run_success = false, can_run_failure = false;  // nothing here would refuse that branch
-  bool sealed = false;                                    // a resolver counts on the vote
-  ParticipantMask deleted_spaces = 0;  // deleted spaces: who has decided with their votes is not followed
+  bool can_run_success = false, can_run_failure = false;  // Whether this space can run each branch.
+  bool sealed = false;                                    // A resolver relies on the vote, so it cannot be withdrawn.
+  ParticipantMask deleted_spaces = 0;                     // Spaces that a kSeal has reported as deleted.
   auto operator<=>(const ParticipantState&) const = default;
 };
 
 struct Action {
   enum class Type : std::uint8_t { kPrepare = 0, kResolve = 1, kWithdraw = 2, kSeal = 3, kFinish = 4, kForget = 5 };
   Type type = Type::kResolve;
-  Stage outcome = Stage::kAborted;     // of kFinish
-  ParticipantMask deleted_spaces = 0;  // as its sender knows them
+  Stage outcome = Stage::kAborted;     // Used by kFinish.
+  ParticipantMask deleted_spaces = 0;  // The deleted spaces that the sender knows.
   auto operator<=>(const Action&) const = default;
 };
 

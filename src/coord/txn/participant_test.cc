@@ -1,3 +1,5 @@
+// Tests one space as a participant in cross-space transactions: intent locks, votes, reservations, gates and stored
+// outcomes.
 #include "coord/txn/participant.h"
 
 #include "coord/command_testing.h"

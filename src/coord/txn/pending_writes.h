@@ -1,7 +1,7 @@
 // PendingWrites lets the reads of a dry run see the writes that the same branch has made before them.
 //
-// It indexes the writes by key, so a read costs time only for the writes in its range. Used by rehearsal.cc.
-// Deterministic, not thread-safe. REQUIRES that no key is put twice, which CheckTxn ensures.
+// It indexes the writes by key, so a read costs time only for the writes in its range. It REQUIRES that no key is put
+// twice, which CheckTxn ensures. The class is deterministic and not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -18,10 +18,10 @@ namespace quorate::coord::cross_space {
 
 class PendingWrites {
  public:
-  // `changes` outlives this object, and only grows.
+  // `changes` must outlive this object, and may only be appended to.
   explicit PendingWrites(const std::vector<Change>& changes) : changes_(changes) {}
 
-  // Whether a write so far concerns a key of [key, end).
+  // Returns true if a write so far affects a key in [key, end).
   bool Affects(std::string_view key, std::string_view end);
 
   // Returns `stored`, the keys of [key, end) in ascending order, as the writes so far would leave them. Written keys
@@ -32,7 +32,7 @@ class PendingWrites {
  private:
   struct Put {
     std::size_t change = 0;
-    bool deleted = false;  // by a later write
+    bool deleted = false;  // Deleted by a later write.
   };
 
   void IndexNewChanges();
@@ -42,7 +42,7 @@ class PendingWrites {
   const std::vector<Change>& changes_;
   std::size_t indexed_ = 0;
   std::map<std::string, Put, std::less<>> puts_;
-  std::map<std::string, std::string, std::less<>> deletes_;  // disjoint ranges; the ends are as in RangeRequest
+  std::map<std::string, std::string, std::less<>> deletes_;  // Disjoint ranges, with ends as in RangeRequest.
 };
 
 }  // namespace quorate::coord::cross_space

@@ -1,6 +1,6 @@
-// The query that asks a space whether it would refuse a part, before the part is read or proposed.
-//
-// Plain functions, any thread. Participant::Answer answers the query.
+// MakePrecheckQuery builds the query that asks a space whether the caller is authorized to run a part. The coordinator
+// sends it before it reads or proposes the part, and Participant::AnswerQuery answers it. The function may be called
+// from any thread.
 #pragma once
 
 #include <memory>

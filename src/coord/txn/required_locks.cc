@@ -40,7 +40,7 @@ struct LockCollector {
   IntentLocks locks = {};
 };
 
-// The lock whose holders it may change; null: none.
+// Returns the name of the client lock whose holders the command may change, or null.
 const std::string* LockChangedBy(const State& state, const CommandBody& body) {
   if (const auto* release = std::get_if<ReleaseLock>(&body)) return &release->ref.lock;
   if (const auto* break_lock = std::get_if<BreakLock>(&body)) return &break_lock->lock;
@@ -50,7 +50,7 @@ const std::string* LockChangedBy(const State& state, const CommandBody& body) {
   return holder != nullptr && holder->mode == LockMode::kExclusive ? nullptr : &acquire->lock;
 }
 
-// A session that was opened for a ticket ends with it, and so do its keys.
+// A session that was opened for a ticket ends with that ticket, so the end of that session needs locks too.
 IntentLocks RequiredLocksForLockChange(const State& state, const std::string& name) {
   IntentLocks locks{{IntentLock::Target::kLock, true, name}};
   const Locks::Lock* lock = state.locks.FindLock(name);

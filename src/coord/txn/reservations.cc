@@ -10,13 +10,15 @@
 namespace quorate::coord::cross_space {
 namespace {
 
-constexpr std::uint64_t kActivationDelayNs = 50'000'000;  // strict turns leave keys unused for a round at each change
+// A reservation takes effect after this delay. Strict FIFO order would leave the keys idle for a round trip whenever
+// they pass to another requester.
+constexpr std::uint64_t kActivationDelayNs = 50'000'000;
 constexpr std::uint64_t kReservationTtlNs = 500'000'000;
 constexpr std::uint64_t kGateMsMax = 60'000;
 constexpr std::size_t kReservationsMax = 256;
 constexpr std::size_t kReservationBytesMax = 32 << 10;
 constexpr char kReservationRow = 'c';
-constexpr char kGateName = '!';  // before all others
+constexpr char kGateName = '!';  // Sorts before all other names.
 
 }  // namespace
 

@@ -1,4 +1,4 @@
-// The encoding of what a branch answers. It is on disk, in kept outcomes.
+// Encodes the responses of a branch. The bytes are stored on disk, in intents and outcomes.
 #include <memory>
 #include <utility>
 

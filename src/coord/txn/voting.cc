@@ -1,4 +1,5 @@
-// The execution of PreparePart. A refusal is the vote "no": it leaves nothing, since no command is executed twice.
+// Applies PreparePart, which casts this space's vote. An error is a "no" vote. It stores no intent, because the same
+// command is never applied twice and so cannot vote "yes" later.
 #include <algorithm>
 #include <limits>
 #include <utility>
@@ -29,7 +30,7 @@ DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const 
   for (const Change& change : dry_run.branch.changes) {
     writes.ranges.emplace_back(change.key, change.erases ? change.value_or_end : std::string_view());
   }
-  // The other parts write under its tokens: they must hold. The empty key meets no guard.
+  // Other parts rely on the envelope's tokens, so check them even without writes. The empty key overlaps no guard.
   if (writes.ranges.empty()) writes.ranges.emplace_back();
   if (Status fence_status = run.state.fencing.Admit(run.envelope, std::move(writes)); !fence_status.ok())
     return {std::move(fence_status)};
@@ -59,8 +60,8 @@ Result<Vote> CommitSingleSpace(const AttemptSpec& spec, const TxnRequest& reques
   return VoteFromOutcome(outcome, false);
 }
 
-// Whatever anybody writes from now on, it fails and does nothing here. Where many want the same keys most are such, and
-// must not stand in the way of the one that is not.
+// Returns true if the part's compares fail whatever is written later, and its failure branch is empty. Such a part
+// needs no locks on keys. Under contention most parts are like this, and they must not block the one that can succeed.
 bool IsCertainToFail(const AttemptSpec& spec, const PreparePart& part, const store::Keyspace& keys) {
   const auto changed = [&keys](const UnchangedRange& range) {
     return range.since < keys.revision() && keys.ChangedSince(range.key, range.end, range.since);

@@ -8,7 +8,7 @@
 namespace quorate::coord {
 namespace {
 
-// Takes `before` and a number up to `most` from the front of `text`.
+// Consumes `prefix` and a decimal number of at most `max` from the front of `text`.
 std::optional<std::uint32_t> ConsumeNumber(std::string_view prefix, std::uint32_t max, std::string_view* text) {
   if (!text->starts_with(prefix)) return std::nullopt;
   std::uint32_t number = 0;

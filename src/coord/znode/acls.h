@@ -1,7 +1,9 @@
-// Acls: each list that znodes have, once, by number; and what a list allows.
+// Acls stores each distinct ZooKeeper ACL once, under a number that znodes refer to. IndexedAcl evaluates an ACL for a
+// caller.
 //
-// Owned by ZnodeTree. Thread rule: the owner's thread. A view of rows of kZnode. Number 0 is the empty list, which has
-// no row. A list stays until the Sweep after its last use, so a change that is taken back finds its number again.
+// Number 0 is the empty ACL, which allows everything and has no row. ACLs are reference-counted. An unused ACL stays
+// until the next Sweep, so that a rolled-back change still finds its number. Acls is an in-memory view of rows in
+// Table::kZnode, and runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +21,7 @@
 
 namespace quorate::coord {
 
-// The id of scheme `ip`: "10.1.2.3" or "10.0.0.0/8".
+// An id of the scheme `ip`, such as "10.1.2.3" or "10.0.0.0/8".
 struct Subnet {
   std::uint32_t address = 0, mask = 0;
   static std::optional<Subnet> Parse(std::string_view text);
@@ -34,7 +36,7 @@ class IndexedAcl {
 
   const Acl& entries() const { return entries_; }
   std::uint32_t PermissionsOf(const ZnodeCaller& caller) const;
-  // Whether `caller` has at least one of `permissions`.
+  // Returns true if `caller` has at least one of `permissions`.
   bool Allows(const ZnodeCaller& caller, std::uint32_t permissions) const {
     return (PermissionsOf(caller) & permissions) != 0;
   }
@@ -45,23 +47,27 @@ class IndexedAcl {
   const Acl entries_;
   std::uint32_t anyone_permissions_ = 0;
   std::uint32_t sasl_permissions_ = 0;  // The SASL user "super" matches every entry of that scheme.
-  absl::btree_map<std::pair<std::string_view, std::string_view>, std::uint32_t> by_id_;  // scheme and id, in entries_
-  absl::btree_map<std::uint32_t, absl::btree_map<std::uint32_t, std::uint32_t>> by_subnet_;  // mask, then address
+  // The keys point into entries_.
+  absl::btree_map<std::pair<std::string_view, std::string_view>, std::uint32_t> by_id_;
+  // By mask, then by address.
+  absl::btree_map<std::uint32_t, absl::btree_map<std::uint32_t, std::uint32_t>> by_subnet_;
 };
 
 class Acls {
  public:
   explicit Acls(Tables& tables) : tables_(tables) {}
-  bool Load(std::string_view number, std::string_view row);  // false: damaged
+  bool Load(std::string_view number, std::string_view row);  // Returns false if the row is damaged.
 
+  // Returns the number of `acl`, and stores the ACL if it is new. Does not change the reference count.
   std::uint64_t Intern(const Acl& acl);
   bool Has(std::uint64_t number) const { return number == 0 || lists_.contains(number); }
-  // These REQUIRE that it has the number.
+  // Get and AdjustRefCount REQUIRE Has(number).
   const std::shared_ptr<const IndexedAcl>& Get(std::uint64_t number) const {
     return number == 0 ? open_acl_ : lists_.at(number).acl;
   }
   void AdjustRefCount(std::uint64_t number, int delta);
 
+  // Deletes the ACLs whose reference count has dropped to zero.
   void Sweep();
   std::size_t size() const { return lists_.size(); }
   std::uint64_t bytes() const { return bytes_; }
@@ -77,7 +83,7 @@ class Acls {
   Tables& tables_;
   const std::shared_ptr<const IndexedAcl> open_acl_ = std::make_shared<const IndexedAcl>(Acl());
   std::map<std::uint64_t, List> lists_;
-  std::map<std::string, std::uint64_t> numbers_;  // by row
+  std::map<std::string, std::uint64_t> numbers_;  // Keyed by the encoded ACL.
   std::vector<std::uint64_t> sweep_candidates_;
   std::uint64_t bytes_ = 0;
 };

@@ -74,7 +74,7 @@ Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run
   ZnodeTransaction transaction(run);
   std::array<char, sizeof "7fffffffffffffff"> version{};
   std::to_chars(version.begin(), version.end(), transaction.zxid(), 16);
-  node->version = -1;  // ZooKeeper's stays so
+  node->version = -1;  // As in ZooKeeper, the version of this znode stays -1.
   node->null_data = false;
   transaction.Overwrite(kConfigZnode, &*node, config.servers + "version=" + version.data());
   transaction.Commit();

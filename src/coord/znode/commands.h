@@ -1,5 +1,5 @@
-// The commands of znodes and their sessions: their rules, encoding and execution (coord/command_families.h). etcd's
-// users have no say here but in imports: znodes have ACLs.
+// Declares the rules, encoding and execution of the commands for znodes and ZooKeeper sessions
+// (coord/command_families.h). Znodes are protected by their ACLs, so etcd's auth applies only to imports.
 #pragma once
 
 #include <cstdint>
@@ -69,7 +69,7 @@ Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run);
 Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run);
 Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run);
 
-// A session of any kind has ended: its ephemeral znodes go, under one zxid.
+// Deletes the ephemeral znodes of an ended session under one zxid. Does nothing if `id` is not a ZooKeeper session.
 void EndZnodeSession(SessionId id, const Execution& run);
 
 }  // namespace quorate::coord

@@ -15,7 +15,7 @@ std::uint64_t DigestOf(const ImportedZnode& node) {
   const ZnodeStat& stat = node.stat;
   mix(Crc32c(node.path), stat.aversion);
   for (const AclEntry& entry : node.acl) mix(entry.permissions, Crc32c(entry.id.scheme), Crc32c(entry.id.id));
-  if (node.path == kConfigZnode) return digest;  // the rest of it is the cluster's own
+  if (node.path == kConfigZnode) return digest;  // Only the ACL of this znode is imported.
   mix(Crc32c(node.data), node.data.size(), node.null_data, node.lifetime, node.ttl_ms, stat.ephemeral_owner);
   mix(stat.czxid, stat.mzxid, stat.pzxid, stat.ctime, stat.mtime, stat.version, stat.cversion);
   return digest;

@@ -1,7 +1,8 @@
-// The digest by which an import checks its copy. A tree's is the sum of its znodes', so their order does not matter.
-// It finds accidents, not forgeries.
+// Defines the digest with which an import verifies the copied tree. The digest of a tree is the sum of the digests of
+// its znodes, so their order does not matter. It detects accidental differences and is not cryptographic.
 //
-// For import.cc and `quorate import zookeeper`, whose versions may differ: it must not change. Any thread.
+// The server and `quorate import zookeeper` both compute it and may have different versions, so it must never change.
+// The functions may be called from any thread.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,7 @@ namespace quorate::coord {
 
 std::uint64_t DigestOf(const ImportedZnode& node);
 
-// Such a step is answered with the tree's digest in place of its size.
+// Returns true if `step` changes nothing. The response to such a step has the tree's digest instead of its size.
 inline bool IsDigestRequest(const ImportZnodes& step) {
   return !step.is_first_step && step.erase.empty() && step.put.empty() && step.final_zxid == 0;
 }

@@ -1,8 +1,10 @@
-// ZnodeFeed: what ZooKeeper's port sees of the state: the tree, and after each command what it did.
+// ZnodeFeed is the ZooKeeper frontend's view of the state machine. It gives read access to the tree, and reports the
+// effects of each command to a ZnodeListener. Machine keeps one feed for its whole lifetime, also across snapshots. The
+// feed runs on the space's strand.
 //
-// Owned by Machine, over all its states. Thread rule: the group's executor thread. The listener is told between two
-// commands, so what it reads then is exactly the state after the one: that is how a read between two pipelined writes
-// sees the first and not the second. It must not call the backend from there.
+// The listener is called between two commands, so it reads exactly the state after the first. This is how a read
+// between two pipelined writes sees the first write and not the second. The listener must not call the backend from its
+// callbacks.
 #pragma once
 
 #include <cstdint>
@@ -21,38 +23,34 @@ class IndexedAcl;
 class ZnodeTree;
 
 struct ZnodeEvent {
-  enum class Type : std::uint8_t {
-    kCreated = 1,
-    kDeleted = 2,
-    kDataChanged = 3,
-    kChildrenChanged = 4
-  };  // as on the wire
+  // The values are those of ZooKeeper's wire protocol.
+  enum class Type : std::uint8_t { kCreated = 1, kDeleted = 2, kDataChanged = 3, kChildrenChanged = 4 };
   Type type = Type::kCreated;
   std::string path;
-  std::shared_ptr<const IndexedAcl> acl;  // only who may read is told
+  std::shared_ptr<const IndexedAcl> acl;  // Only clients that may read the znode get the event.
 };
 
-// Of one command, in this order.
+// For each command, the listener gets all OnEvent calls, then OnExecuted if the command has a session, then OnDetached.
 class ZnodeListener {
  public:
   virtual ~ZnodeListener() = default;
   virtual void OnEvent(const ZnodeEvent& event) = 0;
   virtual void OnExecuted(SessionId session, std::uint64_t sequence, const CommandOutcome& outcome) = 0;
-  virtual void OnDetached(SessionId session) = 0;  // it has ended, or another connection has it
-  virtual void OnSnapshotInstalled() = 0;          // by a snapshot: nobody knows what happened in between
+  virtual void OnDetached(SessionId session) = 0;  // The session has ended or moved to another connection.
+  virtual void OnSnapshotInstalled() = 0;          // The events that the snapshot covers are not reported.
 };
 
 class ZnodeFeed {
  public:
   explicit ZnodeFeed(const State& state) : state_(&state) {}
 
-  void SetListener(ZnodeListener* listener) { listener_ = listener; }  // null: nobody
-  const ZnodeTree& tree() const;                                       // not to be kept
+  void SetListener(ZnodeListener* listener) { listener_ = listener; }  // Null removes the listener.
+  const ZnodeTree& tree() const;                                       // A snapshot invalidates the reference.
   Revision revision() const;
-  std::optional<std::uint64_t> LastSequence(SessionId session) const;  // empty: no such session
-  std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // empty unless it is a ZooKeeper session
+  std::optional<std::uint64_t> LastSequence(SessionId session) const;  // nullopt if there is no such session.
+  std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // nullopt unless it is a ZooKeeper session.
 
-  // For the machine.
+  // The methods below are for the state machine. It records effects while it applies a command, and then calls Publish.
   void RecordEvent(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl) {
     if (listener_ != nullptr) events_.push_back({type, std::string(path), acl});
   }
@@ -63,6 +61,7 @@ class ZnodeFeed {
   void Publish(const Envelope& envelope, const CommandOutcome& outcome) {
     if (listener_ != nullptr) NotifyListener(envelope, outcome);
   }
+  // Switches to the state of a newly installed snapshot.
   void Rebase(const State& state);
 
  private:

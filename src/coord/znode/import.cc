@@ -1,4 +1,4 @@
-// The execution of ImportZnodes: znodes are taken as they are given, with another server's zxids and counters.
+// Applies ImportZnodes. Imported znodes keep the zxids and counters that they had on the source server.
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,7 +44,7 @@ bool CanImport(const ImportedZnode& node, const ZnodeTree& tree) {
 void PutImported(const ImportedZnode& imported, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   const ZnodeStat& stat = imported.stat;
-  if (imported.path == kConfigZnode) {  // it goes on to list this cluster's members
+  if (imported.path == kConfigZnode) {  // Its data keeps listing this cluster's members.
     Znode config = tree.Find(kConfigZnode).value_or(Znode());
     config.acl = tree.Intern(imported.acl);
     config.aversion = stat.aversion;
@@ -88,7 +88,7 @@ std::uint64_t DigestOfTree(const ZnodeTree& tree) {
   return sum;
 }
 
-// A session that cannot be opened is one that has expired: its client is told so.
+// A session that cannot be opened is skipped, so its client sees it as expired.
 void EndImport(const ImportZnodes& step, const Execution& run) {
   const ZnodeTree& tree = run.state.znodes;
   for (const OpenZnodeSession& session : step.sessions) (void)Execute(session, run);
@@ -114,7 +114,7 @@ Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   RETURN_IF_ERROR(CheckStep(step, tree));
   if (IsDigestRequest(step)) return ZnodesChanged{DigestOfTree(tree)};
-  tree.CreateBuiltInZnodes();  // stays if the step is refused: every released build makes that of such an entry
+  tree.CreateBuiltInZnodes();  // Stays if the step is refused, because all released builds behave that way.
   if (step.is_first_step) EraseSubtree("/", &tree);
   for (const std::string& path : step.erase) EraseSubtree(path, &tree);
   for (const ImportedZnode& node : step.put) {

@@ -1,5 +1,6 @@
-// How long a member keeps its ZooKeeper clients without a leader. The port enforces this, and the leader relies on it
-// when it postpones the expiry of sessions (host/session_grace.h).
+// ZnodeLeaderlessTimeoutNs is how long a member keeps its ZooKeeper clients while it has no leader. The ZooKeeper
+// frontend enforces this limit, and the leader relies on it when it postpones the expiry of sessions
+// (host/session_grace.h).
 #pragma once
 
 #include <algorithm>
@@ -7,7 +8,7 @@
 
 namespace quorate::coord {
 
-// It is long enough for an election or two.
+// The timeout is long enough for one or two elections.
 constexpr std::uint64_t ZnodeLeaderlessTimeoutNs(std::uint64_t election_ns) {
   return std::max<std::uint64_t>(1'500'000'000, 5 * election_ns);
 }

@@ -1,6 +1,5 @@
-// PackedZnode: a znode as the tree keeps it, in one block: its name, a zero, the size of its row, and that row.
-//
-// For ZnodeTree. Thread rule: the owner's thread.
+// PackedZnode is the compact form in which ZnodeTree keeps a znode in memory. One allocation holds the znode's name, a
+// zero byte, the size of its row as a varint, and the row. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -24,8 +23,8 @@ class PackedZnode {
     bool operator()(std::string_view a, const PackedZnode& b) const { return a < b.NameUpTo(a.size() + 1); }
   };
 
-  PackedZnode() = default;  // none
-  // REQUIRES a name without a zero, and a row that DecodeZnode reads.
+  PackedZnode() = default;  // Represents a missing znode.
+  // REQUIRES that `name` has no zero byte, and that DecodeZnode accepts `row`.
   PackedZnode(std::string_view name, std::string_view row) {
     Writer header;
     header.Put8(0);
@@ -45,13 +44,14 @@ class PackedZnode {
     return {in.rest().data(), size};
   }
   Znode Unpack() const { return DecodeZnode(row()).value_or(Znode()); }
-  // With one of the same name, so also inside a set.
+  // Swaps the contents. It is const so that it can replace an element of a set by a znode with the same name.
   void Swap(PackedZnode& other) const { block_.swap(other.block_); }
 
  private:
-  static constexpr std::size_t kSizeBytesMax = 5;  // the shortest row has as many with its size
+  // Safe to read, because even the shortest row and its size are this long.
+  static constexpr std::size_t kSizeBytesMax = 5;
 
-  // A lookup must not cost the length of a sibling's name, which may have a megabyte.
+  // Bounds the scan, so that a lookup does not cost the length of a sibling's name, which can be a megabyte.
   std::string_view NameUpTo(std::size_t bytes) const { return {block_.get(), strnlen(block_.get(), bytes)}; }
 
   mutable std::unique_ptr<char[]> block_;

@@ -6,8 +6,8 @@
 namespace quorate::coord {
 namespace {
 
-// The bytes of the first character; 0 if it is not allowed. ZooKeeper judges UTF-16, and so refuses what needs
-// surrogates, and what is no UTF-8 as U+FFFD.
+// Returns the length in bytes of the first character, or 0 if it is not allowed. ZooKeeper validates paths as UTF-16.
+// It therefore rejects characters that need surrogates, and invalid UTF-8, which it decodes as U+FFFD.
 std::size_t AllowedCharacterBytes(std::string_view text) {
   const auto lead = static_cast<std::uint8_t>(text[0]);
   if (lead < 0x80) return lead >= 0x20 && lead != 0x7f ? 1 : 0;

@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::size_t kRenewalBatch = 2'000;
-constexpr std::size_t kScanBatchBytes = 32 << 10;  // that are looked at
+constexpr std::size_t kScanBatchBytes = 32 << 10;  // The total length of the paths that one AddDue call examines.
 
 }  // namespace
 

@@ -1,7 +1,7 @@
-// ZnodeChores: on the leader, what znodes need without anybody asking: the end of containers and TTL nodes, and a whole
-// time-out for every session when it begins to lead, since their clients may have to find another member first.
+// ZnodePeriodicTasks runs on the leader and produces the commands that delete expired container and TTL znodes. After
+// an election it also renews every ZooKeeper session, because clients may need a full timeout to find another member.
 //
-// Owned by Machine. Thread rule: the owner's thread. Local to a member: what it asks for goes through the log.
+// It changes no replicated state itself, and runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -16,24 +16,27 @@
 
 namespace quorate::coord {
 
-// Whether it is a container or TTL node whose time has come. `now_ns` is cluster time.
+// Returns true if `path` has no children and is an expired TTL znode, or a container that once had a child. `now_ns` is
+// cluster time.
 bool IsReapable(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns);
 
 class ZnodePeriodicTasks {
  public:
   explicit ZnodePeriodicTasks(std::uint64_t reap_interval_ns) : reap_interval_ns_(reap_interval_ns) {}
 
-  void Reset(std::uint64_t monotonic_ns);  // leadership began
-  // Until every session has been renewed since; no expiry is asked for meanwhile.
+  void Reset(std::uint64_t monotonic_ns);  // Call this when the replica becomes leader.
+  // Returns renewals for the sessions that have not been renewed since this replica became leader. The caller must not
+  // propose expiries until the result is empty.
   std::vector<Command> RenewSessionsAfterElection(const ZnodeTree& tree, const Sessions& sessions,
                                                   std::uint64_t now_ns);
+  // Scans the next batch of container and TTL znodes, and appends a ReapZnodes command to `due` if any have expired.
   void AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due);
 
  private:
   const std::uint64_t reap_interval_ns_;
   std::uint64_t next_round_ns_ = 0;
-  std::string next_path_;                         // of the round that is under way
-  std::optional<std::uint64_t> leader_since_ns_;  // cluster time
+  std::string next_path_;                         // Where the current scan continues.
+  std::optional<std::uint64_t> leader_since_ns_;  // Cluster time.
   bool sessions_renewed_ = false;
 };
 

@@ -10,10 +10,10 @@ namespace {
 
 constexpr std::string_view kLimitsName = "zookeeper_limits";
 constexpr std::string_view kStatsName = "zookeeper_stats";
-constexpr std::int64_t kQuotaValueMax = std::int64_t{1} << 62;  // clients write them: no sum may overflow
+constexpr std::int64_t kQuotaValueMax = std::int64_t{1} << 62;  // Keeps sums of client-written values from overflowing.
 constexpr std::size_t kQuotaTextBytesMax = 256;
 
-// Of "count=3,bytes=-1=;byteHardLimit=9"; -1 if it is not there.
+// Returns the number after `name` in data such as "count=3,bytes=-1=;byteHardLimit=9", or -1 if `name` is absent.
 std::int64_t ParseQuotaValue(const Znode& node, std::string_view name) {
   const std::string_view text = node.data.substr(0, kQuotaTextBytesMax);
   const std::size_t at = text.find(name);

@@ -1,8 +1,9 @@
-// ZnodeQuotas: ZooKeeper's quotas during one transaction. They are znodes: /zookeeper/quota/PATH/zookeeper_limits is
-// written by clients, and zookeeper_stats beside it by the server, without a new version or an event.
+// ZnodeQuotas checks and updates ZooKeeper's quotas during one ZnodeTransaction. A quota is stored in two znodes under
+// /zookeeper/quota/PATH. Clients write zookeeper_limits. The server writes zookeeper_stats, without a new version or a
+// watch event.
 //
-// Owned by ZnodeTransaction. Thread rule: the tree's. As in ZooKeeper, the deepest quota over a path is the only one
-// that counts it, and all operations of a multi are held against what was used before it.
+// As in ZooKeeper, only the deepest quota above a path counts that path, and each operation of a multi is checked
+// against the usage before the multi. The class runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -21,17 +22,18 @@ class ZnodeQuotas {
 
   explicit ZnodeQuotas(ZnodeTree& tree) : tree_(tree) {}
 
-  bool WouldExceed(std::string_view path, Usage delta) const;  // a hard limit
+  bool WouldExceed(std::string_view path, Usage delta) const;  // Checks only the hard limits.
   void AddUsage(std::string_view path, Usage delta);
-  void OnCreated(std::string_view path);  // a new zookeeper_stats is filled in
-  void Commit();
+  void OnCreated(std::string_view path);  // Initializes `path` if it is a new zookeeper_stats znode.
+  void Commit();                          // Adds the accumulated usage to the zookeeper_stats znodes.
 
  private:
-  std::string FindQuotaPath(std::string_view path) const;  // the parent of its two znodes; empty: none
+  // Returns the parent of the two znodes of the quota that counts `path`, or "" if there is no such quota.
+  std::string FindQuotaPath(std::string_view path) const;
   void WriteStats(std::string_view quota, Usage usage);
 
   ZnodeTree& tree_;
-  std::map<std::string, Usage, std::less<>> deltas_;  // by quota
+  std::map<std::string, Usage, std::less<>> deltas_;  // Keyed by quota path.
 };
 
 }  // namespace quorate::coord

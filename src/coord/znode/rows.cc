@@ -5,10 +5,10 @@
 namespace quorate::coord {
 namespace {
 
-// The first byte. Every znode is in memory as its row, so each byte counts.
+// The bits of a row's first byte. The format is compact because every znode is kept in memory in this encoding.
 constexpr std::uint8_t kLifetimeBits = 0x03;
 constexpr std::uint8_t kNullDataBit = 0x04;
-constexpr std::uint8_t kChangedBit = 0x08;  // since its creation: versions, mzxid and mtime follow
+constexpr std::uint8_t kChangedBit = 0x08;  // Changed since creation. The row then has mzxid, mtime and the versions.
 constexpr std::uint8_t kFormatBits = 0xf0;
 constexpr std::uint8_t kZnodeFormat = 0x10;
 constexpr std::size_t kTypicalHeaderBytes = 48;

@@ -1,6 +1,6 @@
-// The rows of table kZnode (docs/reference/disk-format.md). A key's first byte says what the row is.
+// Defines the rows of Table::kZnode (docs/reference/disk-format.md). The first byte of a key is the row type.
 //
-// For coord/znode/, and for backups. Plain values, any thread. These bytes are on disk.
+// These bytes are stored on disk. All types are plain values and may be used on any thread.
 #pragma once
 
 #include <cstdint>
@@ -14,10 +14,11 @@
 
 namespace quorate::coord {
 
-// A row sorts behind those that it refers to.
+// A row sorts after the rows that it refers to, so one scan can load and validate the table. Each comment gives the
+// rest of the key, then the value.
 enum class ZnodeRow : char {
   kAcl = 'a',        // number -> Acl
-  kImporting = 'i',  // -> nothing; there while an import is under way
+  kImporting = 'i',  // (empty) -> (empty). Present while an import is in progress.
   kNode = 'n',       // path -> Znode
   kParent = 'p',     // path -> ChildCounts, so that a new child does not rewrite its parent's data
   kSession = 's',    // id -> password
@@ -31,17 +32,18 @@ struct Znode {
   Revision czxid = 0, mzxid = 0;
   std::int64_t ctime = 0, mtime = 0;
   std::int32_t version = 0, aversion = 0;
-  std::uint64_t acl = 0;                     // its number in Acls
-  std::int64_t owner = 0;                    // of an ephemeral one
-  std::uint64_t ttl_ms = 0, written_ms = 0;  // of a TTL node; cluster time
+  std::uint64_t acl = 0;                     // The ACL's number in Acls.
+  std::int64_t owner = 0;                    // The session of an ephemeral znode.
+  std::uint64_t ttl_ms = 0, written_ms = 0;  // For a TTL znode. written_ms is cluster time.
   bool null_data = false;
   std::string_view data = {};
 };
 std::string EncodeZnode(const Znode& node);
-std::optional<Znode> DecodeZnode(std::string_view row);  // a view of it; nothing: damaged, or of a newer format
+// The result's `data` points into `row`. Returns nullopt if the row is damaged or has a newer format.
+std::optional<Znode> DecodeZnode(std::string_view row);
 
 struct ChildCounts {
-  std::int32_t created = 0;  // the next sequence number
+  std::int32_t created = 0;  // The number of children ever created, and so the next sequence number.
   Revision pzxid = 0;
 };
 template <>

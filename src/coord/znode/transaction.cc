@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::int64_t kNsPerMs = 1'000'000;
 
-// Counters wrap round, as Java's do.
+// Counters wrap around, as Java's int does in ZooKeeper.
 std::int32_t WrappingIncrement(std::int32_t counter) {
   return static_cast<std::int32_t>(static_cast<std::uint32_t>(counter) + 1);
 }

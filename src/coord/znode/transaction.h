@@ -1,8 +1,9 @@
-// ZnodeTransaction: operations on the tree by ZooKeeper's rules, all under one zxid. Each looks for its errors in the
-// order in which ZooKeeper 3.8 does, since programs go by which one they get.
+// ZnodeTransaction applies the operations of one command to the znode tree, by ZooKeeper's rules and under one zxid.
+// Each operation checks for errors in the same order as ZooKeeper 3.8, because applications depend on which error they
+// get.
 //
-// Made by the commands of this folder, for one of them. Thread rule: the state's. Deterministic. It ends with Commit,
-// which takes a revision if something was changed, or with Rollback, which leaves nothing, not even an event.
+// A transaction must end with Commit or Rollback. Commit allocates a revision if anything changed. Rollback undoes all
+// changes and discards the watch events. The class is deterministic and runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +20,10 @@ class ZnodeTransaction {
   explicit ZnodeTransaction(const Execution& run)
       : run_(run), tree_(run.state.znodes), quotas_(tree_), zxid_(run.state.timeline->revision() + 1) {}
 
+  // Runs one client operation, including its ACL, quota and fencing checks.
   ZnodeCode Run(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result);
-  // In the server's name: nobody is asked.
-  void Remove(std::string_view path);  // REQUIRES that it is there, without children
+  // The server's own changes. These two methods skip all checks.
+  void Remove(std::string_view path);  // REQUIRES that the znode exists and has no children.
   void Overwrite(std::string_view path, Znode* node, std::string_view data);
 
   Revision zxid() const { return zxid_; }
@@ -38,7 +40,8 @@ class ZnodeTransaction {
   ZnodeCode CheckAbsent(const WriteZnodes& write, const ZnodeOp& op);
   ZnodeCode PresentToken(std::string_view digits);
 
-  // The znode, if the caller has that permission on it.
+  // Stores the znode at `path` in `node`. Returns kNoNode if it is missing, or kNoAuth if the caller lacks
+  // `permission`.
   ZnodeCode FindAuthorized(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node);
   bool IsFenced(std::string_view path);
   void StampModified(Znode* node) const;
@@ -49,7 +52,7 @@ class ZnodeTransaction {
   ZnodeQuotas quotas_;
   const Revision zxid_;
   Fencing::ZnodeWriter writer_;
-  std::map<std::uint64_t, std::uint32_t> permissions_;  // of the caller, by the number of the ACL
+  std::map<std::uint64_t, std::uint32_t> permissions_;  // Caches the caller's permissions by ACL number.
   bool changed_ = false;
 };
 

@@ -8,7 +8,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::size_t kUndoLogCapacityMax = 256;  // places, for the next command
+constexpr std::size_t kUndoLogCapacityMax = 256;  // The number of entries that stay allocated for the next command.
 
 template <class UndoLog>
 void ClearUndoLog(UndoLog* undo_log) {
@@ -32,7 +32,7 @@ const ZnodeTree::Directory& ZnodeTree::DirectoryOf(std::string_view path) const 
   return found == directories_.end() ? empty_directory_ : *found->second;
 }
 
-// That of `path` and all below it, parents first.
+// Calls visit(parent, children) for `path` and for each directory below it, parents first.
 template <class Visit>
 void ZnodeTree::ForEachDirectoryFrom(std::string_view path, Visit visit) const {
   visit(path, ChildrenOf(path));
@@ -87,7 +87,7 @@ bool ZnodeTree::Load(std::string_view key, std::string_view row) {
   return false;
 }
 
-// ---- reading
+// ---- Reads
 
 std::optional<Znode> ZnodeTree::Find(std::string_view path) const {
   if (ChildPrefixOf(path).empty()) return root_ ? std::optional(root_.Unpack()) : std::nullopt;
@@ -110,7 +110,7 @@ ZnodeStat ZnodeTree::StatOf(std::string_view path, const Znode& node) const {
           .ctime = node.ctime,
           .mtime = node.mtime,
           .version = node.version,
-          .cversion = static_cast<std::int32_t>(std::int64_t{2} * counts.created - children),  // deletions count, too
+          .cversion = static_cast<std::int32_t>(std::int64_t{2} * counts.created - children),  // Creations + deletions.
           .aversion = node.aversion,
           .ephemeral_owner = node.owner,
           .data_length = static_cast<std::int32_t>(node.data.size()),
@@ -152,7 +152,7 @@ std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
   return paths;
 }
 
-// ---- changing
+// ---- Changes
 
 void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings) {
   if (!packed) return;

@@ -1,12 +1,12 @@
-// ZnodeTree: all znodes as they are now, and the sessions that may own some. It keeps what it is given; ZooKeeper's
-// rules are ZnodeTransaction's.
+// ZnodeTree stores the current version of every znode, and the ZooKeeper sessions that may own ephemeral znodes. It
+// only stores data; ZnodeTransaction enforces ZooKeeper's rules.
 //
-// Owned by State; frontend/zookeeper reads it. Thread rule: the owner's thread. A view of table kZnode, whole in
-// memory, so that no read ever waits (docs/dev/design/007-znodes.md).
+// The tree is a complete in-memory view of Table::kZnode, so a read never waits for the disk
+// (docs/dev/design/007-znodes.md). It runs on the space's strand.
 //
 // Invariants:
-//  1. It is empty, or has the built-in znodes and the parent of every other.
-//  2. What Find gave stays valid until the next Commit or Rollback.
+// 1. The tree is either empty, or has all built-in znodes and the parent of every znode.
+// 2. The data of a Znode that Find returns stays valid until the next Commit or Rollback.
 #pragma once
 
 #include <cstdint>
@@ -28,48 +28,48 @@ namespace quorate::coord {
 class ZnodeTree {
  public:
   using Children = absl::btree_set<PackedZnode, PackedZnode::ByName>;
-  using Ephemerals = absl::btree_set<std::pair<std::int64_t, std::string>>;  // owner and path
+  using Ephemerals = absl::btree_set<std::pair<std::int64_t, std::string>>;  // {owner, path}
   using Paths = absl::btree_set<std::string, std::less<>>;
   using Passwords = absl::btree_map<SessionId, std::string>;
 
   struct Usage {
-    std::int64_t count = 0, bytes = 0;  // of znodes, and of their data
+    std::int64_t count = 0, bytes = 0;  // The number of znodes, and the size of their data.
   };
 
-  explicit ZnodeTree(Tables& tables);  // reads kZnode
+  explicit ZnodeTree(Tables& tables);  // Loads Table::kZnode.
 
-  // Any bytes may be asked for. "" is the root, too.
+  // `path` need not be valid. An empty path means the root.
   std::optional<Znode> Find(std::string_view path) const;
   const Children& ChildrenOf(std::string_view path) const { return DirectoryOf(path).children; }
   ChildCounts CountsOf(std::string_view path, const Znode& node) const;
   ZnodeStat StatOf(std::string_view path, const Znode& node) const;
   const std::shared_ptr<const IndexedAcl>& AclOf(const Znode& node) const { return acls_.Get(node.acl); }
   Usage UsageBelow(std::string_view path) const { return DirectoryOf(path).below; }
-  // The longest prefix of `path`, other than the root, that is a znode with a child `name`. Empty if there is none.
+  // Returns the longest prefix of `path`, other than the root, that is a znode with a child `name`, or "" if none is.
   std::string_view NearestWithChild(std::string_view path, std::string_view name) const;
-  std::vector<std::string> Subtree(std::string_view path) const;  // children before parents, so `path` last
+  std::vector<std::string> Subtree(std::string_view path) const;  // Children precede parents, so `path` is last.
   std::vector<std::string> EphemeralsOf(SessionId session) const;
 
   // Returns true if a znode has an ACL, apart from the built-in one of /zookeeper/config. Takes constant time.
   bool HasAcls() const;
   const Ephemerals& ephemerals() const { return ephemerals_; }
-  const Paths& reapable_paths() const { return reapable_paths_; }  // containers and TTL nodes
+  const Paths& reapable_paths() const { return reapable_paths_; }  // Containers and TTL znodes.
   bool has_ttl_nodes() const { return ttl_nodes_ > 0; }
   const Passwords& sessions() const { return passwords_; }
   std::uint64_t size() const { return size_; }
-  std::uint64_t bytes() const { return bytes_ + acls_.bytes(); }  // of paths and rows
+  std::uint64_t bytes() const { return bytes_ + acls_.bytes(); }  // The size of the paths and rows.
   bool importing() const { return importing_; }
 
-  // Changes are seen at once, and end with Commit or Rollback.
-  std::uint64_t Intern(const Acl& acl) { return acls_.Intern(acl); }  // for the next Put
-  void Put(std::string_view path, const Znode& node);                 // REQUIRES a valid path, and its parent
+  // These changes are visible at once, and must be followed by Commit or Rollback.
+  std::uint64_t Intern(const Acl& acl) { return acls_.Intern(acl); }  // Returns the ACL number for the next Put.
+  void Put(std::string_view path, const Znode& node);                 // REQUIRES a valid path whose parent exists.
   void SetCounts(std::string_view path, ChildCounts counts);
-  void Erase(std::string_view path);  // REQUIRES that it is there, without children
+  void Erase(std::string_view path);  // REQUIRES that the znode exists and has no children.
   void Commit();
   void Rollback();
 
-  // These cannot be taken back.
-  void CreateBuiltInZnodes();  // the built-in znodes, unless they are there
+  // These changes cannot be rolled back.
+  void CreateBuiltInZnodes();  // Does nothing if they already exist.
   void AddSession(SessionId id, const std::string& password);
   void RemoveSession(SessionId id);
   void SetImporting(bool importing);
@@ -78,11 +78,11 @@ class ZnodeTree {
   struct Directory {
     std::optional<ChildCounts> counts;
     Children children;
-    Usage below;                  // of all descendants
+    Usage below;                  // Summed over all descendants.
     Directory* parent = nullptr;  // Null for the root. Valid only while there are children.
   };
-  using Directories =
-      absl::btree_map<std::string, std::unique_ptr<Directory>, std::less<>>;  // by StemOf the parent; none is empty
+  // Keyed by ChildPrefixOf the parent's path. A Directory with neither counts nor children is removed.
+  using Directories = absl::btree_map<std::string, std::unique_ptr<Directory>, std::less<>>;
 
   bool Load(std::string_view key, std::string_view row);
   const Directory& DirectoryOf(std::string_view path) const;
@@ -91,11 +91,11 @@ class ZnodeTree {
   template <class Change>
   void UpdateDirectory(std::string_view path, Change change);
   void UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings);
-  // Each returns what was there. The first changes memory alone.
+  // Each of these replaces a value and returns the old one. ExchangeInMemory does not write to the table.
   PackedZnode ExchangeInMemory(std::string_view path, PackedZnode node);
   PackedZnode Exchange(std::string_view path, PackedZnode node);
   std::optional<ChildCounts> Exchange(std::string_view path, std::optional<ChildCounts> counts);
-  void WriteRow(std::string key, std::string_view before, std::string_view after);  // empty: no row
+  void WriteRow(std::string key, std::string_view before, std::string_view after);  // An empty value means no row.
 
   Tables& tables_;
   Acls acls_;

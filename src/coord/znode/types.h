@@ -1,5 +1,6 @@
-// Requests and responses about znodes, ZooKeeper's data model. Made by frontend/zookeeper, executed by coord::Machine.
-// Plain values, no thread rule. The numbers of enumerators are on disk.
+// Defines the commands and responses for znodes, ZooKeeper's data model. frontend/zookeeper builds the commands and
+// coord::Machine applies them. The enum values are stored on disk. All types are plain values and may be used on any
+// thread.
 #pragma once
 
 #include <compare>
@@ -14,11 +15,11 @@ namespace quorate::coord {
 
 inline constexpr std::uint32_t kZnodesLevel = 7;
 
-// ZooKeeper's numbers.
+// The values are ZooKeeper's error codes.
 enum class ZnodeCode : std::int8_t {
   kOk = 0,
   kSystemError = -1,
-  kNotAttempted = -2,  // an operation before it in the multi failed
+  kNotAttempted = -2,  // An earlier operation of the multi failed.
   kMarshalling = -5,
   kUnimplemented = -6,
   kBadArguments = -8,
@@ -49,17 +50,17 @@ struct AclEntry {
   AclId id;
   auto operator<=>(const AclEntry&) const = default;
 };
-using Acl = std::vector<AclEntry>;  // empty: anyone may do anything, as with nearly all znodes
+using Acl = std::vector<AclEntry>;  // An empty ACL allows everything. Nearly all znodes have this one.
 
-// Whom a connection has shown itself to be.
+// The identities that a connection has authenticated as.
 struct ZnodeCaller {
   std::vector<AclId> ids;
-  bool super = false;  // no ACL stands in its way
+  bool super = false;  // Bypasses all ACLs.
 };
 
 struct ZnodeStat {
   Revision czxid = 0, mzxid = 0;
-  std::int64_t ctime = 0, mtime = 0;  // ms since 1970 by the leader's clock: copied, never compared
+  std::int64_t ctime = 0, mtime = 0;  // Unix time in ms by the leader's clock. Only stored, never compared.
   std::int32_t version = 0, cversion = 0, aversion = 0;
   std::int64_t ephemeral_owner = 0;
   std::int32_t data_length = 0, children = 0;
@@ -69,13 +70,14 @@ struct ZnodeStat {
 
 enum class Lifetime : std::uint8_t {
   kPersistent = 0,
-  kEphemeral = 1,  // ends with its session
-  kContainer = 2,  // some time after its last child
-  kTtl = 3,        // when it has no child and was not written for so long
+  kEphemeral = 1,  // Deleted when its session ends.
+  kContainer = 2,  // Deleted some time after its last child.
+  kTtl = 3,        // Deleted when it has no children and has not been written for its TTL.
 };
 
 inline constexpr std::int32_t kAnyVersion = -1;
-// A check of a path whose last part is this and a lock's token shows that token to the operations behind it.
+// A check operation on a path whose last segment is this prefix followed by a fencing token presents that token for the
+// later operations of the multi.
 inline constexpr std::string_view kFenceZnodePrefix = "quorate-fence-";
 
 struct ZnodeOp {
@@ -92,49 +94,50 @@ struct ZnodeOp {
   Type type = Type::kCheck;
   std::string path = {};
   std::string data = {};
-  bool null_data = false;  // which clients tell from empty
+  bool null_data = false;  // Clients distinguish null data from empty data.
   std::int32_t version = kAnyVersion;
   Acl acl = {};
   Lifetime lifetime = Lifetime::kPersistent;
   bool sequential = false;
-  std::uint64_t limit = 0;             // of kTtl: ms; of kDeleteTree: znodes
-  ZnodeCode refusal = ZnodeCode::kOk;  // the frontend's, by its settings: the result, unless an earlier one fails
+  std::uint64_t limit = 0;  // The TTL in ms for Lifetime::kTtl, or the most znodes that kDeleteTree may delete.
+  // An error that the frontend has found. It becomes the result, unless an earlier operation fails.
+  ZnodeCode refusal = ZnodeCode::kOk;
 };
-// All or nothing, with one zxid, by the session of the envelope.
+// Applies the operations atomically under one zxid, on behalf of the envelope's session.
 struct WriteZnodes {
   std::vector<ZnodeOp> ops;
   ZnodeCaller caller = {};
   bool enforce_quotas = false;
 };
 struct ZnodeResult {
-  std::string path;  // that was created
-  ZnodeStat stat;    // right after the operation
+  std::string path;  // The path that was created.
+  ZnodeStat stat;    // The znode's stat right after the operation.
 };
 struct ZnodesWritten {
-  std::vector<ZnodeResult> results;  // of those before the one that failed
-  ZnodeCode code = ZnodeCode::kOk;   // of that one; nothing has changed then
+  std::vector<ZnodeResult> results;  // One for each operation before the first failure.
+  ZnodeCode code = ZnodeCode::kOk;   // The first failure. If it is not kOk, nothing has changed.
 };
 
-// A native session that may own znodes, and that whoever has the password can take up.
+// Opens a native session that may own ephemeral znodes. A client that has the password can resume the session.
 struct OpenZnodeSession {
   SessionId id;
   std::uint64_t ttl_ms = 0;
   std::string password;
 };
-// The session goes on over another connection. What still travels from the former one is refused from here on.
+// Moves the session to another connection. Commands from the previous connection that are still in flight are refused.
 struct AttachZnodeSession {
   SessionId id;
   std::uint64_t ttl_ms = 0;
 };
 struct ZnodeSessionAttached {
-  std::uint64_t sequence = 0;  // the session's next command has the one after it
+  std::uint64_t sequence = 0;  // The session's next command must use this number plus one.
 };
 
-// The leader's timer found these containers and TTL nodes to be over; apply looks again.
+// Deletes containers and TTL znodes that the leader found to be expired. Apply checks each path again.
 struct ReapZnodes {
   std::vector<std::string> paths;
 };
-// Writes /zookeeper/config: these lines, and the zxid as their version.
+// Sets the data of /zookeeper/config to `servers`, followed by "version=" and the zxid of this change.
 struct SetZnodeConfig {
   std::string servers;
   Revision if_mzxid = kAnyVersion;
@@ -146,15 +149,19 @@ struct ImportedZnode {
   Acl acl;
   Lifetime lifetime = Lifetime::kPersistent;
   std::uint64_t ttl_ms = 0;
-  ZnodeStat stat;  // its cversion counts the children ever created, as in ZooKeeper's files; lengths are passed over
+  // `cversion` counts the children ever created, as in ZooKeeper's data files. `data_length` and `children` are
+  // ignored.
+  ZnodeStat stat;
 };
-// One step of taking over another server's tree. From the first to the last no session is opened.
+// One step of importing another server's tree. No session can be opened between the first step and the last.
 struct ImportZnodes {
-  bool is_first_step = false;      // the tree is as new, or what an import left unfinished, which goes
-  std::vector<std::string> erase;  // each with all below it
-  std::vector<ImportedZnode> put;  // then these, parents first
+  bool is_first_step = false;      // Needs an unused tree, or an unfinished import, which is discarded.
+  std::vector<std::string> erase;  // These subtrees are deleted first.
+  std::vector<ImportedZnode> put;  // Then these znodes are stored. Parents must precede their children.
   std::vector<OpenZnodeSession> sessions;
-  Revision final_zxid = 0;  // not 0: the last step. The revision is lifted to it, and ephemerals without a session go
+  // If nonzero, this is the last step. It opens `sessions`, raises the revision to at least this zxid, and deletes the
+  // ephemeral znodes that have no session.
+  Revision final_zxid = 0;
 };
 struct ZnodesChanged {
   std::uint64_t count = 0;

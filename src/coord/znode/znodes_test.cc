@@ -1,3 +1,4 @@
+// Tests the znode commands on a state machine: multis, sessions, reaping, guards and imports.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 
@@ -38,7 +39,7 @@ struct ZnodeHarness : MachineHarness {
     }
     return all;
   }
-  // All that memory has.
+  // Serializes the in-memory tree, and verifies its usage counters.
   std::string Dump() {
     Writer out;
     for (const std::string& path : tree().Subtree("/")) {
@@ -173,7 +174,7 @@ TEST(ZnodesTest, ImportKeepsCountersAndSessionsAndRaisesRevision) {
   EXPECT_FALSE(znodes.Apply(ImportZnodes{true, {}, {}, {}}).status.ok());
 }
 
-// Members of two builds must end with one hash, so the built-in znodes stay.
+// Replicas that run different builds must reach the same hash, so a refused import must leave the built-in znodes.
 TEST(ZnodesTest, RefusedImportIntoEmptyTreeLeavesOnlyBuiltInZnodes) {
   ZnodeHarness refused(false), built_in_only(false);
   const auto node = [](const char* path) { return ImportedZnode{path, "x", false, {}, Lifetime::kPersistent, 0, {}}; };

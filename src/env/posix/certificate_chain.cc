@@ -14,10 +14,10 @@
 namespace quorate::env {
 namespace {
 
-// Issuers that one search looks at: a stranger's certificates may cost some milliseconds, not more.
+// The most issuers that one search tries. This bounds the work that an untrusted peer can cause to a few milliseconds.
 constexpr int kCandidatesMax = 100;
 
-constexpr int kSecurityBitsMin = 80;  // RSA of 1024 bits; what SHA-1 signs has less
+constexpr int kSecurityBitsMin = 80;  // Accepts 1024-bit RSA and rejects SHA-1 signatures.
 
 struct StackDeleter {
   void operator()(STACK_OF(X509) * certificates) const { sk_X509_pop_free(certificates, X509_free); }
@@ -69,8 +69,8 @@ class ChainSearch {
     return found;
   }
 
-  // Looks by name for an issuer of the chain's last certificate, and for his in turn, until one is trusted. Returns the
-  // refusal that tells most: of the chain that came furthest.
+  // Searches recursively, by name, for issuers of the chain's last certificate until it reaches a trusted one. If no
+  // chain verifies, prefers a specific refusal to "unknown issuer".
   CertificateRefusal Extend() {
     const X509_NAME* const issuer = X509_get_issuer_name(chain_.back());
     CertificateRefusal refusal = UnknownIssuer(chain_.back());
@@ -101,8 +101,8 @@ class ChainSearch {
     return false;
   }
 
-  // Of a chain that ends with a trusted CA. From there down: a stranger's key is used only after a trusted one has
-  // vouched for it.
+  // Verifies a chain that ends in a trusted CA. It starts at that CA, so that a key from the peer is used only after a
+  // trusted key has signed it.
   CertificateRefusal VerifyCompleteChain() {
     for (std::size_t i = chain_.size() - 1; i > 0; --i) {
       if (X509_verify(chain_[i - 1], X509_get0_pubkey(chain_[i])) != 1) {
@@ -114,7 +114,7 @@ class ChainSearch {
     return VerifyExtendedKeyUsage();
   }
 
-  // What holds for each certificate of a chain; `name` is what to call it.
+  // Runs the checks that apply to every certificate in a chain. `name` is used in error messages.
   CertificateRefusal VerifyCertificate(X509* certificate, const std::string& name) const {
     const std::uint32_t flags = X509_get_extension_flags(certificate);
     if ((flags & EXFLAG_INVALID) != 0) return {X509_V_ERR_UNSPECIFIED, name + " has damaged extensions: issue it anew"};
@@ -124,7 +124,7 @@ class ChainSearch {
     }
     const ASN1_TIME* const begin = X509_get0_notBefore(certificate);
     const ASN1_TIME* const end = X509_get0_notAfter(certificate);
-    if (X509_cmp_current_time(begin) >= 0) {  // 0: it is no time
+    if (X509_cmp_current_time(begin) >= 0) {  // Zero means that the time is malformed.
       return {X509_V_ERR_CERT_NOT_YET_VALID,
               name + " begins on " + FormatDate(begin) + ": is the clock of this machine right?"};
     }
@@ -139,7 +139,7 @@ class ChainSearch {
     return {};
   }
 
-  // Whether the chain's certificate `at` may have signed the one before it, whose signature is his.
+  // Checks that chain_[index] was allowed to sign chain_[index - 1]. The signature is already verified.
   CertificateRefusal VerifyIssuer(std::size_t index) const {
     X509* const issuer = chain_[index];
     const std::string name = "the CA " + QuotedSubject(issuer);
@@ -170,7 +170,8 @@ class ChainSearch {
     return VerifyNameConstraints(issuer, name, below);
   }
 
-  // Old ones that say so in another way, or have no extensions at all, count when they are trusted.
+  // A legacy certificate without CA:TRUE counts as a CA only if it is trusted, and either is version 1 or marks itself
+  // as a CA in another way.
   static bool IsCa(X509* issuer, bool is_trusted) {
     const int kind = X509_check_ca(issuer);
     const std::uint32_t flags = X509_get_extension_flags(issuer);
@@ -190,7 +191,7 @@ class ChainSearch {
         static_cast<NAME_CONSTRAINTS*>(X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
     if (allowed == nullptr) return {};
     for (X509* below : all_below) {
-      if (below != all_below.front() && IsSelfSigned(below)) continue;  // RFC 5280, 6.1.3: renewed ones
+      if (below != all_below.front() && IsSelfSigned(below)) continue;  // Self-issued CAs are exempt (RFC 5280, 6.1.3).
       const int verdict = NAME_CONSTRAINTS_check(below, allowed.get());
       if (verdict != X509_V_OK) {
         return {verdict, name + " may not sign for the names of " + QuotedSubject(below) + " (its nameConstraints)"};
@@ -199,7 +200,7 @@ class ChainSearch {
     return {};
   }
 
-  // Each certificate that lists what it is for must list this.
+  // Every certificate that has an extendedKeyUsage must allow the role.
   CertificateRefusal VerifyExtendedKeyUsage() const {
     const bool client = role_ == CertificateRole::kClient;
     const std::uint32_t wanted = XKU_ANYEKU | (client ? XKU_SSL_CLIENT : XKU_SSL_SERVER | XKU_SGC);
@@ -234,7 +235,7 @@ class ChainSearch {
   X509_STORE_CTX* const handshake_;
   const CertificateRole role_;
   const ChainRules& rules_;
-  std::vector<X509*> chain_;  // the other end's own first
+  std::vector<X509*> chain_;  // The peer's certificate comes first.
   int candidates_tried_ = 0;
 };
 
@@ -243,7 +244,7 @@ class ChainSearch {
 CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateRole role, const ChainRules& rules) {
   ERR_set_mark();
   CertificateRefusal refusal = ChainSearch(handshake, role, rules).Run();
-  ERR_pop_to_mark();  // of signatures that were tried with the wrong key
+  ERR_pop_to_mark();  // Discards the errors from signatures tried with the wrong key.
   return refusal;
 }
 

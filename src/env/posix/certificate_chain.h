@@ -1,10 +1,9 @@
-// CertificateChain: the way from a certificate to a CA that is trusted, by the rules of Go's crypto/x509, which judges
-// what etcd and its clients show each other.
+// VerifyChain builds and verifies a path from a certificate to a trusted CA. It follows the rules of Go's crypto/x509,
+// so that certificates that work with etcd also work here.
 //
-// OpenSSL takes the first issuer of a fitting name and goes no other way; people have two CAs of one name, renewed and
-// cross-signed ones, and certificates without key identifiers. Here every issuer whose key fits is tried. What a key
-// may be used for (keyUsage, nsCertType) counts for CAs only; extendedKeyUsage counts in the whole chain.
-// Asked by certificate_rules in each handshake. Stateless. Thread rule: any thread.
+// OpenSSL tries only the first issuer with a matching name. That fails with two CAs of the same name, renewed or
+// cross-signed CAs, and certificates without key identifiers. VerifyChain tries every issuer with a matching name. It
+// checks keyUsage only on CAs, and extendedKeyUsage on the whole chain. It may be called from any thread.
 #pragma once
 
 #include <openssl/x509.h>
@@ -15,10 +14,10 @@
 
 namespace quorate::env {
 
-// Why a certificate is not taken.
+// The reason why a certificate was rejected.
 struct CertificateRefusal {
-  int code = X509_V_OK;  // OpenSSL's, which becomes an alert for the other end; X509_V_OK: it is taken
-  std::string reason;    // for people: whose certificate, what is wrong with it, what to change
+  int code = X509_V_OK;  // OpenSSL's error code, which selects the TLS alert. X509_V_OK means accepted.
+  std::string reason;    // Names the certificate, the problem and the fix.
 
   bool refused() const { return code != X509_V_OK; }
 };
@@ -26,17 +25,18 @@ struct CertificateRefusal {
 enum class CertificateRole { kClient, kServer };
 
 struct ChainRules {
-  std::string ca_file;  // the file of the CAs, for people; empty: the system's
-  // No certificate of a chain is on it. As in etcd the serial number decides: a list that has expired, or that another
-  // CA signed, counts as well. May be null.
+  std::string ca_file;  // The CA file's name, for error messages. Empty means the system's CAs.
+  // The revocation list, or null. A chain is rejected if any of its certificates is listed. As in etcd, only the serial
+  // number is compared, so the list applies even if it has expired or another CA signed it.
   CrlPtr revoked;
 };
 
-// `handshake` has the certificate, what came with it, and the store of whom this end trusts.
+// `handshake` holds the peer's certificate, the intermediates that the peer sent, and the local trust store.
 CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateRole role, const ChainRules& rules);
 
-// OpenSSL neither signs with a key on an elliptic curve nor believes it when keyUsage lacks digitalSignature; Go does
-// not look. To be called before OpenSSL looks for the first time; the certificate's own bytes stay as they are.
+// Removes the keyUsage extension from the parsed certificate; its encoded bytes are unchanged. OpenSSL refuses to sign
+// or verify with an elliptic-curve key whose keyUsage lacks digitalSignature, whereas Go does not check. Call this
+// before OpenSSL first inspects the certificate.
 void RemoveKeyUsage(X509* certificate);
 
 }  // namespace quorate::env

@@ -39,7 +39,7 @@ std::string LastAttribute(const X509_NAME* name, int nid) {
   return found;
 }
 
-// As it can stand in one line of a log, whoever wrote it.
+// Makes untrusted text safe for a log line: truncates it, and replaces control characters and quotes.
 std::string SanitizeForLog(std::string text) {
   constexpr std::size_t kLengthMax = 200;
   if (text.size() > kLengthMax) text = text.substr(0, kLengthMax) + "...";
@@ -65,7 +65,7 @@ bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) { return Lower(x) == Lower(y); });
 }
 
-// What a name of the DNS may look like where a wildcard is to count: letters, digits, '-' and '_' in labels.
+// Returns whether `name` is valid for wildcard matching: its labels consist of letters, digits, '-' and '_'.
 bool IsHostName(std::string_view name) {
   char previous = '.';
   for (const char c : name) {
@@ -87,7 +87,7 @@ bool MatchesPattern(std::string_view pattern, std::string_view host) {
   return EqualsIgnoreCase(pattern.substr(1), domain);
 }
 
-// An IPv4 address may be written as one of IPv6.
+// Converts an IPv4-mapped IPv6 address to IPv4.
 ip::address UnmapIpv4(const ip::address& address) {
   const bool mapped = address.is_v6() && address.to_v6().is_v4_mapped();
   return mapped ? ip::make_address_v4(ip::v4_mapped, address.to_v6()) : address;
@@ -128,7 +128,7 @@ bool MatchesHost(const X509* certificate, const std::string& host) {
   boost::system::error_code not_numeric;
   const std::size_t scope = host.find('%');
   const ip::address address = ip::make_address(host.substr(0, scope), not_numeric);
-  const bool is_name = not_numeric || scope != std::string::npos;  // etcd finds an address with a scope only there
+  const bool is_name = not_numeric || scope != std::string::npos;  // In etcd, a scoped address matches only DNS names.
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
     if (name->type == GEN_DNS && is_name && MatchesPattern(Text(name->d.dNSName), host)) return true;

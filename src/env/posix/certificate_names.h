@@ -1,6 +1,5 @@
-// Whom a certificate names: for the check of a host, for users, and for people who read a log.
-//
-// Asked by certificate_chain, certificate_rules and TlsSession. Stateless. Thread rule: any thread.
+// These functions extract and match the names in an X.509 certificate, for host verification, user authentication and
+// log messages. They may be called from any thread.
 #pragma once
 
 #include <string>
@@ -9,21 +8,24 @@ typedef struct x509_st X509;
 
 namespace quorate::env {
 
-// The last common name of the subject, as Go reads it; empty without one.
+// Returns the subject's last common name, as Go does, or an empty string if there is none.
 std::string CommonName(const X509* certificate);
 
-// In quotes: the common name, else the organization, else its hosts; of who signed it likewise. Fit for a log.
+// These return a quoted name that is safe to log: the common name, or else the organization. QuotedSubject falls back
+// to the alternative names.
 std::string QuotedSubject(const X509* certificate);
 std::string QuotedIssuer(const X509* certificate);
 
-// Go's rules: an address is looked for among the addresses alone, a name among the DNS names alone; the common name
-// counts for nothing. "*" stands for one whole label, the first. Of an IPv6 address the scope is left out
-// ("fe80::1%eth0"): it is this machine's own, and no certificate's address has one.
+// Matches `host` by Go's rules. An IP address is compared only with IP alternative names, and a host name only with DNS
+// alternative names. The common name is ignored. A "*" matches exactly the first label. The scope of an IPv6 address
+// ("fe80::1%eth0") is ignored, because it is local to this machine.
 bool MatchesHost(const X509* certificate, const std::string& host);
-// The same, but without any alternative name the common name counts: ZooKeeper's manual makes certificates so.
+// Like MatchesHost, but uses the common name if the certificate has no DNS or IP alternative name. ZooKeeper's manual
+// creates such certificates.
 bool MatchesHostOrCommonName(const X509* certificate, const std::string& host);
 
-// "DNS:localhost, IP:127.0.0.1": what NamesHost looks at, as the certificate has it; empty without any.
+// Formats the alternative names that MatchesHost uses, such as "DNS:localhost, IP:127.0.0.1". Returns an empty string
+// if there are none.
 std::string FormatAltNames(const X509* certificate);
 
 }  // namespace quorate::env

@@ -19,7 +19,7 @@ class CertificateNamesTest : public ::testing::Test {
   TestCa ca_{"test CA"};
 };
 
-// What Go's VerifyHostname says; where a comment tells of etcd, its word differs.
+// The expected results are those of Go's VerifyHostname, except where a comment says that etcd differs.
 TEST_F(CertificateNamesTest, HostMatchingFollowsGoRules) {
   struct Case {
     const char* alt_names;
@@ -33,7 +33,7 @@ TEST_F(CertificateNamesTest, HostMatchingFollowsGoRules) {
            {"DNS:a.example.", "a.example.", true},
            {"DNS:a.example.", "a.example", false},
            {"DNS:a.example", "b.example", false},
-           {"DNS:*.example", "a.example", true},  // one dot is enough
+           {"DNS:*.example", "a.example", true},  // A pattern with one dot is enough.
            {"DNS:*.my_net", "etcd-1.my_net", true},
            {"DNS:*.etcd.default.svc", "etcd-0.etcd.default.svc.", true},
            {"DNS:*.example", "a.b.example", false},
@@ -49,7 +49,7 @@ TEST_F(CertificateNamesTest, HostMatchingFollowsGoRules) {
            {"DNS:127.0.0.1", "127.0.0.1", false},
            {"DNS:*.0.0.1", "127.0.0.1", false},
            {"IP:::1", "::1", true},
-           {"IP:fe80::1", "fe80::1%eth0", true},  // etcd: no
+           {"IP:fe80::1", "fe80::1%eth0", true},  // etcd does not match this.
            {"IP:fe80::2", "fe80::1%eth0", false},
            {"DNS:localhost", "fe80::1%eth0", false},
            {"DNS:fe80::1%eth0", "fe80::1%eth0", true},

@@ -1,6 +1,5 @@
-// All bytes of a small file that a user has named, which may be a folder or a device as well.
-//
-// For readers that have their own words around the reason. Thread rule: blocks.
+// ReadFileBytes reads a small file whose path a user has supplied, and which may turn out to be a directory or a
+// device. It blocks. Error messages omit the path, so that callers can add their own context.
 #pragma once
 
 #include <array>
@@ -16,7 +15,8 @@ namespace quorate::env {
 
 inline constexpr std::size_t kFileBytesMax = 64 << 20;
 
-// A failure's message is the operating system's; NOT_FOUND if there is no such file, OUT_OF_RANGE beyond kFileBytesMax.
+// Returns NOT_FOUND if the file does not exist, OUT_OF_RANGE if it exceeds kFileBytesMax, and INVALID_ARGUMENT with the
+// system's message for other errors.
 inline Result<std::string> ReadFileBytes(const std::string& path) {
   const auto errno_status = [] {
     return Status(errno == ENOENT ? StatusCode::kNotFound : StatusCode::kInvalidArgument, std::strerror(errno));

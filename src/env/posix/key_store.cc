@@ -14,7 +14,7 @@ namespace quorate::env {
 namespace {
 
 constexpr std::string_view kJksMagic{"\xfe\xed\xfe\xed\0\0\0\2", 8};
-constexpr std::string_view kJksDigestSalt = "Mighty Aphrodite";  // the format's own
+constexpr std::string_view kJksDigestSalt = "Mighty Aphrodite";  // Fixed by the JKS format.
 constexpr std::size_t kJksKeyEntry = 1;
 constexpr std::size_t kHashBytes = SHA_DIGEST_LENGTH;
 
@@ -45,7 +45,7 @@ std::string ToUtf16(const std::string& text) {
   int length = 0;
   unsigned char* const wide = OPENSSL_utf82uni(text.c_str(), -1, nullptr, &length);
   if (wide == nullptr) return {};
-  std::string bytes(wide, wide + length - 2);  // without the zero at its end
+  std::string bytes(wide, wide + length - 2);  // Drops the terminating zero.
   OPENSSL_free(wide);
   return bytes;
 }
@@ -56,7 +56,8 @@ std::size_t ReadBigEndian(Reader& in, int bytes) {
   return number;
 }
 
-// A salt, the key under a chain of hashes that begins with the salt, and a hash of the key.
+// Decrypts a JKS key entry. It consists of a salt, the key XORed with a SHA-1 chain that starts from the salt, and a
+// hash of the key.
 KeyPtr OpenJksKey(std::string_view der, const std::string& secret) {
   const std::unique_ptr<X509_SIG, void (*)(X509_SIG*)> info(Decode(d2i_X509_SIG, der), X509_SIG_free);
   if (info == nullptr) return nullptr;
@@ -79,7 +80,7 @@ Result<KeyStore> ParseJks(std::string_view file, const std::string& password) {
   Reader in(file.substr(kJksMagic.size()));
   for (std::size_t entries = ReadBigEndian(in, 4); entries > 0 && in.ok(); --entries) {
     const bool has_key = ReadBigEndian(in, 4) == kJksKeyEntry;
-    in.GetRaw(ReadBigEndian(in, 2) + 8);  // its alias and its time
+    in.GetRaw(ReadBigEndian(in, 2) + 8);  // Skips the alias and the timestamp.
     KeyPtr key = has_key ? OpenJksKey(in.GetRaw(ReadBigEndian(in, 4)), secret) : nullptr;
     if (store.key == nullptr) store.key = std::move(key);
     for (std::size_t chain = has_key ? ReadBigEndian(in, 4) : 1; chain > 0 && in.ok(); --chain) {
@@ -89,7 +90,7 @@ Result<KeyStore> ParseJks(std::string_view file, const std::string& password) {
   }
   if (!in.ok()) return Status::InvalidArgument("the file is damaged");
   file.remove_suffix(in.rest().size());
-  // Certificates can be read without a password, and people rely on it.
+  // With an empty password, skip the integrity check. Users rely on reading certificates without a password.
   if (!password.empty() && in.rest() != Sha1(std::string(secret).append(kJksDigestSalt).append(file)))
     return WrongPassword();
   return store;

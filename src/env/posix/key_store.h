@@ -1,7 +1,6 @@
-// KeyStore: a file of certificates, with a key or without, as Java's programs keep them: PEM, PKCS #12 or JKS. What is
-// in the file says which, not its name.
-//
-// Read by TlsContext. Stateless. Thread rule: any thread.
+// ReadKeyStore reads a Java-style key store or trust store: certificates and an optional private key in PEM, PKCS #12
+// or JKS format. It detects the format from the content, not from the file name. It blocks, and may be called from any
+// thread.
 #pragma once
 
 #include <string>
@@ -14,11 +13,11 @@
 namespace quorate::env {
 
 struct KeyStore {
-  KeyPtr key;                                // the first; null if there is none that the password opens
-  std::vector<CertificatePtr> certificates;  // at least one
+  KeyPtr key;                                // The first key that the password decrypts, or null.
+  std::vector<CertificatePtr> certificates;  // Never empty.
 };
 
-// INVALID_ARGUMENT begins with `what` and the file's name, and never has the password.
+// An INVALID_ARGUMENT message starts with `description` and the path, and never contains the password.
 Result<KeyStore> ReadKeyStore(std::string_view description, const std::string& path, const std::string& password);
 
 }  // namespace quorate::env

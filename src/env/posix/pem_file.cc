@@ -27,7 +27,7 @@ std::string_view Trim(std::string_view line) {
 }
 
 int NoPassword(char*, int, int, void*) {
-  return 0;  // a server asks nobody
+  return 0;  // A server must never prompt.
 }
 
 std::unique_ptr<BIO, OpensslDeleter> MemoryBio(const std::string& text) {
@@ -55,19 +55,19 @@ Result<std::string> NormalizePem(std::string_view text) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
     return InvalidPem("it is in UTF-16: save it as UTF-8");
   if (text.find("-----BEGIN ") == std::string_view::npos) {
-    const bool binary = text.front() == '\x30';  // a sequence of ASN.1
+    const bool binary = text.front() == '\x30';  // The tag of an ASN.1 SEQUENCE.
     return InvalidPem(binary
                           ? "it is no PEM but binary (DER or PKCS #12): openssl x509, pkey or pkcs12 turn it into PEM"
                           : "it is no PEM: there is no line -----BEGIN ...-----");
   }
   std::string pem;
   pem.reserve(text.size() + 1);
-  bool after_header = false;  // there an empty line means something
+  bool after_header = false;  // An empty line after a PEM header is significant.
   while (!text.empty()) {
     const std::string_view rest = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), rest.size() + 1));
     std::string_view line = Trim(rest);
-    // "cat a.pem b.pem" where a.pem does not end its last line.
+    // Split the line that "cat a.pem b.pem" produces if a.pem lacks a final newline.
     const std::size_t joined = line.find("----------BEGIN ");
     if (joined != std::string_view::npos) {
       pem.append(line.substr(0, joined + 5)).append("\n");

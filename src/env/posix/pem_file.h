@@ -1,7 +1,6 @@
-// PEM files as people make them: with Windows' line ends, a byte order mark, text between the blocks, blanks around
-// lines, blocks that were put together without a line's end.
-//
-// Read by TlsContext and by whoever else takes keys from files. Stateless. Thread rule: any thread.
+// These functions read certificates and keys from hand-edited PEM files. They tolerate Windows line endings, a byte
+// order mark, text between blocks, whitespace around lines, and blocks that were concatenated without a newline. They
+// may be called from any thread.
 #pragma once
 
 #include <openssl/evp.h>
@@ -26,20 +25,22 @@ using CertificatePtr = std::unique_ptr<X509, OpensslDeleter>;
 using CrlPtr = std::unique_ptr<X509_CRL, OpensslDeleter>;
 using KeyPtr = std::unique_ptr<EVP_PKEY, OpensslDeleter>;
 
-// Of any form. INVALID_ARGUMENT does not name the file.
+// Reads a file in any format. The INVALID_ARGUMENT message does not include the path.
 Result<std::string> ReadWholeFile(const std::string& path);
 
-// What OpenSSL can read of `text`. INVALID_ARGUMENT says in what other form it is, and how to change that.
+// Rewrites `text` so that OpenSSL can parse it. If it is not PEM, the INVALID_ARGUMENT message names the likely format
+// and how to convert it.
 Result<std::string> NormalizePem(std::string_view text);
 
-// All errors below begin with what was wanted and the file's name.
+// The errors of ReadPemFile, ReadCertificates and ReadKey start with `description` and the path.
 Result<std::string> ReadPemFile(std::string_view description, const std::string& path);
 
-// At least one; what is no certificate is passed over.
+// Returns at least one certificate, and skips other PEM blocks.
 Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view description, const std::string& path);
 Result<KeyPtr> ReadKey(std::string_view description, const std::string& path);
 
-// Of the first private key in `tidy`. INVALID_ARGUMENT says why there is none; nobody is asked for a password.
+// Parses the first private key in normalized PEM text. Returns INVALID_ARGUMENT if the key is missing, damaged or
+// encrypted. Never prompts for a password.
 Result<KeyPtr> ParseKey(const std::string& pem);
 
 }  // namespace quorate::env

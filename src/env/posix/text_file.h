@@ -1,4 +1,5 @@
-// Small files that people write, as base/text.h reads them. A failure begins with the path. Thread rule: blocks.
+// These functions read small user-written text files and normalize them with base/text.h. They block. Error messages
+// start with the path.
 #pragma once
 
 #include <string>
@@ -14,7 +15,7 @@ inline Result<std::string> ReadTextFile(const std::string& path) {
   return bytes.ok() ? NormalizeText(*bytes, path) : Status::InvalidArgument(path + " " + bytes.status().message());
 }
 
-// One word, with any blanks around it.
+// Reads a file that holds exactly one word, and strips the surrounding whitespace.
 inline Result<std::string> ReadTokenFile(const std::string& path) {
   const Result<std::string> text = ReadTextFile(path);
   RETURN_IF_ERROR(text.status());

@@ -35,14 +35,14 @@ const Routes* RoutesAt(std::string_view path) {
   return nullptr;
 }
 
-// Nothing: it has a broken escape or a control character.
+// Returns the unescaped path, or nullopt if it contains an invalid escape or a control character.
 std::optional<std::string> PathOf(std::string_view target) {
   std::optional<std::string> path = UnescapeUrl(target.substr(0, target.find('?')), false);
   const auto is_control = [](unsigned char byte) { return byte < ' ' || byte == 0x7f; };
   return path && std::ranges::none_of(*path, is_control) ? std::move(path) : std::nullopt;
 }
 
-std::string_view QueryOf(std::string_view target) {  // with its question mark
+std::string_view QueryOf(std::string_view target) {  // Includes the question mark.
   return target.substr(std::min(target.find('?'), target.size()));
 }
 
@@ -69,7 +69,7 @@ net::HttpResponse ResponseWithoutRoute(const net::HttpRequest& request) {
   return {.status = 405, .body = "method " + request.method + " not allowed", .headers = {{"Allow", allowed}}};
 }
 
-// What waits for the group holds a call weakly, so it ends with its exchange.
+// CallHandler owns a Call. Pending callbacks hold only weak pointers, so the call ends with its HTTP exchange.
 class CallHandler final : public net::HttpHandler {
  public:
   explicit CallHandler(std::shared_ptr<Call> call) : call_(std::move(call)) {}
@@ -86,7 +86,8 @@ Api::Api(Options options, ApiContext context)
   group_.After(0, [this] { Tick(); });
 }
 
-// Who watches a lock through a member that is cut off must hear of that.
+// If this member becomes isolated, Tick wakes all blocking queries so that they fail. A client that watches a lock
+// through this member must learn that its view may be out of date.
 void Api::Tick() {
   if (group_.view().leader) {
     leader_seen_ns_ = group_.clock.MonotonicNs();
@@ -106,7 +107,8 @@ bool Api::isolated() const {
   return leaderless_ns() > kIsolationTimeoutNs;
 }
 
-// This member's own state is the cache. The first to ask for something has it confirmed.
+// Returns true if `path` counts as a cache hit. The local replica serves as the cache for ?cached requests: the first
+// request for a path passes a read barrier, and later ones skip it.
 bool Api::TestAndSetCached(std::string_view path) {
   if (cached_paths_.size() == kCachedPathsMax) cached_paths_.clear();
   return !cached_paths_.insert(std::hash<std::string_view>()(path)).second;

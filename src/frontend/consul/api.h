@@ -1,7 +1,8 @@
-// Api: Consul's HTTP API over one group, without sockets. A request becomes a Call of its route (routes.h).
+// Api implements Consul's HTTP API for one Raft group. It finds the route of each request (routes.h) and creates a Call
+// to serve it. Api owns no sockets, so the simulator can run it too.
 //
-// Made by server/consul and the simulator. Thread rule: the group's executor thread, since it reads the state itself.
-// Its exchanges end before it does.
+// Api runs on the main thread and reads the state of the local replica directly. All HTTP exchanges must end before the
+// Api is destroyed.
 #pragma once
 
 #include <cstdint>
@@ -28,8 +29,10 @@ class Api final : public net::HttpService {
 
   Api(Options options, ApiContext context);
 
+  // Starts a Call for the request. Returns null if no route matches.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
-  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;  // no route
+  // Answers a request that matches no route, for example with a redirect, 404 or 405.
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
 
   const Options& options() const { return options_; }
   GroupClient& group() { return group_; }
@@ -44,8 +47,10 @@ class Api final : public net::HttpService {
   const Counts& counts() const { return counts_; }
   std::size_t blocked_count() const { return blocking_queries_.size(); }
 
-  std::uint64_t leaderless_ns() const;  // at most so long; 0: one is known
-  bool isolated() const;                // for longer than an election takes
+  // Returns an upper bound on the time for which no leader has been known, or zero if a leader is known.
+  std::uint64_t leaderless_ns() const;
+  // Returns true if no leader has been known for longer than an election should take.
+  bool isolated() const;
 
  private:
   void Tick();
@@ -62,7 +67,7 @@ class Api final : public net::HttpService {
   Counts counts_;
   std::uint64_t leader_seen_ns_;
   bool isolation_notified_ = false;
-  std::set<std::size_t> cached_paths_;  // hashes of paths
+  std::set<std::size_t> cached_paths_;  // Hashes of the paths that were requested with ?cached.
 };
 
 }  // namespace quorate::frontend::consul

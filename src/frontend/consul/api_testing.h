@@ -77,7 +77,7 @@ class TestApi {
     std::uint64_t MonotonicNs() const override { return now_ns += step_ns; }
     std::int64_t WallNs() const override { return 0; }
     mutable std::uint64_t now_ns = 0;
-    std::uint64_t step_ns = 0;  // added at each reading
+    std::uint64_t step_ns = 0;  // Added each time the clock is read.
   };
   struct CountingRandom final : env::Random {
     std::uint64_t Next() override { return ++draws * 0x9e3779b97f4a7c15; }

@@ -1,7 +1,8 @@
-// Waits: the blocked queries of this member, by what they are about. A change wakes those of its topic and no others.
+// BlockingQueries indexes this member's blocked queries by topic (coord/consul/indexes.h). When a topic changes, it
+// wakes only the queries that wait for that topic or for a prefix of it.
 //
-// Owned by Api. Thread rule: the group's executor thread. They are woken from the loop, some in each turn, so that
-// thousands on one key keep nobody else waiting.
+// It runs on the main thread. Woken queries run from the event loop in short time slices, so that thousands of queries
+// on one key do not delay other work.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +24,7 @@ class BlockingQueries final : private ChangeListener {
   class Waiter {
    public:
     virtual ~Waiter() = default;
-    virtual void OnWoken() = 0;  // it waits no more
+    virtual void OnWoken() = 0;  // The waiter has already been removed when this runs.
 
    private:
     friend class BlockingQueries;
@@ -35,8 +36,10 @@ class BlockingQueries final : private ChangeListener {
   explicit BlockingQueries(GroupClient& group) : group_(group) { group_.feed.AddListener(this); }
   ~BlockingQueries() override { group_.feed.RemoveListener(this); }
 
+  // Makes `waiter` wait for a change of any of `topics`, replacing its previous wait. If `as_prefixes` is set, every
+  // topic that begins with one of `topics` also wakes it.
   void Add(Waiter* waiter, const Strings& topics, bool as_prefixes);
-  bool Remove(Waiter* waiter);  // false: it did not wait
+  bool Remove(Waiter* waiter);  // Returns false if `waiter` was neither waiting nor about to run.
   void WakeAll();
   std::size_t size() const { return size_; }
 
@@ -48,8 +51,8 @@ class BlockingQueries final : private ChangeListener {
 
   GroupClient& group_;
   ByTopic exact_, prefixes_;
-  std::map<std::size_t, std::size_t> prefix_lengths_;  // how many have each
-  std::string last_topic_;                             // nobody waits for a prefix of it
+  std::map<std::size_t, std::size_t> prefix_lengths_;  // The number of entries in prefixes_ for each length.
+  std::string last_topic_;                             // No query waits for a prefix of this topic.
   std::list<Waiter*> woken_;
   std::size_t size_ = 0;
   bool run_scheduled_ = false;

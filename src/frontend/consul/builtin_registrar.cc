@@ -33,7 +33,7 @@ void BuiltinRegistrar::AddLocalNode(const std::vector<Member>& members, Operatio
   const Store& store = group_.store();
   Node node = LocalNode(options_);
   const Node* stored = store.Find<Node>(KeyOf(node));
-  if (stored != nullptr && !stored->id.empty()) node.id = stored->id;  // an import has brought it
+  if (stored != nullptr && !stored->id.empty()) node.id = stored->id;  // Keep an id that came from an import.
   if (stored == nullptr || stored->id.empty() || stored->address != node.address ||
       stored->datacenter != node.datacenter || stored->meta != node.meta)
     missing->push_back(Op(Verb::kSet, node));
@@ -67,7 +67,8 @@ void BuiltinRegistrar::AddAcls(Operations* missing) const {
   missing->push_back(Op(Verb::kAdd, Note{kBootstrapNote}));
 }
 
-// The node of one that was removed stays as long as anything else is on it.
+// Runs on the leader. Updates the checks that mark unreachable members, and deregisters removed members. The node of a
+// removed member is kept if it still has other services or sessions.
 void BuiltinRegistrar::AddPeerChanges(const std::vector<Member>& members, Operations* missing) const {
   const Store& store = group_.store();
   for (const Service& service : store.Lookup<Service>(By::kName, kConsulService)) {
@@ -91,7 +92,7 @@ void BuiltinRegistrar::WhenRegistered(std::function<void(const Status&)> then) {
 }
 
 void BuiltinRegistrar::Reconcile() {
-  constexpr int kAttempts = 3;  // members that begin together all bring the master token
+  constexpr int kAttempts = 3;  // Members that start together race to add the master token.
   if (!std::exchange(reconciling_, true)) Reconcile(kAttempts);
 }
 
@@ -104,7 +105,8 @@ void BuiltinRegistrar::Reconcile(int attempts) {
   const bool all_named = !members.empty() && std::ranges::count(members, "", &Member::name) == 0;
   if (registered_ && view.leader == view.self && all_named) AddPeerChanges(members, &missing);
   if (missing.empty() || attempts == 0) return Finish({});
-  // It adds next to nothing, and a member over its quota must serve those who delete.
+  // The command declares no added bytes, so it passes the quota check. It is small, and a member that is over its quota
+  // must still register in order to serve deletions.
   group_.Write({EncodeOperations(missing).operations, 0}, {}, 1, [this, attempts](const Result<Outcome>& outcome) {
     outcome.ok() ? Reconcile(attempts - 1) : Finish(outcome.status());
   });

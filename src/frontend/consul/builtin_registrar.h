@@ -1,8 +1,9 @@
-// Roster: what is in the state without any client having put it there: this member's node with the service "consul",
-// and the built-in ACLs.
+// BuiltinRegistrar creates the records that exist without any client registering them: this member's node, its "consul"
+// service and serfHealth check, and the built-in ACL policy and tokens. It runs on the main thread.
 //
-// Owned by Api. Thread rule: the group's executor thread. A member's serfHealth always passes, so that the sessions
-// and services that were made through it outlive it. That it is down, the leader says by a check of its "consul".
+// A member's serfHealth check always passes, so that sessions and services created through the member survive its
+// failure. Instead, the leader reports an unreachable member by adding a critical check to that member's "consul"
+// service.
 #pragma once
 
 #include <functional>
@@ -15,14 +16,18 @@
 namespace quorate::frontend::consul {
 
 inline constexpr char kConsulService[] = "consul";
+// Returns a Consul node id, a UUID, that is derived from the member's name.
 std::string NodeIdOf(std::string_view member);
 
 class BuiltinRegistrar {
  public:
   BuiltinRegistrar(const Options& options, GroupClient& group) : options_(options), group_(group) {}
 
-  bool registered() const { return registered_; }  // all was there once, since the start
-  void Reconcile();                                // proposes what is missing
+  // Returns true once a reconciliation has succeeded.
+  bool registered() const { return registered_; }
+  // Proposes the records that are missing or out of date. Does nothing if a reconciliation is already running.
+  void Reconcile();
+  // Calls Reconcile, and runs `then` when the reconciliation has finished. `then` may run before this method returns.
   void WhenRegistered(std::function<void(const Status&)> then);
 
  private:

@@ -9,10 +9,10 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
-constexpr std::uint64_t kJitterDivisor = 16;  // clients allow for it
+constexpr std::uint64_t kJitterDivisor = 16;  // Waits last up to 1/16 longer than requested, which clients expect.
 constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
-constexpr std::size_t kLoopBudget = 2 << 20;  // a few milliseconds of rendering
-// Members that do not know kLinkedTagsLevel need up to 32 times as much memory to apply it.
+constexpr std::size_t kLoopBudget = 2 << 20;  // Allows a few milliseconds of rendering.
+// Members that do not support kLinkedTagsLevel need up to 32 times this much memory to apply such a command.
 constexpr std::uint64_t kCopiedTagBytesPerCommandMax = 4 << 20;
 
 Status ResponseTooLarge() {
@@ -50,7 +50,7 @@ Call::~Call() {
   if (timer_ != 0) api.group().executor.Cancel(timer_);
 }
 
-// ---- up to the handler
+// ---- Dispatch
 
 void Call::Start(const Status& parse_status, bool cache_hit) {
   cache_hit_ = cache_hit;
@@ -98,7 +98,7 @@ bool Call::WaitForBarrier() {
   return !barrier_requested_ && RunAfterBarrier().ok();
 }
 
-// Whether the cost of the handler is known to be low, whatever the state holds.
+// Returns true if the handler is known to be cheap, regardless of the size of the state.
 bool Call::IsSmall() const {
   if (request.body.size() > kSmallBodyBytesMax) return false;
   if (route_.method != "GET") return route_.path != "/v1/txn";
@@ -118,7 +118,7 @@ Status Call::RunHandler() {
   headers_.clear();
   if (!route_.Is(Route::kNoToken)) {
     auto found = api.acl_resolver().RightsOf(store(), request.token);
-    // It may have been made a moment ago, through another member.
+    // The token may just have been created through another member, so retry after a read barrier.
     if (!found.ok()) return barrier_requested_ || api.leaderless_ns() != 0 ? found.status() : RunAfterBarrier();
     rights_ = *std::move(found);
   }
@@ -135,7 +135,7 @@ Status Call::Authorize(AccessLevel level, Resource resource, std::string_view na
   return rights().Allows(level, resource, name) ? Status() : Denied();
 }
 
-// ---- waiting
+// ---- Blocking queries
 
 bool Call::BlockIfUnchanged(const Strings& topics) {
   Index index = 0;
@@ -149,11 +149,12 @@ bool Call::BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes
   return false;
 }
 
-// That nothing has changed in all that time is said only behind a new barrier.
+// When the wait time expires, the call is dispatched again. Unless stale reads are allowed, it therefore passes a new
+// read barrier before it reports that nothing has changed.
 bool Call::WaitForChange(const Strings& topics, bool as_prefixes) {
   if (wait_expired_) return false;
   api.blocking_queries().Add(this, topics, as_prefixes);
-  rights_.reset();  // They can be large, and the next run of the handler looks them up again.
+  rights_.reset();  // Rights can be large, and the next run of the handler resolves them again.
   if (timer_ != 0) return true;
   timer_ =
       api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterDivisor), [this] {
@@ -167,7 +168,7 @@ void Call::OnWoken() {
   Finish(api.isolated() && !MayBeStale() ? Error("No cluster leader") : RunHandler());
 }
 
-// ---- writing
+// ---- Writes
 
 bool Call::ReserveResponse(std::uint64_t bytes) {
   if (bytes <= net::kLargeAnswerBytes) return true;
@@ -212,7 +213,7 @@ Status Call::Write(const Operations& operations, OutcomeHandler then) {
   });
 }
 
-// ---- answering
+// ---- Responses
 
 Call::OutcomeHandler Call::RespondWithId(std::string id) {
   return [id = std::move(id)](Call& call, const Outcome&) { return call.SendJson(Output().Object().Text("ID", id)); };
@@ -264,7 +265,7 @@ Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
     if (!api.long_reads().IsIdle(queue) || !HasCapacity()) {
       if (!proposed_) {
         AwaitTurn(queue, &Call::RunHandler);
-      } else {  // The write must not be repeated. The renderer owns its outcome, and points to no record.
+      } else {  // The write must not be repeated. The renderer owns the outcome and points to no stored record.
         AwaitTurn(queue, [render = std::make_shared<Renderer>(std::move(render)), queue, then](Call& resumed) {
           return resumed.Render(std::move(*render), queue, then);
         });
@@ -284,7 +285,7 @@ Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
   return {};
 }
 
-// While the port holds too many unsent answers, a call gives up its turn and queues again when there is space.
+// If the port holds too many unsent responses, the call gives up its turn and queues again when capacity is free.
 void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
   api.long_reads().Enqueue(queue, [weak = weak_from_this(), queue, resume = std::move(resume)] {
     const auto call = weak.lock();
@@ -300,7 +301,7 @@ void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
   });
 }
 
-// A large answer for which there is no room is not kept, but made again when there is.
+// If the port has no capacity for the large response to a read, the response is discarded and rebuilt later.
 Status Call::Send(int status, const char* type, std::string body) {
   if (!proposed_ && !capacity_checked_ && body.size() > net::kLargeAnswerBytes &&
       !exchange_.HasRoom(net::AnswerSize::kLarge)) {

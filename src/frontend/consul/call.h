@@ -1,7 +1,8 @@
-// Call: one request on its way: read barrier, token, handler; then its answer, its write, or its wait.
+// Call serves one HTTP request. It waits for a read barrier if one is needed, resolves the ACL token, and runs the
+// route's handler. The handler then uses the Call to respond, to propose a write, or to block until the state changes.
 //
-// Made by Api, and ends with its exchange. Thread rule: the group's executor thread. What answers returns ok, so that a
-// handler can end with it.
+// Call runs on the main thread and is destroyed when its HTTP exchange ends. Methods that send a response return an OK
+// status, so a handler can end with `return call.Send(...)`.
 #pragma once
 
 #include <atomic>
@@ -29,34 +30,48 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
 
   Call(Api& owner, const Route& route, net::HttpExchange& exchange) : api(owner), route_(route), exchange_(exchange) {}
   ~Call() override;
+  // Starts the request, or responds with `parse_status` if that is an error. A cache hit skips the read barrier.
   void Start(const Status& parse_status, bool cache_hit);
 
   const Store& store() const { return api.group().store(); }
   const Options& options() const { return api.options(); }
   const Rights& rights() const { return *rights_; }
-  const std::shared_ptr<const Rights>& shared_rights() const { return rights_; }                    // for a renderer
-  const std::string& node() const { return request.node.empty() ? options().node : request.node; }  // the agent's
+  // Returns the rights in a form that a Renderer can keep.
+  const std::shared_ptr<const Rights>& shared_rights() const { return rights_; }
+  // Returns the catalog node that acts as the request's agent: that of `quorate agent`, or else this member's.
+  const std::string& node() const { return request.node.empty() ? options().node : request.node; }
   std::string peer() const { return exchange_.peer(); }
   Status Authorize(AccessLevel level, Resource resource, std::string_view name = {}) const;
+  // Fails with status 413 if the body exceeds `bytes_max`. If `setting` is not null, the error message names it.
   Status CheckBodySize(std::uint64_t bytes_max, const char* setting) const;
 
-  // True: the handler returns, and runs again. Else the answer will bear the topics' index.
+  // Implements a blocking query. If the index of the topics does not exceed the request's ?index and the wait time has
+  // not expired, returns true: the handler must return, and will run again later. Otherwise adds the index headers and
+  // returns false.
   bool BlockIfUnchanged(TopicKind about, std::string_view name = {}) {
     return BlockIfUnchanged({TopicOf(about, name)});
   }
   bool BlockIfUnchanged(const Strings& topics);
   bool BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes);
-  bool WaitForChange(const Strings& topics, bool as_prefixes = false);  // their next change, unless the time is over
-  bool WaitForBarrier();  // of a blind route that finds that it reads: the same, for a barrier
+  // Blocks until one of `topics` changes, and returns true. Returns false if the wait time has already expired.
+  bool WaitForChange(const Strings& topics, bool as_prefixes = false);
+  // Starts a read barrier for a Route::kBlindWrite handler that turns out to need a read. If the result is true, the
+  // handler must return, and runs again after the barrier. Returns false if the call has already requested a barrier.
+  bool WaitForBarrier();
 
-  // Reserves space among the port's unsent answers for the outcome of a write, which cannot be dropped and built again.
-  // Returns false if there is none: the handler returns, and runs again when there is.
+  // Reserves capacity in the port's response buffers for the outcome of a write, which cannot be discarded and rebuilt.
+  // Returns false if there is no capacity: the handler must return, and runs again when capacity is free.
   bool ReserveResponse(std::uint64_t bytes);
+  // Proposes `operations` as one command, fenced by the request's ?fence tokens. Calls `then` once the command has been
+  // applied, even if an operation failed. If the proposal itself fails, responds with the error instead.
   Status Propose(const Operations& operations, OutcomeHandler then);
-  Status Write(const Operations& operations, OutcomeHandler then);  // a failure is the answer
+  // Like Propose, but if an operation fails, responds with its error and does not call `then`.
+  Status Write(const Operations& operations, OutcomeHandler then);
   static Status RespondTrue(Call& call, const Outcome&) { return call.SendJson("true"); }
   static Status RespondEmpty(Call& call, const Outcome&) { return call.Send(200); }
   static OutcomeHandler RespondWithId(std::string id);
+  // Returns a callback that resumes this call. Given an OK status, it runs `then`; given an error, it responds with
+  // that error. It does nothing if the call has ended.
   std::function<void(const Status&)> BindCallback(std::function<Status(Call&)> then);
 
   void AddHeader(const char* name, std::string value);
@@ -66,13 +81,14 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   Status SendJson(Output& out, int status = 200);
   Status Send(int status, const char* type = "", std::string body = {});
 
-  // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. Unless the
-  // call has written, the handler may instead run again from its beginning.
+  // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. If the call
+  // has not proposed a write, the handler may instead run again from the start.
   Status Render(Renderer render, RenderQueue queue, OutputHandler then);
-  // Like Render, for JSON. It applies ?pretty, and by default answers with status 200.
+  // Like Render, for JSON. Applies ?pretty, and by default responds with status 200.
   Status RenderJson(Renderer render, RenderQueue queue = RenderQueue::kPlain, OutputHandler then = SendRenderedJson);
   static Status SendRenderedJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
-  // Answers with an array, for which `show(out, item)` writes each item. `show` is subject to the rules of a Renderer.
+  // Responds with a JSON array, calling `write_item(out, item)` for each item. `write_item` must follow the rules for a
+  // Renderer.
   template <class Item, class ItemWriter>
   Status RenderArray(std::vector<Item> items, ItemWriter write_item) {
     return RenderJson([items = std::move(items), write_item = std::move(write_item)](Output& out) {
@@ -103,9 +119,9 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   std::shared_ptr<const Rights> rights_;
   net::HttpHeaders headers_;
   env::TimerId timer_ = 0;
-  std::shared_ptr<std::atomic<bool>> cancelled_;  // of its renderer in the background
+  std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false;
-  bool capacity_checked_ = false;  // before the answer was built in the background
+  bool capacity_checked_ = false;  // Set while sending a response that was rendered in the background.
   bool cache_hit_ = false, barrier_requested_ = false, wait_expired_ = false, proposed_ = false;
 };
 

@@ -15,7 +15,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::size_t kN = 100;
-constexpr std::size_t kTagsPerN = 50;  // enough for linked tags at size N
+constexpr std::size_t kTagsPerN = 50;  // Large enough that tags are linked at size N.
 const std::string kId = "11111111-0000-4000-8000-000000000000";
 const std::string kDoomedId = "22222222-0000-4000-8000-000000000000";
 
@@ -101,7 +101,7 @@ struct RouteCase {
   std::string line;
   std::string body = {};
   int status = 200;
-  Operations setup = {};  // applied first, and not measured
+  Operations setup = {};  // Applied before the request, and not measured.
   std::string token = TestApi::kMaster;
 };
 using RouteCases = std::vector<RouteCase>;
@@ -275,7 +275,7 @@ RouteCases OtherCases(std::size_t n) {
   };
 }
 
-// The rows run in this order, and some rely on what earlier ones wrote.
+// The cases run in this order, and some rely on the writes of earlier ones.
 RouteCases AllCases(std::size_t n) {
   RouteCases all;
   for (const RouteCases& cases : {KeyAndSessionCases(n), CatalogCases(n), AgentCases(n), AclCases(n), OtherCases(n)})
@@ -299,7 +299,7 @@ TEST_F(ConsulCostTest, EveryRouteHasACostCase) {
        {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
         EventRoutes(), QueryRoutes(), AclRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
     for (const Route& route : routes) {
-      if (route.method.empty()) continue;  // It answers 501.
+      if (route.method.empty()) continue;  // Such routes only respond with status 501.
       const std::string line = std::string(route.method) + " " + std::string(route.path.substr(4));
       const auto covers_route = [&line](const RouteCase& route_case) {
         return line.ends_with('/') ? route_case.line.starts_with(line)
@@ -405,7 +405,8 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
   }));
 }
 
-// Such a log entry stores the tags once for each check. It must not need much more memory than those rows.
+// Below kLinkedTagsLevel, a log entry stores the tags once for each check. Applying the entry must not need much more
+// memory than those rows.
 TEST_F(ConsulCostTest, EntryBelowLinkedTagsLevelUsesMemoryProportionalToItsRows) {
   TestApi server(kLinkedTagsLevel - 1);
   const Strings tags(15'000);

@@ -23,7 +23,8 @@ Output& WriteWeights(Output& out, Output::Name name, const Service& service) {
   return out.Object(name).Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
 }
 
-// No service is of the mesh, but filters ask in order to leave those out.
+// Quorate has no service mesh. The schema sample still lists the mesh fields, because clients' filters use them to
+// exclude proxies.
 Output& WriteEmptyMeshFields(Output& out, const Service& service, Output::Name proxy, Output::Name connect) {
   if (&service != SchemaSample().service) return out.Raw(proxy, R"({"MeshGateway":{},"Expose":{}})").Raw(connect, "{}");
   out.Object(proxy).Text("DestinationServiceName", "").Text("DestinationServiceID", "").Text("LocalServiceAddress", "");
@@ -70,7 +71,7 @@ void WriteDefinition(Output& out, const CheckDefinition& definition) {
 
 Output& BeginService(Output& out, const Service& service) {
   out.Object();
-  if (&service == SchemaSample().service) out.Text("Kind", "");  // filters ask for it; answers leave the empty one out
+  if (&service == SchemaSample().service) out.Text("Kind", "");  // Filters may select Kind, but responses omit it.
   return out.Text("ID", service.id).Text("Service", service.name);
 }
 

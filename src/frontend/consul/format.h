@@ -1,4 +1,4 @@
-// Records as Consul's JSON. Each function writes one object. Thread rule: plain functions.
+// Functions that write records in Consul's JSON format. They may be called on any thread.
 #pragma once
 
 #include <string_view>
@@ -8,25 +8,26 @@
 
 namespace quorate::frontend::consul {
 
-// Without tags Consul says [] on most routes, and null on these.
+// Selects how an empty tag list is written. Consul writes [] on most routes and null on a few.
 enum class EmptyTags : std::uint8_t { kArray, kNull };
 
 void WriteJson(Output& out, const Entry& entry);
 void WriteJson(Output& out, const Session& session);
 void WriteJson(Output& out, const Node& node);
 void WriteJson(Output& out, const Service& service, EmptyTags empty_tags = EmptyTags::kArray);
-// `service` is that of the check. It is needed only if the check shows its tags (coord/consul/check_tags.h).
+// `service` is the check's service. It is needed only if the check has linked tags (coord/consul/check_tags.h).
 void WriteJson(Output& out, const Check& check, const Service* service, EmptyTags empty_tags = EmptyTags::kArray);
 void WriteJson(Output& out, const Instance& instance, EmptyTags empty_tags = EmptyTags::kArray);
-void WriteCatalogService(Output& out, const Instance& instance);  // as the catalogue does
-// As /v1/agent does. `definition` is JSON.
+void WriteCatalogService(Output& out, const Instance& instance);  // Uses the format of /v1/catalog/service.
+// These use the format of /v1/agent. `definition` is JSON text.
 void WriteAgentJson(Output& out, const Service& service, std::string_view hash = {});
 void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition = "{}",
                     EmptyTags empty_tags = EmptyTags::kArray);
-// Some answers repeat their headers as fields.
+// Adds the fields in which some responses repeat their index and leader headers.
 void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency);
 
-// Has one of everything, and "*" as the key of each map: shown, it tells a filter what may be asked for.
+// Returns an instance in which every list has one element and every map has the single key "*". Its JSON tells Filter
+// which selectors are valid.
 const Instance& SchemaSample();
 
 }  // namespace quorate::frontend::consul

@@ -60,7 +60,7 @@ void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>&
                   });
 }
 
-// In nobody's name: where etcd's users are asked for, this port changes no members.
+// The proposal names no etcd user, so it is rejected if etcd authentication is enabled.
 void GroupClient::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
   backend.Propose(
       {}, {{}, coord::RemoveMember{member}},

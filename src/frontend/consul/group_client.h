@@ -1,7 +1,8 @@
-// Group: the replicated state as the API reaches it, with failures in Consul's words.
+// GroupClient gives the Consul API access to its Raft group: the local state, read barriers and proposals. It
+// translates failures into Consul's error messages.
 //
-// Owned by Api. Thread rule: the group's executor thread. Nobody is called back from inside a call, nor once this is
-// destroyed.
+// It runs on the main thread. A callback never runs inside the call that registered it, and never after the GroupClient
+// has been destroyed.
 #pragma once
 
 #include <cstdint>
@@ -28,15 +29,15 @@ namespace quorate::frontend::consul {
 struct Member {
   ReplicaId id;
   std::string name, host;
-  std::uint16_t port = 0;  // for the other members
+  std::uint16_t port = 0;  // The peer port.
   bool voter = true;
-  bool alive = true;  // as this member sees it
+  bool alive = true;  // As seen from the local member.
 };
 
-// The queues of long reads (long_reads.h).
+// Names the queues of LongReads (long_reads.h). Reads that evaluate regular expressions use kPatterns.
 enum class RenderQueue : std::uint8_t { kPlain, kPatterns };
 
-// All of it outlives the API.
+// The dependencies of the API. All of them must outlive it.
 struct ApiContext {
   coord::Backend& backend;
   ChangeFeed& feed;
@@ -44,8 +45,8 @@ struct ApiContext {
   const env::Clock& clock;
   env::Random& random;
   std::function<std::vector<Member>()> members = [] { return std::vector<Member>(); };
-  std::function<std::string()> metrics = [] { return std::string(); };  // in Prometheus's format
-  // Runs a task on the lane's own thread. The simulator has no threads, and runs the task at once.
+  std::function<std::string()> metrics = [] { return std::string(); };  // In Prometheus's text format.
+  // Runs a task on the queue's background thread. The simulator has no threads, and runs the task at once.
   std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) {
     task();
   };
@@ -54,7 +55,7 @@ struct ApiContext {
 class GroupClient : public ApiContext {
  public:
   struct View {
-    ReplicaId self, leader;  // 0: none is known
+    ReplicaId self, leader;  // `leader` is zero if no leader is known.
     std::uint64_t term = 0;
     Index index = 0;
   };
@@ -65,9 +66,11 @@ class GroupClient : public ApiContext {
   const Store& store() const { return feed.store(); }
   View view() const;
   void Barrier(std::function<void(const Status&)> done);
-  // `repeats`: how often it is proposed again when the leader is lost; for what may happen twice.
+  // Proposes `change`, and calls `done` with its outcome. If the leader is lost, the change is proposed again up to
+  // `retries` times, so `retries` must be zero unless the change is safe to apply twice.
   void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done);
   void RemoveMember(ReplicaId member, std::function<void(const Status&)> done);
+  // Runs `task` on the event loop after `delay_ns`, unless the GroupClient has been destroyed by then.
   void After(std::uint64_t delay_ns, std::function<void()> task);
 
  private:

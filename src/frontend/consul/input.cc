@@ -55,7 +55,7 @@ std::string_view Value::raw() const {
   return is_present() ? input_->document_.TextOf(*node_) : std::string_view();
 }
 
-// Of an object the names; each one's value follows it.
+// Returns the node indexes of an array's items or of an object's keys. The value of a key is the node after it.
 std::vector<std::uint32_t> Value::Children() const {
   const std::vector<json::Node>& nodes = input_->document_.nodes;
   const std::uint32_t to_value = kind() == json::Kind::kObject ? 1 : 0;
@@ -94,7 +94,7 @@ void Value::RejectUnknownFields(std::initializer_list<const char*> ignored) cons
   for (const char* name : ignored) (*this)[name];
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
-    // Newer clients send the fields of newer servers, empty.
+    // Newer clients send empty values for fields that only newer servers know.
     const std::string_view value = document.TextOf(document.nodes[at + 1]);
     if (input_->accessed_[at] || std::ranges::count(kEmptyValues, value) != 0) continue;
     return Fail("json: unknown field " + std::string(document.TextOf(document.nodes[at])));

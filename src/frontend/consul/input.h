@@ -1,7 +1,8 @@
-// Input: a request's JSON, read as Consul reads it: names in any case and with or without underscores, null as absent.
+// Input parses the JSON body of a request the way Consul does: field names match in any letter case and with or without
+// underscores, and null counts as absent. It is not thread-safe.
 //
-// For frontend/consul and the tools that speak its API. No thread rule. The first thing that is wrong is kept, and
-// asked for once at the end; until then what is wrong reads as absent.
+// Accessors never fail. A value of the wrong type reads as absent, and the first such error is recorded. Read all
+// fields first, and then check Input::status once.
 #pragma once
 
 #include <cstdint>
@@ -20,18 +21,18 @@ namespace quorate::frontend::consul {
 
 class Input;
 
-// Good as long as its Input.
+// Value refers to one JSON value, which may be absent. It is valid as long as its Input exists.
 class Value {
  public:
   explicit operator bool() const { return node_ != nullptr && node_->kind != json::Kind::kNull; }
-  bool is_present() const { return node_ != nullptr; }  // if only as null
+  bool is_present() const { return node_ != nullptr; }  // True even if the value is null.
   json::Kind kind() const { return node_ == nullptr ? json::Kind::kNull : node_->kind; }
   std::string_view raw() const;
 
   Value operator[](const char* name) const;
-  std::optional<Value> Member(std::string_view name) const;  // spelt just so
+  std::optional<Value> Member(std::string_view name) const;  // Matches `name` exactly, unlike operator[].
   std::vector<Value> Items() const;
-  std::vector<std::pair<std::string, Value>> Members() const;  // sorted by name, each once
+  std::vector<std::pair<std::string, Value>> Members() const;  // Sorted by name. The last duplicate wins.
 
   std::string Text() const;
   std::string Base64() const;
@@ -39,13 +40,14 @@ class Value {
   std::int64_t Number() const;
   std::uint64_t Unsigned() const;
   double Double() const;
-  std::uint64_t Duration() const;  // Go's text, or nanoseconds; one below zero is 0
-  std::int64_t Time() const;       // RFC 3339, as nanoseconds since 1970
+  std::uint64_t Duration() const;  // Accepts a Go duration string or nanoseconds. Negative values read as 0.
+  std::int64_t Time() const;       // Converts RFC 3339 text to nanoseconds since 1970.
   Strings List() const;
   Pairs Map() const;
 
-  // Fails on a member that nobody has asked for, unless it is one of these.
+  // Records an error if the object has a non-empty field that has not been read and is not in `ignored`.
   void RejectUnknownFields(std::initializer_list<const char*> ignored = {}) const;
+  // Records `reason` as the Input's error, unless it already has one.
   void Fail(std::string reason) const;
 
  private:
@@ -64,18 +66,18 @@ class Value {
 
 class Input {
  public:
-  explicit Input(std::string_view text);  // which outlives it
+  explicit Input(std::string_view text);  // `text` must outlive the Input.
   Input(const Input&) = delete;
   Input& operator=(const Input&) = delete;
 
   Value root() { return {this, document_.nodes.empty() ? nullptr : document_.nodes.data(), ""}; }
   Value operator[](const char* name) { return root()[name]; }
-  Status status(const char* prefix = "Request decode failed: ") const;  // INVALID_ARGUMENT
+  Status status(const char* prefix = "Request decode failed: ") const;  // Returns the first error as INVALID_ARGUMENT.
 
  private:
   friend class Value;
   json::Document document_;
-  std::vector<bool> accessed_;  // by node
+  std::vector<bool> accessed_;  // Indexed like document_.nodes.
   std::string error_;
 };
 

@@ -7,7 +7,7 @@
 
 namespace quorate::frontend::consul {
 
-// Also passes over blanks and comments.
+// Skips whitespace and comments as a side effect.
 bool Lexer::AtEnd() {
   for (;;) {
     rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t\r\n"), rest_.size()));

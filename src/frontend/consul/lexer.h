@@ -1,6 +1,7 @@
-// Cursor: words, signs and quoted texts, one after another. For the two small languages here, filters and ACL rules.
+// Lexer reads words, symbols and quoted strings for the parsers of filters and ACL rules. It skips whitespace and
+// comments, and is not thread-safe.
 //
-// No thread rule. The first failure is kept and ends the text, so that loops end.
+// The first error is kept and discards the rest of the input, so that parsing loops terminate.
 #pragma once
 
 #include <string>
@@ -17,11 +18,13 @@ class Lexer {
   bool ConsumeWord(std::string_view word);
   void Expect(std::string_view symbol);
   bool AtQuote();
-  std::string ReadWord(std::string_view extra_chars = {});    // letters, digits, _ and these
-  std::string ReadString(std::string_view extra_chars = {});  // in quotes or backquotes, or a word
+  // Reads a word made of letters, digits, underscores and `extra_chars`.
+  std::string ReadWord(std::string_view extra_chars = {});
+  // Reads a string in double quotes or backquotes, or else a word.
+  std::string ReadString(std::string_view extra_chars = {});
 
   void Fail(std::string reason);
-  void FailExpected(std::string_view expected);  // says where
+  void FailExpected(std::string_view expected);  // The message includes the line and column.
   const std::string& error() const { return error_; }
 
  private:

@@ -7,7 +7,7 @@
 
 namespace quorate::frontend::consul {
 
-// A renderer can outlive the API and its executor. `owner` is null from then on.
+// A renderer can outlive the API and its executor. `owner` is null once LongReads has been destroyed.
 struct LongReads::ReturnPath {
   std::mutex mutex;
   LongReads* owner = nullptr;

@@ -1,4 +1,4 @@
-// Tests of what keeps large requests from holding the event loop, and of the limits that remain.
+// Tests that large requests do not block the event loop, and tests the limits on request size.
 #include <gmock/gmock.h>
 
 #include <list>
@@ -42,7 +42,7 @@ TEST_F(ConsulLongReadTest, ListReturnsInitialStateWhenRecordsAreReplaced) {
   ASSERT_EQ(server.background.size(), 1U);
   Set("big/0", "changed");
   server.Apply({Op(Verb::kDeleteTree, Entry{"big/"})});
-  for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, 'x'));  // reuses freed memory
+  for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, 'x'));  // Reuses freed memory.
   server.RunUntilIdle();
   EXPECT_TRUE(list.result->body == before.body);
   EXPECT_EQ(list.result->headers, before.headers);

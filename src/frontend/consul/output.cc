@@ -11,7 +11,7 @@ bool NeedsNoEscape(char ch) {
   return ch >= ' ' && ch <= '~' && ch != '"' && ch != '\\' && ch != '<' && ch != '>' && ch != '&';
 }
 
-// Returns how many bytes its first character has.
+// Appends the first character of `text`, escaped if necessary, and returns its length in bytes.
 std::size_t AppendEscaped(std::string_view text, std::string* out) {
   constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt";
   const json::Utf8 first = json::DecodeUtf8(text);

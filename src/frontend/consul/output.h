@@ -1,6 +1,7 @@
-// Output: JSON written from left to right, as Go writes it. There is no tree.
+// Output writes JSON as a stream, formatted like the output of Go's encoder. It is not thread-safe.
 //
-// No thread rule. Names are the program's own and are not escaped; an empty one is none, as in an array or behind Key.
+// A `name` argument is a field name that the program chose, and is not escaped. Pass an empty name for an array item or
+// for the value after Key.
 #pragma once
 
 #include <atomic>
@@ -17,15 +18,15 @@ class Output {
   using Name = std::string_view;
 
   Output() = default;
-  // For the event loop: the output is full once its size and the work reported to Spend together exceed `budget`.
+  // For the event loop: the output is full once its size plus the work reported to ChargeWork exceeds `budget`.
   explicit Output(std::size_t budget) : bytes_max_(budget), budgeted_(true) {}
-  // For a background thread: the output is full once Spend finds `*cancelled` set.
+  // For a background thread: the output is full once ChargeWork finds `*cancelled` set.
   explicit Output(const std::atomic<bool>* cancelled) : cancelled_(cancelled) {}
 
   Output& Object(Name name = {});
   Output& Array(Name name = {});
   Output& End();
-  Output& Key(std::string_view text);  // a name that people have chosen
+  Output& Key(std::string_view text);  // Writes an escaped field name, for names that come from users.
 
   Output& Raw(Name name, std::string_view json);
   Output& Text(Name name, std::string_view text);
@@ -33,7 +34,7 @@ class Output {
   Output& Bool(Name name, bool value) { return Raw(name, value ? "true" : "false"); }
   Output& Number(Name name, std::uint64_t value);
   Output& Signed(Name name, std::int64_t value);
-  Output& Base64(Name name, std::string_view bytes);  // null if empty
+  Output& Base64(Name name, std::string_view bytes);  // Writes null if `bytes` is empty.
   Output& List(Name name, const Strings& strings, std::string_view if_empty = "[]");
   Output& Tags(Name name, const PackedStrings& tags, std::string_view if_empty = "[]");
   Output& Map(Name name, const Pairs& pairs, std::string_view if_empty = "null");
@@ -45,15 +46,18 @@ class Output {
   // Reports work that adds no output, before it is done. One unit costs about as much as writing one byte. If the
   // result is false, the output is full and the work must be skipped.
   bool ChargeWork(std::uint64_t work);
-  // Ends what is open, and reformats the text with line breaks and indentation.
+  // Closes all open objects and arrays, and reformats the text with line breaks and indentation.
   void Indent();
 
-  bool full() const { return stopped_ || text_.size() > bytes_max_; }  // then it takes no more, and is no answer
-  std::string Take();                                                  // ends what is open
+  // Returns true if the size limit was exceeded or the output was cancelled. A full output is incomplete, and must not
+  // be sent.
+  bool full() const { return stopped_ || text_.size() > bytes_max_; }
+  // Closes all open objects and arrays, and returns the text.
+  std::string Take();
 
  private:
   std::string text_;
-  std::string pending_brackets_;  // the brackets that are owed
+  std::string pending_brackets_;  // The closing brackets of the open objects and arrays.
   std::size_t bytes_max_ = 256 << 20;
   const std::atomic<bool>* cancelled_ = nullptr;
   bool budgeted_ = false, stopped_ = false;

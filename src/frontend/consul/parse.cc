@@ -18,7 +18,7 @@ Record WithIndexes(Value json, Record record) {
   return record;
 }
 
-// Go's client sends some under two names.
+// Consul's Go client sends some durations under two names.
 std::uint64_t EitherDuration(Value json, const char* name, const char* alias) {
   return std::max(json[name].Duration(), json[alias].Duration());
 }
@@ -183,7 +183,7 @@ Service ParseService(Value json) {
                   .tag_override = json["EnableTagOverride"].Bool()};
   for (const auto& [tag, address] : json["TaggedAddresses"].Members())
     service.tagged_addresses.push_back({tag, address["Address"].Text(), address["Port"].Number()});
-  // Go's client sends zeros where nobody has chosen any.
+  // Consul's Go client sends zeros if the weights are unset.
   if (const Value weights = json["Weights"]; weights["Passing"].Number() > 0 && weights["Warning"].Number() >= 0) {
     service.weight_passing = weights["Passing"].Number();
     service.weight_warning = weights["Warning"].Number();
@@ -191,7 +191,8 @@ Service ParseService(Value json) {
   return WithIndexes(json, std::move(service));
 }
 
-// Connect.Native asks for no proxy: such a service is found like any other, and is refused when it wants certificates.
+// Connect.Native is accepted, because it needs no proxy. Such a service is discovered like any other, and only its
+// requests for certificates are refused.
 void RejectMeshFields(Value service) {
   const std::string kind = service["Kind"].Text();
   if ((!kind.empty() && kind != "typical") || service["Connect"]["SidecarService"]) {

@@ -1,6 +1,7 @@
-// Records from Consul's JSON, as clients send it and as Consul answers it, indexes included.
+// Functions that parse records from Consul's JSON. They accept both request bodies and Consul's responses, including
+// the indexes, so imports can use them too. They may be called on any thread.
 //
-// For the API, the agent and the import. Plain functions. What has the wrong type is told to the value's Input.
+// A function that takes a Value records its errors in that value's Input.
 #pragma once
 
 #include <string_view>
@@ -10,25 +11,28 @@
 
 namespace quorate::frontend::consul {
 
+// Reads a name or id, which must have at most kNameBytesMax bytes and no zero byte.
 std::string ParseName(Value json);
+// Returns the items of the "Checks" array, of which there may be at most 1,024.
 std::vector<Value> CheckValuesOf(Value registration);
 void RejectMeshFields(Value service);
-bool IsDefaultTenant(std::string_view name);  // of a namespace or a partition: newer clients may name the only one
+// Returns true for the default namespace or partition. No others exist, but newer clients may name the default.
+bool IsDefaultTenant(std::string_view name);
 
 Entry ParseEntry(Value json);
-Session ParseSession(Value json);  // no defaults
+Session ParseSession(Value json);  // Applies no defaults.
 Node ParseNode(Value json);
-Service ParseService(Value json);  // without its node
+Service ParseService(Value json);  // Leaves Service::node empty.
 Check ParseCheck(Value json);
 PreparedQuery ParseQuery(Value json);
 Policy ParsePolicy(Value json);
-// A link that has a name and no id comes as kByName and that name.
+// A link to a policy or role that has a name but no id is returned as kLinkByNamePrefix followed by the name.
 inline constexpr char kLinkByNamePrefix = '=';
 Role ParseRole(Value json);
 Token ParseToken(Value json);
 
-// The bodies of /v1/agent/service/register and /v1/agent/check/register, checked, with ids and names filled in, and
-// without a node.
+// ParseAgentService and ParseAgentCheck parse and validate the bodies of /v1/agent/service/register and
+// /v1/agent/check/register. They fill in default ids and names, but leave the node empty.
 struct Registration {
   Service service;
   std::vector<Check> checks;
@@ -36,16 +40,16 @@ struct Registration {
 Result<Registration> ParseAgentService(std::string_view body);
 Result<Check> ParseAgentCheck(std::string_view body);
 
-// As the catalogue takes them: defaults filled in, and checked.
+// These fill in defaults and validate a record before it is written to the catalog.
 Status NormalizeNode(const Options& options, Node* node);
 Status NormalizeService(Service* service);
 
-// A definition keeps its TLSServerName among its headers, under a name that none can have: every version stores that
-// alike. These two part them again.
+// A definition stores its TLSServerName among its HTTP headers, under a name that is not a valid header name, so that
+// all versions store the same row. These functions return the real headers and the server name.
 Pairs HeaderOf(const CheckDefinition& definition);
 std::string ServerNameOf(const CheckDefinition& definition);
 
-// Empty, or what is wrong in Consul's words.
+// Returns Consul's error message if `meta` is invalid, or else an empty string.
 std::string ValidateMeta(const Pairs& meta);
 bool IsWildcardAddress(std::string_view address);
 bool IsValidCheckStatus(std::string_view status);

@@ -1,5 +1,5 @@
-// Pattern: a regular expression that a client has written, in Go's syntax. Its memory is bounded, and it matches in
-// linear time. No thread rule.
+// Pattern is a client-supplied regular expression in Go's syntax. It uses bounded memory and matches in linear time. It
+// is immutable, and may be used on any thread.
 #pragma once
 
 #include <cstdint>
@@ -20,16 +20,19 @@ class Pattern {
  public:
   explicit Pattern(const std::string& text);
 
-  std::string error() const;                                     // empty: it is one. Otherwise it finds nothing
-  bool Matches(std::string_view text) const;                     // anywhere in it
-  std::vector<std::string> Groups(std::string_view text) const;  // the whole match first; none: no match
+  // Returns an empty string if the pattern is valid. An invalid pattern matches nothing.
+  std::string error() const;
+  // Returns true if the pattern matches anywhere in `text`.
+  bool Matches(std::string_view text) const;
+  // Returns the whole match followed by the capture groups, or an empty vector if there is no match.
+  std::vector<std::string> Groups(std::string_view text) const;
 
   // The time of a match is at most proportional to the length of the text times the number of instructions.
   std::size_t instructions() const;
   std::size_t group_count() const;
-  // Returns the worst cost of matching `text`, in the units of Output::Spend.
+  // Returns the worst-case cost of matching `text`, in the units of Output::ChargeWork.
   std::uint64_t CostOf(std::string_view text) const { return 4 * instructions() * (text.size() + 1); }
-  // Returns the same for compiling `text`. A Unicode class of three bytes can take a fraction of a millisecond.
+  // Returns the worst-case cost of compiling `text`. A three-byte Unicode class can take a fraction of a millisecond.
   static std::uint64_t CostOfCompiling(std::string_view text) { return text.size() * (8 << 10); }
 
  private:

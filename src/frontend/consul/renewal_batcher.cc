@@ -9,7 +9,8 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kBatchDelayPerRenewalNs = 2'000'000, kBatchDelayNsMax = 16'000'000;
-constexpr std::uint64_t kMarginNs = 2 * kNsPerSecond;  // and an eighth of the TTL: cluster time is known late
+// Add also allows an eighth of the TTL, because local cluster time lags.
+constexpr std::uint64_t kMarginNs = 2 * kNsPerSecond;
 constexpr std::uint64_t kShortTtlNs = kNsPerSecond;
 constexpr std::size_t kBatchBytesMax = 512 << 10;
 
@@ -26,7 +27,7 @@ bool RenewalBatcher::Add(const Check& check, Done done) {
   return true;
 }
 
-// Apply passes over an expiry that is not due, so any member may propose one.
+// An expiry that is not yet due has no effect when it is applied, so any member may propose one.
 void RenewalBatcher::ScheduleExpiry(const Check& check) {
   const Timer* timer = group_.store().Find<Timer>(TimerName(TimerKind::kCheck, KeyOf(check)));
   if (timer == nullptr || check.definition.ttl_ns > kShortTtlNs) return;
@@ -37,7 +38,7 @@ void RenewalBatcher::ScheduleExpiry(const Check& check) {
   });
 }
 
-// Gathering begins when two reports meet: a client that is alone never waits, and a few wait less than many.
+// The delay before the next batch grows with the number of concurrent renewals, so a single client never waits.
 void RenewalBatcher::Flush() {
   flush_scheduled_ = !callbacks_.empty();
   if (!flush_scheduled_) return;

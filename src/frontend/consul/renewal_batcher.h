@@ -1,8 +1,9 @@
-// Renewals: winds the timers of TTL checks whose reports seem to say what was said before. While a check's time is far
-// from over, that may wait a few milliseconds, so that many share one command and one sync.
+// RenewalBatcher restarts the timers of TTL checks whose reports appear to be unchanged. If a check is far from
+// expiring, its renewal may wait a few milliseconds, so that many renewals share one command and one disk sync. It runs
+// on the main thread.
 //
-// Owned by Api. Thread rule: the group's executor thread. The command changes no status, so it needs no read barrier,
-// and is one itself: `done` is called when this member has applied it, and has to look at the check again.
+// A renewal changes no status, so it needs no read barrier beforehand. The command itself acts as a barrier: `done`
+// runs after this member has applied it, and must then compare the report with the check again.
 #pragma once
 
 #include <cstddef>
@@ -19,8 +20,11 @@ class RenewalBatcher {
 
   explicit RenewalBatcher(GroupClient& group) : group_(group) {}
 
-  bool Add(const Check& check, Done done);  // false: it cannot wait, and `done` is not called
-  // Of one that was just wound. The leader looks at the timers ten times a second, too seldom for a short TTL.
+  // Queues a renewal of `check`. Returns false and never calls `done` if the check has no running timer, is about to
+  // expire, or does not fit in the batch.
+  bool Add(const Check& check, Done done);
+  // Schedules the expiry of a check whose timer was just restarted, if its TTL is at most one second. The leader's
+  // periodic scan of the timers is too coarse for such a short TTL.
   void ScheduleExpiry(const Check& check);
 
  private:
@@ -29,8 +33,8 @@ class RenewalBatcher {
   GroupClient& group_;
   Operations renewals_;
   std::vector<Done> callbacks_;
-  std::size_t bytes_ = 0;         // of renewals_
-  bool flush_scheduled_ = false;  // Send will be called again
+  std::size_t bytes_ = 0;         // The size of renewals_.
+  bool flush_scheduled_ = false;  // True if Flush will be called again.
 };
 
 }  // namespace quorate::frontend::consul

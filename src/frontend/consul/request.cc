@@ -14,7 +14,7 @@ constexpr std::uint64_t kDefaultWaitNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kWaitMaxNs = 600 * kNsPerSecond;
 constexpr std::size_t kParametersMax = 256;
 
-// Who means another must not be given this one's data.
+// Rejects other namespaces and partitions, so that a client that names one never gets the data of the default one.
 Status CheckTenant(const char* source, std::string_view name, const char* feature) {
   if (IsDefaultTenant(name)) return {};
   return BadRequest(std::string("Bad request: Invalid ") + source + " - " + feature +

@@ -1,4 +1,4 @@
-// Request: what the API keeps of an HTTP request, with the parameters that all routes share. Plain values.
+// Request holds a parsed HTTP request, including the parameters that all routes share. It is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -11,24 +11,25 @@
 
 namespace quorate::frontend::consul {
 
-inline constexpr char kNodeHeader[] = "x-quorate-node";  // `quorate agent` says whose requests it passes on
+// `quorate agent` names its node here when it forwards a request.
+inline constexpr char kNodeHeader[] = "x-quorate-node";
 
-inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // larger bodies are few, and not taken while many arrive
+inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // The body limit of routes without Route::kLargeBody.
 
 struct Request {
-  std::string name;  // the path behind the route's own
+  std::string name;  // The part of the path after the route's prefix.
   std::string body;
-  Pairs parameters;  // in their order
+  Pairs parameters;  // In request order.
   std::string token, node;
   bool wants_text = false;
   bool stale = false, consistent = false, cached = false;
-  std::uint64_t stale_ns_max = 0;  // 0: no bound
+  std::uint64_t stale_ns_max = 0;  // Zero means no limit.
   Index index = 0;
   std::uint64_t wait_ns = 0;
 
   Status Parse(std::string_view query, const net::HttpHeaders& headers);
   bool Has(std::string_view parameter) const;
-  const std::string& operator[](std::string_view parameter) const;  // the first; empty if there is none
+  const std::string& operator[](std::string_view parameter) const;  // Returns the first value, or an empty string.
   Strings All(std::string_view parameter) const;
   std::string_view BodyOrEmptyObject() const { return body.empty() ? "{}" : std::string_view(body); }
   const char* consistency() const { return stale ? "stale" : consistent ? "consistent" : "leader"; }

@@ -11,7 +11,8 @@ namespace {
 constexpr std::size_t kCacheEntriesMax = 4'096, kCacheBytesMax = 64 << 20;
 constexpr std::size_t kRuleOverheadBytes = 96;
 
-// The greatest name that is not above is the answer, or shows how much shorter the answer is.
+// Returns the level of the longest rule name that is a prefix of `name`. The greatest rule name that is not above
+// `name` is either that prefix, or shares with `name` a common prefix that bounds the search.
 std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel, std::less<>>& levels,
                                          std::string_view name) {
   for (auto it = levels.upper_bound(name); it != levels.begin(); it = levels.upper_bound(name)) {
@@ -22,7 +23,8 @@ std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel
   return std::nullopt;
 }
 
-// Rules that cannot be read have come by an import. What they might deny is denied.
+// Only an import can store rules that do not parse. Such rules might have denied anything, so they are replaced by a
+// deny rule for the empty prefix of every resource.
 void AddRules(std::string_view text, Syntax syntax, Rights* rights) {
   const Result<std::vector<Rule>> rules = ParseRules(text, syntax);
   for (Rule rule : rules.ok() ? *rules : ManagementRules()) {

@@ -1,9 +1,9 @@
-// Rights: what a token may do, by the rules of its policies. Authority: whose token a secret is.
+// Rights holds the merged ACL rules of one token and answers permission checks. AclResolver finds the token for a
+// secret and caches its Rights. AclResolver runs on the main thread. The Rights that it returns are immutable, and may
+// be read on any thread.
 //
-// Asked by the API and by DNS. Thread rule: the group's executor thread.
-//
-// An exact rule goes before the longest prefix, and that before the default. Of two rules about the same, deny wins,
-// else the wider.
+// An exact rule takes precedence over the longest matching prefix rule, which takes precedence over the default policy.
+// If two rules have the same target, deny wins; otherwise the higher access level wins.
 #pragma once
 
 #include <cstdint>
@@ -42,19 +42,21 @@ class Rights {
   bool CanWrite(Resource resource, std::string_view name = {}) const {
     return Allows(AccessLevel::kWrite, resource, name);
   }
-  // Returns false if no name that begins with `prefix` can be read. A list then need not look at the state.
+  // Returns false if no name that begins with `prefix` can be read. A list request can then skip reading the state.
   bool CanReadAny(Resource resource, std::string_view prefix = {}) const;
+  // Returns true if every key that begins with `prefix` can be written.
   bool CanWriteTree(std::string_view prefix) const;
   bool CanSee(const Instance& instance) const;
   bool CanSeeAnyInstance() const { return CanReadAny(Resource::kNode) && CanReadAny(Resource::kService); }
   bool CanSee(const Check& check) const;
-  bool CanSeeIgnoringNode(const Check& check) const;  // that of a service without its node
-  // It, and whatever it would take the place of.
+  // For a service check, requires only the right to read the service.
+  bool CanSeeIgnoringNode(const Check& check) const;
+  // These return true if the token may write both the given record and any stored record that it would replace.
   bool CanChange(const Store& store, const Node& node) const;
   bool CanChange(const Store& store, const Service& service) const;
   bool CanChange(const Store& store, const Check& check) const;
 
-  std::size_t bytes() const { return bytes_; }  // an estimate of its memory
+  std::size_t bytes() const { return bytes_; }  // Estimates the memory in use.
 
  private:
   using Levels = std::map<std::string, AccessLevel, std::less<>>;
@@ -71,9 +73,10 @@ class AclResolver {
  public:
   AclResolver(const Options& options, const env::Clock& clock);
 
-  // The empty secret is the default token, or the anonymous one. Without ACLs everybody may do everything.
+  // Returns the rights of the token with this secret, or AclNotFound. An empty secret means the default token if there
+  // is one, and otherwise the anonymous token. If ACLs are disabled, everything is allowed.
   Result<std::shared_ptr<const Rights>> RightsOf(const Store& store, std::string_view secret);
-  const Token* TokenOf(const Store& store, std::string_view secret) const;  // null: none, or expired
+  const Token* TokenOf(const Store& store, std::string_view secret) const;  // Returns null if unknown or expired.
   bool IsExpired(const Token& token) const;
   void SetDefaultToken(std::string secret) { default_token_ = std::move(secret); }
 
@@ -85,7 +88,7 @@ class AclResolver {
   const env::Clock& clock_;
   std::string default_token_;
   std::shared_ptr<Rights> full_rights_;
-  std::map<std::string, std::shared_ptr<const Rights>> cache_;  // by accessor
+  std::map<std::string, std::shared_ptr<const Rights>> cache_;  // Keyed by accessor id.
   std::size_t cache_bytes_ = 0;
   Index cache_index_ = 0;
 };

@@ -1,7 +1,8 @@
-// The routes of the API. Each *_routes.cc has the handlers of one part and their rows.
+// The routes of the Consul API. Each routes/*_routes.cc file has the handlers and the route table for one part of it.
 //
-// A handler runs when this member's state is as fresh as was asked for and the token is known. It answers, writes or
-// waits (call.h); or it returns an error, which is the answer then. One that waits runs again from its beginning.
+// A handler runs on the main thread, once the local state is as fresh as the request demands and the token has been
+// resolved. It responds, proposes a write, or blocks (call.h). If it returns an error, the error becomes the response.
+// A handler that blocks runs again from the start.
 #pragma once
 
 #include <string_view>
@@ -15,19 +16,19 @@ class Call;
 
 struct Route {
   enum Trait : unsigned {
-    kLocal = 1,       // it answers without a leader
-    kBlindWrite = 2,  // it writes without a look at the state, but for the token
-    kNoToken = 4,     // no token is looked up
-    kDiscovery = 8,   // it may be ?cached, and says its consistency
-    kLargeBody = 16,  // it bounds its body by itself
-    kNeedsAcls = 32,  // only where they are enabled
+    kLocal = 1,       // Responds from local state, without a read barrier or a leader.
+    kBlindWrite = 2,  // Writes without reading, so it needs a read barrier only if ACLs are enabled.
+    kNoToken = 4,     // Skips the token lookup.
+    kDiscovery = 8,   // Supports ?cached, and reports its consistency mode in a header.
+    kLargeBody = 16,  // The handler enforces its own limit on the body size.
+    kNeedsAcls = 32,  // Fails if ACLs are disabled.
   };
 
-  std::string_view method;  // empty: any
-  std::string_view path;    // with a slash at its end also all below it
+  std::string_view method;  // Empty matches any method.
+  std::string_view path;    // A path that ends with a slash also matches all paths below it.
   Status (*handler)(Call& call);
   unsigned traits = 0;
-  const char* missing_name_error = nullptr;  // the answer when nothing follows the path
+  const char* missing_name_error = nullptr;  // If set, a request with nothing after `path` fails with this message.
 
   bool Is(Trait trait) const { return (traits & trait) != 0; }
 };

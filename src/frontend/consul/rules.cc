@@ -19,13 +19,14 @@ constexpr std::string_view kPrefixSuffix = "_prefix";
 constexpr int kRulesDepthMax = 16;
 constexpr std::size_t kRuleNameBytesMax = 1'024;
 
-// HCL and JSON say the same: a value at the end of a path of names. `key "a" { policy = "read" }` has three.
+// RulesParser handles both HCL and JSON, because each assigns values to paths of names. For example, `key "a" { policy
+// = "read" }` assigns "read" to the path key, a, policy.
 class RulesParser {
  public:
   RulesParser(std::string_view text, Syntax syntax) : in_(text), syntax_(syntax) {}
 
   Result<std::vector<Rule>> Run() && {
-    in_.Consume("\xef\xbb\xbf");  // as editors on Windows begin a file
+    in_.Consume("\xef\xbb\xbf");  // Skip the byte order mark that Windows editors add.
     if (in_.Consume("{")) ParseBlock(0);
     while (!in_.AtEnd()) ParseMember(0);
     if (!in_.error().empty()) return Error("Failed to parse ACL rules: " + in_.error());
@@ -37,7 +38,8 @@ class RulesParser {
   void ParseBlock(int depth) {
     const std::size_t before = rule_count_;
     while (in_.error().empty() && !in_.Consume("}")) ParseMember(depth);
-    if (path_.size() == 2 && rule_count_ == before) AddRule("");  // a misspelt "policy" must not pass for no rule
+    // Reject a block whose "policy" is missing or misspelled.
+    if (path_.size() == 2 && rule_count_ == before) AddRule("");
   }
 
   void ParseMember(int depth) {
@@ -84,7 +86,7 @@ class RulesParser {
         path_.size() != (rule.resource < Resource::kAcl ? 3 : 1)) {
       invalid_rule_error_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(name);
     } else if (syntax_ == Syntax::kCurrent || (!prefix && rule.resource != Resource::kAcl)) {
-      // Many levels under one long name must not cost a copy of the name each.
+      // Merge all levels given for one name into one rule, so that a long name is not copied for each.
       if (!std::exchange(same_name_, true)) rules_.emplace_back(rule).name = name;
       rules_.back().level = std::max(rules_.back().level, rule.level);
     }
@@ -95,7 +97,7 @@ class RulesParser {
   std::vector<std::string> path_;
   std::vector<Rule> rules_;
   std::size_t rule_count_ = 0;
-  bool same_name_ = false;  // the last rule is about the resource and name that path_ has now
+  bool same_name_ = false;  // True if the last rule has the resource and name that are currently in path_.
   std::string invalid_rule_error_;
 };
 

@@ -1,4 +1,4 @@
-// The rules of an ACL policy, read from HCL or JSON. Thread rule: plain functions.
+// Functions that parse and format the rules of an ACL policy, written in HCL or JSON. They may be called on any thread.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace quorate::frontend::consul {
 
-// From kAcl on they have no names.
+// Rules for kAcl and the resources after it have no name.
 enum class Resource : std::uint8_t {
   kAgent,
   kEvent,
@@ -32,10 +32,12 @@ struct Rule {
   AccessLevel level = AccessLevel::kDeny;
 };
 
-// In a legacy token's rules every name is a prefix. Rules about what is not here, as a mesh, are passed over.
+// In the rules of a legacy token, every name is a prefix.
 enum class Syntax : std::uint8_t { kCurrent, kLegacy };
+// Skips rules for resources that Quorate does not have, such as the service mesh.
 Result<std::vector<Rule>> ParseRules(std::string_view text, Syntax syntax);
 std::string FormatRules(const std::vector<Rule>& rules);
+// Returns rules that grant write access to everything.
 std::vector<Rule> ManagementRules();
 
 }  // namespace quorate::frontend::consul

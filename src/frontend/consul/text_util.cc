@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t kUuidLength = 36;
 
-// ".25" of a quarter of `unit`, a power of ten.
+// Returns the fractional part of `amount / unit`, such as ".25", or an empty string. `unit` must be a power of ten.
 std::string Fraction(std::uint64_t amount, std::uint64_t unit) {
   if (amount % unit == 0) return {};
   std::string digits = std::to_string(unit + amount % unit);
@@ -60,7 +60,7 @@ std::string FormatGoDuration(std::uint64_t ns) {
   return text + std::to_string(seconds % 60) + Fraction(ns, kNsPerSecond) + "s";
 }
 
-// What lies before 1970 is Go's "no time".
+// Returns 0 for any time before 1970, because Go's zero time means "not set".
 std::optional<std::int64_t> ParseTime(const std::string& text) {
   constexpr auto kSecond = static_cast<std::int64_t>(kNsPerSecond);
   std::tm date{}, zone{};
@@ -116,7 +116,7 @@ bool IsUuid(std::string_view text) {
 }
 
 Status CheckIdLength(const std::string& kind, std::string_view id) {
-  if (id.size() == kUuidLength) return {};  // any such is merely unknown: clients ask for 36 ones
+  if (id.size() == kUuidLength) return {};  // A malformed id of this length counts as unknown, not as an error.
   return Error("failed " + kind + " lookup: index error: UUID must be 36 characters");
 }
 

@@ -1,8 +1,11 @@
-// Amplification: how much larger than their questions the datagrams to a network may be.
+// AmplificationLimiter limits the use of the DNS server for amplification attacks.
 //
-// Anybody can put a victim's address on a question. What that gains him is the difference in size, so this is what is
-// rationed: for each /24 or /56, and for all together. Beyond it an answer is empty and truncated, which costs a true
-// client a question over TCP. Owned by Responder, in its thread. Invariant: its memory is fixed.
+// An attacker can send UDP queries with a victim's source address, and gains the bytes by which each response exceeds
+// its query. The limiter therefore rate-limits those extra bytes, for each /24 (IPv4) or /56 (IPv6) network and for all
+// networks together. Over the limit, Responder sends an empty, truncated response, so a legitimate client retries over
+// TCP.
+//
+// The limiter uses a fixed amount of memory, and is not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -16,9 +19,10 @@ namespace quorate::frontend::dns {
 
 class AmplificationLimiter {
  public:
+  // The global limit is this many times the limit of one network.
   static constexpr std::uint64_t kNetworksAtFullRate = 64;
 
-  // `secret` decides which networks share an account.
+  // `hash_seed` decides which networks share a bucket.
   AmplificationLimiter(const Settings& settings, std::uint64_t hash_seed);
 
   bool Allows(const net::IpAddress& destination, std::uint64_t now_ns) const;
@@ -30,7 +34,7 @@ class AmplificationLimiter {
 
   const Settings& settings_;
   const std::uint64_t hash_seed_;
-  // An account is the time at which its rate will have paid for all that was sent.
+  // Each bucket holds the time at which the bytes sent so far will have been paid off at the configured rate.
   std::vector<std::uint64_t> buckets_;
   std::uint64_t global_bucket_ = 0;
 };

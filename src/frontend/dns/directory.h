@@ -1,7 +1,7 @@
-// Directory: what DNS knows of the catalogue. Only what is healthy and what DNS may read is in it.
+// Directory is the DNS server's view of the Consul catalog. It contains only healthy instances, and only records that
+// the DNS token may read. server/consul/dns implements it over the local replica.
 //
-// Implemented by server/consul/dns over a member's state, asked by zone.h. Thread rule: the state's. Names are asked
-// for in lower case and found in any.
+// It runs on the main thread. Callers pass names in lower case, and these match stored names in any letter case.
 #pragma once
 
 #include <cstdint>
@@ -17,22 +17,22 @@ namespace quorate::frontend::dns {
 
 struct Host {
   std::string name;
-  std::string address;                           // or a name
-  std::map<std::string, std::string> meta = {};  // in a list of instances, only the first of each host needs it
+  std::string address;                           // An IP address or a host name.
+  std::map<std::string, std::string> meta = {};  // In a list of instances, needed only for the first one of each host.
 };
 
 struct Instance {
   Host host;
-  std::string address;  // empty: its host's
+  std::string address;  // Empty means the host's address.
   std::uint16_t port = 0, weight = 1;
 };
 
-// What a prepared query finds.
+// The result of a prepared query.
 struct QueryResult {
   std::string service;
   std::vector<Instance> instances;
   std::optional<std::uint32_t> ttl = {};
-  std::string near = {};  // the host whose instance comes first; "_ip": that of who asks
+  std::string near = {};  // The host whose instance comes first. "_ip" means the client's host.
 };
 
 struct AddressOwner {
@@ -43,13 +43,17 @@ struct AddressOwner {
 class Directory {
  public:
   virtual ~Directory() = default;
-  virtual std::uint64_t version() = 0;  // asked first; the same as long as all answers are
-  virtual bool caught_up() const = 0;   // if not, what is missing here may well exist
+  // Returns a number that changes whenever any lookup result may have changed. Call it before the lookups.
+  virtual std::uint64_t version() = 0;
+  // Returns false if the replica may be behind, in which case a missing name may in fact exist.
+  virtual bool caught_up() const = 0;
   virtual std::string datacenter() const = 0;
 
   virtual std::optional<Host> FindHost(std::string_view name) = 0;
-  virtual std::vector<Instance> FindService(std::string_view name, std::string_view tag) = 0;  // no tag: all
+  // An empty tag matches all.
+  virtual std::vector<Instance> FindService(std::string_view name, std::string_view tag) = 0;
   virtual std::optional<QueryResult> RunQuery(std::string_view name_or_id) = 0;
+  // Returns the node or service that has `address`, for reverse lookups.
   virtual std::optional<AddressOwner> FindOwner(const net::IpAddress& address) = 0;
 };
 

@@ -1,4 +1,4 @@
-// A directory that tests and the fuzz target fill by hand, and questions to ask of it.
+// A fake Directory and a query builder, for tests and the fuzz target.
 #pragma once
 
 #include "frontend/dns/directory.h"

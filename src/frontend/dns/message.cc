@@ -7,13 +7,13 @@ namespace {
 
 constexpr std::uint16_t kIsResponse = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400, kTruncated = 0x0200;
 constexpr std::uint16_t kRecursionDesired = 0x0100, kCheckingDisabled = 0x0010;
-constexpr std::uint16_t kDnssecOk = 0x8000;  // among EDNS's flags
+constexpr std::uint16_t kDnssecOk = 0x8000;  // An EDNS flag.
 constexpr std::uint16_t kClassInternet = 1, kClassAny = 255;
 constexpr unsigned kPointerMark = 0xc0;
 constexpr std::size_t kLabelBytesMax = 63, kNameBytesMax = 255;
 constexpr std::size_t kTypeAndClassBytes = 4, kRecordHeaderBytes = 10;
 
-// How long the name is that `bytes` begin with; 0 if they begin with none.
+// Returns the length of the wire-format name at the start of `bytes`, or 0 if there is no valid name.
 std::size_t NameBytes(std::string_view bytes, bool allow_pointer) {
   for (std::size_t pos = 0; pos < std::min(bytes.size(), kNameBytesMax);) {
     const auto size = static_cast<unsigned char>(bytes[pos]);
@@ -24,7 +24,7 @@ std::size_t NameBytes(std::string_view bytes, bool allow_pointer) {
   return 0;
 }
 
-// Of the records behind the question only EDNS's means anything.
+// Parses the records after the question, and ignores all but the EDNS record.
 Code ReadRecords(std::string_view bytes, std::size_t count, Query* query) {
   Code code = Code::kNoError;
   for (; count > 0; --count) {

@@ -20,7 +20,7 @@ std::string JoinLabels(Labels labels, std::string_view separator = ".") {
   return text;
 }
 
-// Takes it off their end, if it is there.
+// Removes `domain` from the end of `labels`. Returns false if the labels do not end with it.
 bool StripSuffix(std::string_view domain, Labels* labels) {
   const std::size_t count = std::ranges::count(domain, '.') + 1;
   if (labels->size() < count || JoinLabels(labels->last(count)) != domain) return false;
@@ -45,7 +45,7 @@ ParsedName ParseReverseName(Labels labels) {
   return {.kind = kReverse, .address = *address};
 }
 
-// RFC 2782: _NAME._TAG, where the tag "tcp" stands for any.
+// Parses _NAME._TAG (RFC 2782). The tag "tcp" matches any tag.
 ParsedName ParseRfc2782Name(ParsedName::Kind kind, Labels labels) {
   const auto has_underscore = [](std::string_view label) { return label.starts_with('_'); };
   if (labels.size() > 2 || !std::ranges::all_of(labels, has_underscore)) return {kNonexistent};
@@ -53,7 +53,7 @@ ParsedName ParseRfc2782Name(ParsedName::Kind kind, Labels labels) {
   return {kind, std::string(labels[0].substr(1)), std::string(labels[1] == "_tcp" ? "" : labels[1].substr(1))};
 }
 
-// Of the labels before datacentre and domain.
+// Parses the labels that precede the datacenter and the domain.
 ParsedName ParseLocalName(Labels labels) {
   if (StripSuffix("service", &labels)) {
     if (labels.empty() || labels.back().starts_with('_')) return ParseRfc2782Name(kService, labels);
@@ -84,7 +84,7 @@ ParsedName ParseName(std::string_view name, const Settings& settings, std::strin
   const std::vector<std::string_view> all_labels = SplitLabels(name);
   Labels labels = all_labels;
   std::string_view domains[] = {settings.domain, settings.alt_domain};
-  if (domains[1].size() > domains[0].size()) std::swap(domains[0], domains[1]);  // one may lie in the other
+  if (domains[1].size() > domains[0].size()) std::swap(domains[0], domains[1]);  // One may be a subdomain of the other.
   for (const std::string_view domain : domains) {
     if (!StripSuffix(domain, &labels)) continue;
     ParsedName parsed = ParseNameInDomain(labels, datacenter);

@@ -1,6 +1,5 @@
-// What a name asks for: the grammar of Consul's domain and of reverse names (docs/guide/discovery.md).
-//
-// Called by zone.cc. Thread rule: plain functions.
+// Functions that parse names in Consul's DNS domain, and reverse names. docs/guide/discovery.md describes the grammar.
+// They may be called on any thread.
 #pragma once
 
 #include <string>
@@ -13,10 +12,10 @@ namespace quorate::frontend::dns {
 
 struct ParsedName {
   enum class Kind {
-    kOutOfZone,  // in none of our domains
+    kOutOfZone,  // Outside the configured domains.
     kNonexistent,
     kApex,
-    kEmptyNonTerminal,  // has names below it and no records. Resolvers ask for these on their way down (RFC 9156)
+    kEmptyNonTerminal,  // Has subdomains but no records. Resolvers query such names first (RFC 9156).
     kNameServer,
     kService,
     kNode,
@@ -27,12 +26,12 @@ struct ParsedName {
   Kind kind = Kind::kOutOfZone;
   std::string name = {}, tag = {};
   net::IpAddress address = {};
-  std::string domain = {};  // that names in the answer end with
+  std::string domain = {};  // The domain to use for names in the response.
 };
 
-// `name` as it is sent; it and `datacenter` in lower case.
+// `name` is in wire format. Both `name` and `datacenter` must be in lower case.
 ParsedName ParseName(std::string_view name, const Settings& settings, std::string_view datacenter);
 
-std::string AddressLabel(const net::IpAddress& address);  // that stands before "addr"
+std::string AddressLabel(const net::IpAddress& address);  // Returns the hex label that precedes "addr".
 
 }  // namespace quorate::frontend::dns

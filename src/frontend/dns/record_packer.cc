@@ -15,7 +15,7 @@ ResponseSummary RecordPacker::Pack(const Records& records, const net::IpAddress&
     AppendPointer(owner_offset, out);
     owner_offset = out->append(alias.body).size() - alias.target.size();
   }
-  out->append(records.authority);  // then no answer follows
+  out->append(records.authority);  // Non-empty only if there are no answers.
   if (out->size() > limit) {
     out->resize(begin);
     return {.code = records.code, .truncated = true};

@@ -1,10 +1,11 @@
-// Packing: which records go into an answer of bounded size, and in which order.
+// RecordPacker chooses which records fit into a response of limited size, and in which order. It is not thread-safe.
 //
-// Owned by Responder, in its thread. Invariants:
-//  1. Answers have the room first; the addresses of their targets get what is left.
-//  2. Who gets a part of the answers gets the same part again, from any member: those that follow his own place on
-//  their ring. One that comes or goes displaces no more than its room. Others get other parts, so all are used.
-//  3. Their order is drawn anew each time.
+// Invariants:
+// 1. Answers take priority. Glue records, which hold the addresses of the answers' targets, use the remaining space.
+// 2. If not all answers fit, they are chosen by consistent hashing: the client gets those that follow the hash of its
+//    address on a ring. It thus gets the same subset each time and from every member, and adding or removing an
+//    instance barely changes that subset. Different clients get different subsets, so all instances are used.
+// 3. The chosen answers are shuffled for each response, except that an answer on the `near` host stays first.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +22,7 @@ class RecordPacker {
  public:
   explicit RecordPacker(std::uint64_t seed) : random_(seed) {}
 
-  // Appends to `out`, which has header and question, as long as it stays within `limit` bytes.
+  // Appends records to `out`, which already holds the header and the question, without exceeding `limit` bytes.
   ResponseSummary Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out);
 
  private:
@@ -29,9 +30,10 @@ class RecordPacker {
   std::size_t AppendGlue(const Records& records, std::size_t limit, std::string* out);
 
   std::minstd_rand random_;
-  // Kept for their memory.
+  // Scratch buffers, kept to avoid allocations.
   std::vector<const Records::Answer*> selected_, shuffled_;
-  std::vector<std::size_t> glue_name_offsets_;  // where the message has each glue's name; 0 once that is appended
+  // The offset of each glue name in the message. Zero once it is appended.
+  std::vector<std::size_t> glue_name_offsets_;
 };
 
 }  // namespace quorate::frontend::dns

@@ -9,7 +9,7 @@ namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::size_t kCacheBytesMax = 16 << 20;
-constexpr std::size_t kAdvertisedUdpBytes = 1232;  // crosses any network in one piece
+constexpr std::size_t kAdvertisedUdpBytes = 1232;  // Avoids IP fragmentation.
 
 std::size_t EstimateBytes(const Records& records) {
   std::size_t bytes = sizeof records + records.authority.size();
@@ -43,7 +43,7 @@ void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& c
   if (!query) return out->clear();
   BeginResponse(*query, out);
   ResponseSummary summary = AppendRecords(*query, client, kMessageBytesMax, out);
-  summary.truncated = false;  // there is no larger way to ask, and resolvers would take it for a failure
+  summary.truncated = false;  // The client has no larger transport, and resolvers would treat this as a failure.
   EndResponse(*query, summary, kAdvertisedUdpBytes, out);
 }
 
@@ -64,7 +64,7 @@ const Records& Responder::GetRecords(const Query& query) {
     cache_.clear();
     cache_bytes_ = 0;
   }
-  std::string key = net::LowerCase(query.name);  // no label is so long that its length is a letter
+  std::string key = net::LowerCase(query.name);  // Safe on wire format: length bytes are below 'A'.
   Append16(static_cast<std::size_t>(query.type), &key);
   const auto [cached, is_new] = cache_.try_emplace(key);
   if (is_new) {

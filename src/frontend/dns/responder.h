@@ -1,9 +1,9 @@
-// Responder: the answer to a DNS message, without sockets and without waiting.
+// Responder computes the response to a DNS message. It owns no sockets, never blocks, and runs on the main thread.
 //
-// Called by server/consul/dns. Thread rule: the directory's. Invariants:
-//  1. An answer is never answered, so two servers cannot be set against each other.
-//  2. A datagram is larger than its question only as far as amplification.h allows.
-//  3. What was looked up is kept, up to a bound, and only until the directory changes.
+// Invariants:
+// 1. A response is never answered, so two servers cannot be tricked into a loop.
+// 2. A UDP response exceeds its query in size only as far as AmplificationLimiter allows.
+// 3. Lookups are cached, up to a size limit, and only until the directory's version changes.
 #pragma once
 
 #include <cstddef>
@@ -23,14 +23,14 @@ class Responder {
  public:
   struct Counters {
     std::map<Code, std::uint64_t> answers;
-    std::uint64_t truncated = 0;     // for their size
-    std::uint64_t rate_limited = 0;  // for their rate
+    std::uint64_t truncated = 0;     // Responses that exceeded the size limit.
+    std::uint64_t rate_limited = 0;  // Responses that the limiter left empty.
   };
 
-  // `settings` and `directory` outlive it.
+  // `settings` and `directory` must outlive the Responder.
   Responder(const Settings& settings, Directory& directory, std::uint64_t seed);
 
-  // These replace `out`; it is empty if nothing is to be sent.
+  // These replace `out` with the response, or clear it if nothing should be sent.
   void AnswerDatagram(std::string_view message, const net::IpAddress& client, std::uint64_t now_ns, std::string* out);
   void AnswerOnStream(std::string_view message, const net::IpAddress& client, std::string* out);
   const Counters& counters() const { return counters_; }
@@ -44,7 +44,7 @@ class Responder {
   AmplificationLimiter limiter_;
   RecordPacker packer_;
   Counters counters_;
-  std::unordered_map<std::string, Records> cache_;  // by name and type
+  std::unordered_map<std::string, Records> cache_;  // Keyed by name and type.
   std::uint64_t cache_version_ = 0;
   std::size_t cache_bytes_ = 0;
 };

@@ -1,4 +1,4 @@
-// What takes forged addresses, or a clock that stands still. tests/consul/dns_test.py has the rest.
+// Tests that need forged source addresses or a controlled clock. tests/consul/dns_test.py covers the rest.
 #include "frontend/dns/responder.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@ class ResponderTest : public ::testing::Test {
  protected:
   ResponderTest() { directory_.Add("web", 300); }
 
-  // How many bytes more come back than were sent.
+  // Sends the query `query_count` times, and returns by how many bytes the responses exceeded the queries.
   std::size_t AmplifiedBytes(const std::string& client, int query_count = 1) {
     std::size_t amplified = 0;
     for (int i = 0; i < query_count; ++i) {
@@ -39,7 +39,7 @@ TEST_F(ResponderTest, FloodFromOneNetworkIsLimitedToConfiguredRate) {
   std::size_t amplified = 0;
   for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20)
     amplified += AmplifiedBytes("192.0.2." + std::to_string(host), 50);
-  EXPECT_NEAR(amplified, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
+  EXPECT_NEAR(amplified, 11 * settings_.rate_bytes, settings_.udp_bytes);  // Ten seconds plus a one-second burst.
 }
 
 TEST_F(ResponderTest, LimitedNetworkDoesNotAffectOtherNetworksOrTcp) {

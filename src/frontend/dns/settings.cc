@@ -12,7 +12,7 @@ namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::string_view kServiceTtlPrefix = "service_ttl.";
-constexpr std::size_t kDomainBytesMax = 100;  // the longest name that is made below it is still a name
+constexpr std::size_t kDomainBytesMax = 100;  // Leaves space for the labels that the server prepends.
 constexpr std::uint64_t kDatagramBytesMax = 65'000;
 constexpr std::uint64_t kRateBytesMax = 1 << 30;
 
@@ -67,7 +67,7 @@ Status ApplySetting(const std::string& key, const std::string& value, Settings& 
 
 std::uint32_t Settings::ServiceTtl(std::string_view lower_case_name) const {
   std::uint32_t ttl = 0;
-  for (const auto& [pattern, seconds] : service_ttls) {  // of those that match, the longest comes last
+  for (const auto& [pattern, seconds] : service_ttls) {  // The longest matching pattern sorts last.
     if (pattern == lower_case_name) return seconds;
     if (pattern.ends_with('*') && lower_case_name.starts_with(pattern.substr(0, pattern.size() - 1))) ttl = seconds;
   }

@@ -1,4 +1,4 @@
-// What `--dns KEY=VALUE` sets (docs/guide/discovery.md). Read by server/consul. Thread rule: plain values.
+// Settings holds the values of `--dns KEY=VALUE`. docs/guide/discovery.md describes them.
 #pragma once
 
 #include <cstdint>
@@ -13,19 +13,19 @@
 namespace quorate::frontend::dns {
 
 struct Settings {
-  std::string domain = "consul", alt_domain;          // in lower case, without a dot at the end
-  std::uint32_t node_ttl = 0, negative_ttl = 0;       // seconds
-  std::map<std::string, std::uint32_t> service_ttls;  // by name, or by its beginning and "*"
+  std::string domain = "consul", alt_domain;          // In lower case, without a trailing dot.
+  std::uint32_t node_ttl = 0, negative_ttl = 0;       // In seconds.
+  std::map<std::string, std::uint32_t> service_ttls;  // Keyed by service name, or by a prefix followed by "*".
   bool only_passing = false;
   std::uint64_t udp_bytes = 8192;
-  std::uint64_t rate_bytes = 64 * 1024;  // a second: see amplification.h
+  std::uint64_t rate_bytes = 64 * 1024;  // Per second. See amplification_limiter.h.
   std::vector<net::IpNetwork> trusted = *net::ParseNetworks("127.0.0.0/8,::1");
-  std::string token;  // whose rights DNS has; empty: the default one
+  std::string token;  // The ACL token for lookups. Empty means the default token.
 
   std::uint32_t ServiceTtl(std::string_view lower_case_name) const;
 };
 
-// "KEY=VALUE,KEY=VALUE"; the value of `trusted` may have commas. INVALID_ARGUMENT says what is wrong.
+// Parses "KEY=VALUE,KEY=VALUE". The value of `trusted` may contain commas. Fails with INVALID_ARGUMENT.
 Result<Settings> ParseSettings(std::string_view list);
 
 }  // namespace quorate::frontend::dns

@@ -21,7 +21,7 @@ Type TypeOfAddress(const net::IpAddress& address) {
   return address.v4() ? Type::kA : Type::kAaaa;
 }
 
-// RFC 1464's KEY=VALUE; the value alone where the key asks for that.
+// Encodes KEY=VALUE as in RFC 1464. If the key begins with "rfc1035-", encodes only the value.
 std::string EncodeTxtData(const std::string& key, const std::string& value) {
   std::string text = value;
   if (!net::LowerCase(key).starts_with("rfc1035-")) {
@@ -57,7 +57,7 @@ class ZoneLookup {
   }
 
  private:
-  // This and the others say whether the name exists.
+  // The Visit methods add the records of the current name, and return whether that name exists.
   bool Visit() {
     switch (parsed_name_.kind) {
       case ParsedName::Kind::kApex:
@@ -136,11 +136,11 @@ class ZoneLookup {
         alias_ = EncodeName(EffectiveAddress(instance));
       }
     }
-    if (has_address) alias_.reset();  // a CNAME stands alone
+    if (has_address) alias_.reset();  // A CNAME cannot coexist with other records.
     return !instances.empty();
   }
 
-  // A record whose data ends with the name of an instance.
+  // Adds an SRV or NS record that points to `instance`, and a glue record if the target's address is known.
   void AddTarget(Type type, const std::string& data_prefix, const Instance& instance) {
     const auto address = net::IpAddress::Parse(EffectiveAddress(instance));
     std::optional<std::string> target;
@@ -149,7 +149,7 @@ class ZoneLookup {
       target = address ? QualifiedName(AddressLabel(*address), "addr") : EncodeName(EffectiveAddress(instance));
     if (!target) return;
     Records::Answer& answer = Add(type, data_prefix + *target);
-    answer.rank = StableHash(*target, instance.port);  // a new weight does not move it
+    answer.rank = StableHash(*target, instance.port);  // Excludes the weight, so changing it keeps the rank.
     const auto glue = address ? address : AddressOfNode(*target);
     if (!glue) return;
     const auto [entry, is_new] = glue_index_by_name_.try_emplace(*target, records_.glue.size());
@@ -185,7 +185,7 @@ class ZoneLookup {
     return RecordBody(Type::kSoa, settings_.negative_ttl, data);
   }
 
-  // Resolvers distrust an SOA that does not lie above the name, as it would for a reverse one.
+  // Adds the SOA record, except for a reverse name: resolvers distrust an SOA that is not an ancestor of the name.
   Records FinishNegative(Code code) {
     if (parsed_name_.kind != ParsedName::Kind::kReverse)
       records_.authority = *EncodeName(parsed_name_.domain) + SoaBody();
@@ -215,7 +215,7 @@ class ZoneLookup {
   const std::string datacenter_;
   Records records_;
   std::map<std::string, std::size_t> glue_index_by_name_;
-  // Of the name and the instance that are being visited.
+  // State of the name and the instance that are being visited.
   ParsedName parsed_name_;
   std::uint32_t ttl_ = 0;
   std::optional<std::string> alias_;

@@ -1,5 +1,5 @@
-// A frontend on an edge beside one at home: clients see the same. Both executors are stepped by the test, so that every
-// interleaving is one of a seed.
+// Tests that clients see the same behavior from a frontend on a worker thread as from one on the main thread. The tests
+// step both executors themselves, so a seed determines each interleaving.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -70,7 +70,7 @@ struct TestServer {
   std::deque<Client> clients;
 };
 
-// Clients that do what a seed says, without waiting for answers, while their streams fill and drain.
+// Clients that send random requests without waiting for responses, while their streams fill and drain.
 class SeededClients {
  public:
   using Transcript = std::map<std::string, std::vector<std::string>>;
@@ -79,7 +79,7 @@ class SeededClients {
     for (std::size_t i = 0; i < kStreams; ++i) server_.Open("Watch/Watch");
   }
 
-  // By call, and of a stream by watch. How events are packed into messages is free.
+  // Returns the responses by call, and the events by watch. The transcript ignores how events are packed into messages.
   Transcript Run() {
     for (int round = 0; round < 8; ++round) {
       for (int i = 0; i < 12; ++i) CreateOrCancelWatch();
@@ -114,7 +114,7 @@ class SeededClients {
     } else {
       auto* create = request.mutable_create_request();
       create->set_key(RandomKey());
-      if (RandomBelow(2) == 0) create->set_range_end(RandomKey());  // some are empty, and refused
+      if (RandomBelow(2) == 0) create->set_range_end(RandomKey());  // Some ranges are empty and get refused.
       create->set_watch_id(RandomBelow(2) == 0 ? 0 : RandomBelow(8));
       create->set_prev_kv(RandomBelow(2) == 0);
     }
@@ -148,7 +148,7 @@ class SeededClients {
       (RandomBelow(2) == 0 ? server_.worker_executor : server_.main_executor).RunOne();
   }
   static void RecordStream(const std::string& name, const FakeCall& call, Transcript* transcript) {
-    Revision progress = 0;  // whether it is told depends on the moment; what it says must be true
+    Revision progress = 0;  // Progress notifications depend on timing, so only their correctness is checked.
     for (const std::string& message : call.sent) {
       etcdserverpb::WatchResponse reply;
       ASSERT_TRUE(reply.ParseFromString(message));
@@ -197,7 +197,7 @@ TEST(FrontendOnWorkerTest, FullStreamDoesNotBlockOthersAndIsPolledAgain) {
   }
   EXPECT_EQ(quick.sent.size(), 21u);
   EXPECT_EQ(slow.sent.size(), 1u);
-  slow.room = true;  // and nobody says so
+  slow.room = true;  // OnWritable is deliberately not called.
   server.worker_executor.Advance(1'000'000'000);
   server.RunUntilIdle();
   std::size_t bytes = 0;
@@ -257,7 +257,7 @@ TEST(FrontendOnWorkerTest, LargeResponseIsReservedBeforeItIsBuilt) {
   remove.set_prev_kv(true);
   const std::array calls = {&server.StartCall("KV/Range", txn.success(0).request_range()),
                             &server.StartCall("KV/Txn", txn), &server.StartCall("KV/DeleteRange", remove)};
-  for (FakeCall* call : calls) call->room = false;  // while they are on their way
+  for (FakeCall* call : calls) call->room = false;  // While the requests are in flight.
   server.RunUntilIdle();
   for (FakeCall* call : calls) {
     ASSERT_TRUE(call->sent.empty() && call->waiting);

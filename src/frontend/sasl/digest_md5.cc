@@ -26,7 +26,7 @@ std::string Md5(std::string_view bytes) {
   return hash;
 }
 
-// Of UTF-8; as it is, if Latin-1 lacks one of its letters.
+// Converts UTF-8 to Latin-1. Returns `text` unchanged if it has a character outside Latin-1.
 std::string ToLatin1(const std::string& text) {
   std::string latin1;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -37,7 +37,7 @@ std::string ToLatin1(const std::string& text) {
   return latin1;
 }
 
-// name=value,name="value". None if one is there twice, or a quote stays open.
+// Parses a list such as name=value,name="value". Returns an empty map if a name repeats or a quote is not closed.
 Directives ParseDirectives(std::string_view text) {
   Directives directives;
   for (std::size_t pos = text.find('='); pos != std::string_view::npos; pos = text.find('=')) {
@@ -81,13 +81,13 @@ class DigestExchange final : public SaslExchange {
     return {R"(realm="zk-sasl-md5",nonce=")" + nonce_ + R"(",charset=utf-8,algorithm=md5-sess)", std::nullopt};
   }
 
-  // A stranger costs as much time as a user.
+  // Computes the digests for an unknown user too, so that the timing does not reveal which users exist.
   Result<Step> VerifyResponse(Directives& directives) const {
     const std::string& user = directives["username"];
     const std::string& response = directives["response"];
     const bool user_exists = passwords_->contains(user);
     const std::string password = user_exists ? passwords_->at(user) : nonce_;
-    // The RFC and Java hash Latin-1 where they can; kazoo does not.
+    // RFC 2831 and Java hash the Latin-1 form where possible, but kazoo always hashes UTF-8.
     const std::string utf8_login = user + ":zk-sasl-md5:" + password;
     for (const std::string& login : {utf8_login, ToLatin1(user) + ":zk-sasl-md5:" + ToLatin1(password)}) {
       const std::string expected = ComputeDigest(login, "AUTHENTICATE:", directives);
@@ -99,7 +99,8 @@ class DigestExchange final : public SaslExchange {
     return Status::InvalidArgument(user_exists ? "a wrong password for " + user : "the JAAS file has no such user");
   }
 
-  // With this end's nonce, count and quality of protection: a client that has used others does not match.
+  // Uses the server's nonce and a fixed nonce count and quality of protection. A client that used other values fails to
+  // match.
   std::string ComputeDigest(const std::string& login, const std::string& method, Directives& directives) const {
     std::string a1 = Md5(login) + ":" + nonce_ + ":" + directives["cnonce"];
     if (directives.contains("authzid")) a1 += ":" + directives["authzid"];

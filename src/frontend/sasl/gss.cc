@@ -55,8 +55,9 @@ Status Gss::ToStatus(Code major, Code minor) const {
   std::string message = "Kerberos";
   if (major != kUnspecified) message += ": " + describe(major, kGssCode);
   if (minor != 0) message += ": " + describe(minor, kMechanismCode);
+  // The message may quote names from a client's ticket.
   std::ranges::replace_if(
-      message, [](char c) { return c < ' ' || c > '~'; }, '?');  // it quotes names out of tickets
+      message, [](char c) { return c < ' ' || c > '~'; }, '?');
   return Status::InvalidArgument(message);
 }
 

@@ -1,7 +1,6 @@
-// Gss: the few calls of GSS-API (RFC 2744) that a server needs, out of MIT's library. That is loaded when somebody
-// asks, and stays: the program is built and runs on machines without Kerberos.
-//
-// For kerberos.cc. Thread rule: any thread.
+// Gss holds the GSS-API functions (RFC 2744) that a server needs, from MIT's Kerberos library. The library is loaded on
+// demand and never unloaded, so the program builds and runs on machines without Kerberos. Gss may be used on any
+// thread.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +13,7 @@ namespace quorate::server::zookeeper {
 
 struct Gss {
   using Code = std::uint32_t;
-  using Handle = void*;  // of a name, credentials or a context
+  using Handle = void*;  // Refers to a name, credentials or a context.
   using Oid = const void*;
   struct Buffer {
     std::size_t length = 0;
@@ -33,13 +32,13 @@ struct Gss {
 
   static Result<Gss> Load();
 
-  // Both release what they are given.
+  // These convert their argument to a string, and release it.
   std::string TakeBytes(Buffer buffer) const;
   std::string TakeName(Handle name) const;
-  Status ToStatus(Code major, Code minor) const;  // fit for the log
+  Status ToStatus(Code major, Code minor) const;  // The message is safe to log.
 
   const Oid* mechanism;
-  const Oid* mechanisms;  // a set of Kerberos alone
+  const Oid* mechanisms;  // A set that contains only Kerberos.
   const Oid* principal_type;
   Code (*import_name)(Code* minor, const Buffer* text, Oid type, Handle* name);
   Code (*canonicalize_name)(Code* minor, Handle name, Oid mechanism, Handle* canonical);

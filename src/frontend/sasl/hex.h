@@ -1,4 +1,5 @@
-// Bytes in small hexadecimal digits, as DIGEST-MD5 and Java's distinguished names have them. Thread rule: pure.
+// Formats bytes as lower-case hexadecimal, as DIGEST-MD5 and Java's distinguished names require. It may be called on
+// any thread.
 #pragma once
 
 #include <string>

@@ -9,7 +9,7 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::size_t kTokenBytesMax = 64 << 10;  // Active Directory's largest
+constexpr std::size_t kTokenBytesMax = 64 << 10;  // The largest token that Active Directory issues.
 constexpr std::string_view kNoSecurityLayer{"\1\0\0\0", 4};
 
 class KerberosService {
@@ -40,7 +40,8 @@ class KerberosService {
     return status;
   }
 
-  // A name with an escaped '/' or '@' stays whole too.
+  // Maps a principal to a user name. The principal is returned unchanged if it is outside the default realm, contains
+  // an escape, or has more than two components.
   std::string UserOf(const std::string& principal) const {
     const bool plain = principal.find('\\') == std::string::npos && std::ranges::count(principal, '/') <= 1;
     if (!plain || default_realm_suffix_.empty() || !principal.ends_with(default_realm_suffix_)) return principal;
@@ -52,7 +53,8 @@ class KerberosService {
   Gss::Handle credentials() const { return credentials_; }
 
  private:
-  // In the default realm, unless it names one. Null: it is no name.
+  // Returns the canonical name, which is in the default realm unless `principal` names one. Returns null if `principal`
+  // is invalid.
   Gss::Handle CanonicalName(std::string_view principal) const {
     const Gss::Buffer text{principal.size(), principal.data()};
     Gss::Code minor = 0;
@@ -66,7 +68,7 @@ class KerberosService {
   const Gss gss_;
   const KerberosOptions options_;
   Gss::Handle credentials_ = nullptr;
-  std::string default_realm_suffix_;  // "@" and the default realm; empty without one
+  std::string default_realm_suffix_;  // "@" followed by the default realm, or empty if there is none.
 };
 
 class KerberosExchange final : public SaslExchange {
@@ -77,7 +79,7 @@ class KerberosExchange final : public SaslExchange {
   KerberosExchange& operator=(const KerberosExchange&) = delete;
   ~KerberosExchange() override { gss_.delete_sec_context(&minor_, &context_, nullptr); }
 
-  // A step that goes well names the next.
+  // The stage becomes kDone unless the step succeeds and sets the next one, so a failed exchange cannot continue.
   Result<Step> ProcessToken(std::string_view token) override {
     const Stage stage = std::exchange(stage_, Stage::kDone);
     if (stage == Stage::kOffer) return OfferSecurityLayer();
@@ -135,7 +137,7 @@ class KerberosExchange final : public SaslExchange {
 
 Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options) {
   if (!options.config_file.empty()) {
-    const Status status = env::ReadWholeFile(options.config_file).status();  // the library would go on without it
+    const Status status = env::ReadWholeFile(options.config_file).status();  // The library ignores a missing file.
     if (!status.ok()) return Status::InvalidArgument(options.config_file + " " + status.message());
     setenv("KRB5_CONFIG", options.config_file.c_str(), 1);
   }

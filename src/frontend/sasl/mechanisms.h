@@ -1,8 +1,9 @@
-// The mechanisms of SASL that ZooKeeper has. They say who a client is and protect nothing that follows: TLS does that.
+// The SASL mechanisms of the ZooKeeper protocol. They only authenticate a client; use TLS to protect the traffic that
+// follows. Create the mechanisms before the server starts any threads. Exchanges run on the main thread.
 //
-// Made by sasl_settings, before the server has threads; exchanges run on the port's thread. Invariants:
-//  1. A client is who it has proved to be. Whom it asks to act for counts for nothing.
-//  2. Errors go to the log: they hold no password, and only printable characters of what a client has sent.
+// Invariants:
+// 1. A client gets only the identity that it has proved. A requested authorization identity is ignored.
+// 2. Errors are safe to log: they contain no password, and only printable characters of the client's input.
 #pragma once
 
 #include <functional>
@@ -15,18 +16,19 @@
 namespace quorate::server::zookeeper {
 
 using frontend::zookeeper::SaslExchange;
+// Creates the exchange for one connection.
 using SaslMechanism = std::function<std::unique_ptr<SaslExchange>()>;
 
-// RFC 2831.
+// DIGEST-MD5 (RFC 2831).
 using PasswordsByUser = std::map<std::string, std::string>;
 SaslMechanism MakeDigestMd5Mechanism(PasswordsByUser passwords);
 
-// RFC 4752, by the machine's MIT Kerberos, which is loaded now. The server never speaks to the KDC.
+// GSSAPI (RFC 4752). MakeKerberosMechanism loads the machine's MIT Kerberos library. The server never contacts the KDC.
 struct KerberosOptions {
   std::string keytab;
-  std::string principal;    // "*": any of the keytab's
-  std::string config_file;  // krb5.conf; empty: the machine's
-  // From names of the default realm only: another realm's "admin" is somebody else.
+  std::string principal;    // "*" accepts any principal in the keytab.
+  std::string config_file;  // The path of krb5.conf. Empty means the system default.
+  // These apply only to principals of the default realm, because another realm's "admin" is a different user.
   bool remove_host = false, remove_realm = false;
 };
 Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options);

@@ -14,17 +14,17 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::size_t kOutputFullBytes = 256 << 10;  // no request is taken while so much waits for the client
+constexpr std::size_t kOutputFullBytes = 256 << 10;  // No request is taken while this much output is unsent.
 constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
 constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
-constexpr std::size_t kQueuedReadsMax = 64;                     // they are answered however full the output is
-constexpr std::uint64_t kRequestOverheadBytes = 512;            // a request, besides its body
-constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
-constexpr std::size_t kReplyCodeOffset = 16;                    // behind length, xid and zxid
+constexpr std::size_t kQueuedReadsMax = 64;           // Reads between writes are answered even if the output is full.
+constexpr std::uint64_t kRequestOverheadBytes = 512;  // Counted in addition to a request's body.
+constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // Limits a handshake, and draining after Close.
+constexpr std::size_t kReplyCodeOffset = 16;                    // After the length, xid and zxid.
 constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
-// The four-letter words whose answers grow with the connections, watches or ephemerals.
+// The four-letter words whose responses grow with the number of connections, watches or ephemerals.
 constexpr std::array<std::string_view, 5> kListingWords = {"cons", "dump", "stat", "wchc", "wchp"};
 
 void ClearAndShrink(std::string* buffer) {
@@ -47,7 +47,7 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
   traffic_.opened_ns = last_activity_ns_;
 }
 
-// ---- requests
+// ---- Requests
 
 void Connection::Receive(std::string_view bytes) {
   if (closed() || (bytes.empty() && !stalled_)) return;
@@ -62,7 +62,7 @@ void Connection::Receive(std::string_view bytes) {
   service_.EnforceMemoryLimits();
 }
 
-// How many of the bytes it is done with.
+// Processes complete frames, and returns the number of bytes consumed.
 std::size_t Connection::ProcessFrames(std::string_view bytes) {
   std::string_view rest = bytes;
   stalled_ = false;
@@ -138,7 +138,8 @@ bool Connection::HandleWrite(const Request& request, std::string_view body) {
   return true;
 }
 
-// Long pipelines get only half of the room, so that they keep nobody's first write waiting.
+// A connection that already has queued requests may use only half of the limit, so that long pipelines do not delay
+// other clients' first writes.
 bool Connection::HasQueueCapacity() {
   const std::uint64_t limit = service_.options_.inflight_write_bytes_max;
   if (!queue_.empty()) return queue_.size() < kQueuedMax && service_.inflight_write_bytes_ < limit / 2;
@@ -162,7 +163,7 @@ Connection::QueuedRequest Connection::Dequeue() {
   return first;
 }
 
-// What was executed has been answered by the time that the backend tells of it.
+// OnApplied sends the reply before the backend's callback runs, so the callback only handles failures.
 void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   coord::Command command{{}, std::move(body)};
   command.envelope.session = session_;
@@ -174,10 +175,10 @@ void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
                                     });
 }
 
-// ---- answers
+// ---- Responses
 
 void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome) {
-  if (queue_.empty() || sequence < queue_.front().sequence) return;  // a former connection's, which was refused
+  if (queue_.empty() || sequence < queue_.front().sequence) return;  // A rejected write of an earlier connection.
   const QueuedRequest write = Dequeue();
   const auto* written = std::get_if<coord::ZnodesWritten>(&outcome.body);
   const coord::ZnodesWritten quota_exceeded{{}, Code::kQuotaExceeded};
@@ -203,7 +204,7 @@ void Connection::ServeQueuedReads() {
   }
 }
 
-// With no write in flight, these reads can wait like any request that has not been taken yet.
+// With no write in flight, the queued reads can wait like unprocessed input. Re-encodes them as frames in input_.
 void Connection::ReturnReadsToInput(QueuedRequest first) {
   std::string frames;
   JuteWriter out(&frames);
@@ -282,7 +283,8 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
 std::size_t Connection::BeginReply(const Request& request) {
   JuteWriter out(&output_);
   const std::size_t frame = out.ReserveInt();
-  // These come before a client has set its watches again, by the last zxid that it has seen.
+  // A reconnecting client authenticates before it restores its watches from the last zxid that it has seen. These
+  // replies must therefore not advance that zxid.
   const bool omit_zxid = request.op == Op::kAuth || request.op == Op::kSasl;
   traffic_.zxid = request.op == Op::kError ? -1 : service_.context_.feed.revision();
   out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(omit_zxid ? 0 : traffic_.zxid).Int(Code::kOk);
@@ -294,7 +296,7 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
     JuteWriter out(&output_);
     out.Truncate(frame + kReplyCodeOffset);
     out.Int(code);
-    if (request.op == Op::kSasl) out.Buffer(std::nullopt);  // Java's client reads a token whatever the code is
+    if (request.op == Op::kSasl) out.Buffer(std::nullopt);  // The Java client reads a token even on error.
   }
   traffic_.op = request.op;
   if (request.xid >= 0) traffic_.xid = request.xid;
@@ -305,7 +307,7 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
     latency->Add(traffic_.last_response_ns - request.received_ns);
   }
   port_traffic.response_bytes.Add(output_.size() - frame - kLengthBytes);
-  // The buffer grows by doubling, and all of it counts against the port's memory.
+  // The buffer grows by doubling, and its whole capacity counts against the port's memory limit.
   if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
       (output_.size() < kOutputFullBytes || output_.size() - frame > kSpareOutputBytesMax))
     output_.shrink_to_fit();
@@ -320,7 +322,7 @@ void Connection::EndFrame(std::size_t frame) {
   wake_();
 }
 
-// Who takes a long answer is alive, although its pings wait behind it.
+// A client that is reading a long response counts as alive, even though its pings are not being processed.
 void Connection::OnSent(std::size_t bytes) {
   if (dropped() || bytes == 0) return;
   sent_bytes_ += bytes;
@@ -348,7 +350,7 @@ void Connection::UpdateBufferAccounting() {
   service_.buffered_bytes_ += bytes - std::exchange(buffered_bytes_, bytes);
 }
 
-// ---- its end
+// ---- Closing
 
 void Connection::Close(std::string_view reason) {
   if (closed()) return;

@@ -1,15 +1,15 @@
-// Connection: one client of ZooKeeper's port, from its first byte to its last. Bytes go in and come out; moving them is
-// its owner's job, who is woken when there is something to do.
+// Connection implements the ZooKeeper protocol for one client connection. It does no I/O: its owner passes received
+// bytes to Receive, and sends the bytes in output().
 //
-// Made by Service. Thread rule: the port's thread. `wake` may come from anywhere, and only notes that the owner is to
-// call Proceed and to look at output(), wants_input() and closed().
+// Connection runs on the main thread. It may call `wake` from inside any method, so `wake` must only schedule work. The
+// owner must then call ProcessPendingInput, and check output(), wants_input() and closed().
 //
 // Invariants:
-//  1. Answers leave in the order of their requests.
-//  2. Writes are proposed as they come, numbered, and answered when this member executes them. A read behind one is
-//     answered before the next write is executed: it sees all writes of the session before it, and none after it.
-//     A long read may wait for its turn (read_scheduler.h), so no write is proposed behind one.
-//  3. When the outcome of a write is not known, the connection closes. Nothing is ever tried again.
+// 1. Responses are sent in request order.
+// 2. Writes are numbered and proposed as they arrive, and are answered when this member applies them. A read that is
+//    queued behind a write is answered before the next write is applied, so it sees all earlier writes of the session
+//    and no later one. A long read may have to wait (read_scheduler.h), so no write is proposed behind one.
+// 3. If the outcome of a write is unknown, the connection closes. A write is never retried.
 #pragma once
 
 #include <cstdint>
@@ -34,27 +34,32 @@ class Connection : public std::enable_shared_from_this<Connection> {
  public:
   Connection(Service& service, ConnectionId id, std::string peer, std::string address, std::function<void()> wake);
 
-  // ---- for its owner; also when the service is gone
+  // ---- For the owner. These remain safe to call after the Service has been destroyed.
   void Receive(std::string_view bytes);
-  void ProcessPendingInput() { Receive({}); }  // with what had to wait
+  void ProcessPendingInput() { Receive({}); }  // Retries the input that had to wait.
   bool wants_input() const { return !stalled_; }
   std::string_view output() const { return std::string_view(output_).substr(sent_bytes_); }
+  // Reports that the first `bytes` of output() have been sent.
   void OnSent(std::size_t bytes);
-  // The session lives on. What was answered is still to be sent; `why` is for the log.
+  // Stops processing requests, but does not end the session. The owner should still send the remaining output. A
+  // non-empty `reason` is logged.
   void Close(std::string_view reason = {});
   bool closed() const { return state_ >= State::kClosed; }
-  void Drop();  // the end: nothing is sent any more, and nothing counted
+  void Drop();  // Like Close, but also discards the output and removes the connection from the Service.
   bool dropped() const { return state_ == State::kDropped; }
   Identity& identity() { return identity_; }
 
-  // ---- for the service
+  // ---- For the Service
   void OnEvent(const coord::ZnodeEvent& event);
   void OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome);
   void Wake() { wake_(); }
-  void ResumeReading();  // It is the turn of its long read.
-  void KeepAlive();      // Counts the client as heard. Its pings are behind what it waits for.
-  std::uint64_t output_progress_tick() const { return output_progress_tick_; }  // when output last began or advanced
-  bool IsTimedOut(std::uint64_t now_ns) const;  // of those that no session's end will close
+  void ResumeReading();  // Called when the ReadScheduler gives this connection its turn.
+  void KeepAlive();      // Counts the client as active while its pings are stuck behind a waiting request.
+  // Returns the Service tick at which the output last became non-empty or was partly sent.
+  std::uint64_t output_progress_tick() const { return output_progress_tick_; }
+  // Returns true if a connection with no attached session has been idle for too long. Other connections are closed when
+  // their session ends.
+  bool IsTimedOut(std::uint64_t now_ns) const;
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
   ConnectionId id() const { return id_; }
@@ -69,7 +74,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   enum class State : std::uint8_t {
     kNew,
     kOpen,
-    kWaiting,  // for something that nothing may overtake: its session, a sync, a reconfig, its end
+    kWaiting,  // A handshake, sync, reconfig or closeSession is in flight, and later requests must wait.
     kClosed,
     kDropped,
   };
@@ -80,18 +85,18 @@ class Connection : public std::enable_shared_from_this<Connection> {
   };
   struct QueuedRequest {
     Request request;
-    std::uint64_t sequence = 0;  // of a write
-    std::uint64_t bytes = 0;     // that count as under way
+    std::uint64_t sequence = 0;  // Numbers a write. Zero for a read.
+    std::uint64_t bytes = 0;     // Counted toward Options::inflight_write_bytes_max.
     std::vector<Op> multi_ops = {};
-    std::string body = {};  // of a read
+    std::string body = {};  // Set only for a read.
   };
   struct ConnectRequest {
     Revision last_zxid_seen = 0;
     std::string password;
-    std::optional<bool> read_only;  // clients from before 3.4 neither send it nor take it
+    std::optional<bool> read_only;  // Clients older than 3.4 neither send nor expect this field.
   };
 
-  // connection.cc: frames, and the pipeline. False: the frame has to wait.
+  // Framing and the request pipeline, in connection.cc. A result of false means that the frame must wait.
   std::size_t ProcessFrames(std::string_view bytes);
   bool HandleFourLetterWord(std::string_view input);
   bool HandleFrame(std::string_view frame);
@@ -104,11 +109,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void ServeQueuedReads();
   void ReturnReadsToInput(QueuedRequest first);
   bool ServeReadOrWait(const Request& request, std::string_view body);
-  bool WaitForTurn();  // always false
-  // False: the answer is long, and nothing was done.
+  bool WaitForTurn();  // Always returns false.
+  // Returns false, with no effect, if the response is long and `may_be_long` is false.
   bool ServeRead(const Request& request, std::string_view body, bool may_be_long);
   ReadContext read_context();
-  // body(out) writes it, and gives the code.
+  // Sends a reply. `body(out)` writes its body and returns its code.
   template <class Body>
   void Reply(const Request& request, Body body) {
     JuteWriter out(&output_);
@@ -121,7 +126,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void EndFrame(std::size_t frame);
   void UpdateBufferAccounting();
 
-  // connection_session.cc: the handshake, and what is about the connection itself.
+  // The handshake and the requests that are not pipelined, in connection_session.cc.
   void HandleConnect(std::string_view frame);
   void EstablishSession(const ConnectRequest& handshake, bool caught_up);
   void OnAttached(const ConnectRequest& handshake, const Result<coord::CommandOutcome>& outcome);
@@ -134,7 +139,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Sync(const Request& request, JuteReader in);
   void Reconfigure(const Request& request, JuteReader in);
   void ReplyAndClose(const Request& request, Code code);
-  // `then` for later, unless the connection is closed by then. Meanwhile no request is taken.
+  // Stops taking requests, and returns a callback that resumes the connection and then runs `callback`. The returned
+  // callback does nothing if the connection has closed.
   template <class Callback>
   auto SuspendUntil(Callback callback);
 
@@ -143,27 +149,27 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const std::string peer_, address_;
   const std::function<void()> wake_;
   State state_ = State::kNew;
-  bool stalled_ = false;    // a whole frame waits in input_
-  bool read_only_ = false;  // the log knows nothing of it
+  bool stalled_ = false;    // A complete frame is waiting in input_.
+  bool read_only_ = false;  // Accepted in read-only mode, without writing to the log.
   bool attached_ = false;
-  bool awaits_turn_ = false;         // in the ReadScheduler
-  bool large_write_queued_ = false;  // since queue_ was last empty
-  bool long_read_queued_ = false;    // the same
+  bool awaits_turn_ = false;         // Queued in the ReadScheduler.
+  bool large_write_queued_ = false;  // Reset when queue_ becomes empty.
+  bool long_read_queued_ = false;    // Reset when queue_ becomes empty.
   SessionId session_;
   std::uint64_t timeout_ms_ = 0;
-  std::uint64_t sequence_ = 0;          // of the last write that was proposed
-  std::uint64_t last_activity_ns_ = 0;  // last; of a closed one: since when
-  std::uint64_t next_renewal_ns_ = 0;   // what is heard before this is covered by a renewal that is yet to leave
+  std::uint64_t sequence_ = 0;          // The number of the last proposed write.
+  std::uint64_t last_activity_ns_ = 0;  // After Close, the time of closing or of the last send.
+  std::uint64_t next_renewal_ns_ = 0;   // A scheduled renewal already covers activity before this time.
   Identity identity_;
   std::unique_ptr<SaslExchange> sasl_;
-  std::list<QueuedRequest> queue_;  // the first is a write
+  std::list<QueuedRequest> queue_;  // The first entry is always a write.
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
-  std::size_t sent_bytes_ = 0;          // of output_
-  std::size_t unread_event_bytes_ = 0;  // at most
+  std::size_t sent_bytes_ = 0;          // The part of output_ that has been sent.
+  std::size_t unread_event_bytes_ = 0;  // An upper bound on the event bytes in output().
   std::uint64_t buffered_bytes_ = 0;
-  std::uint64_t output_bytes_ = 0;          // its part of buffered_bytes_
-  std::uint64_t output_progress_tick_ = 0;  // Ticks need no clock, and do not pass while the server stalls.
+  std::uint64_t output_bytes_ = 0;          // The share of output_ in buffered_bytes_.
+  std::uint64_t output_progress_tick_ = 0;  // Unlike a clock, ticks do not advance while the server stalls.
   ConnectionStats traffic_;
 };
 

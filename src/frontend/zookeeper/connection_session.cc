@@ -1,4 +1,5 @@
-// Connection's handshake, the renewal of its session, and the requests that are taken only when none is under way.
+// The part of Connection that handles the handshake, session renewal, and the requests that run only while no other
+// request is in flight.
 #include <openssl/crypto.h>
 
 #include <algorithm>
@@ -15,7 +16,8 @@ namespace quorate::frontend::zookeeper {
 namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-// A busy session is renewed so often in its time-out, and at least each second. It may end later by that much.
+// An active session is renewed this many times per timeout, and at least once per second. It may therefore expire up to
+// one renewal interval late.
 constexpr std::uint64_t kRenewalsPerTimeout = 8;
 constexpr std::uint64_t kRenewalIntervalMaxNs = 1'000'000'000;
 
@@ -37,14 +39,14 @@ auto Connection::SuspendUntil(Callback callback) {
   };
 }
 
-// ---- the handshake
+// ---- The handshake
 
 void Connection::HandleConnect(std::string_view frame) {
   service_.UpdateMode();
   const Options& options = service_.options_;
   JuteReader in(frame);
   ConnectRequest handshake;
-  in.Int();  // the protocol's version
+  in.Int();  // The protocol version.
   handshake.last_zxid_seen = in.Long();
   timeout_ms_ =
       std::clamp<std::uint64_t>(std::max(in.Int(), 0), options.session_timeout_min_ms, options.session_timeout_max_ms);
@@ -58,7 +60,7 @@ void Connection::HandleConnect(std::string_view frame) {
   EstablishSession(handshake, false);
 }
 
-// Nobody is told "expired" by a member that may merely be behind.
+// A member that may be behind passes a read barrier before it tells a client that its session has expired.
 void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_up) {
   const Service::Context& context = service_.context_;
   const bool behind = handshake.last_zxid_seen > context.feed.revision();
@@ -94,7 +96,7 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
   context.backend.Propose({}, {{}, std::move(body)},
                           [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
                            on_attached = std::move(on_attached)](const Result<coord::CommandOutcome>& outcome) {
-                            if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
+                            if (!alive.expired()) service.ForgetSessionIfEnded(session);  // It may never have opened.
                             on_attached(outcome);
                           });
 }
@@ -107,7 +109,7 @@ void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord:
   }
   if (!status.ok()) return Close("it got no session: " + status.message());
   sequence_ = std::get<coord::ZnodeSessionAttached>(outcome->body).sequence;
-  if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // it has moved on in the same turn
+  if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // Already moved or ended.
   attached_ = true;
   service_.by_session_[session_.value] = this;
   SendConnectResponse(handshake);
@@ -128,7 +130,8 @@ void Connection::SendSessionExpired(const ConnectRequest& handshake) {
   Close();
 }
 
-// Clients ping after a third of their time-out. If the renewal takes another third, one is left to go elsewhere.
+// Clients ping after a third of their timeout. The renewal's deadline is another third, which leaves the last third for
+// the client to connect to another member.
 void Connection::ScheduleRenewal() {
   if (!attached_ || last_activity_ns_ < next_renewal_ns_) return;
   const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
@@ -137,7 +140,7 @@ void Connection::ScheduleRenewal() {
   service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns / 3});
 }
 
-// ---- requests that stand alone
+// ---- Requests that are not pipelined
 
 void Connection::HandleExclusiveRequest(const Request& request, std::string_view body) {
   const JuteReader in(body);
@@ -165,7 +168,7 @@ void Connection::ReplyAndClose(const Request& request, Code code) {
 }
 
 void Connection::Authenticate(const Request& request, JuteReader in) {
-  in.Int();  // a type, always 0
+  in.Int();  // The auth type, which is always 0.
   const std::string_view scheme = in.Buffer().value_or("");
   const std::optional<std::string_view> secret = in.Buffer();
   if (!in.ok()) return Close("its credentials cannot be read");
@@ -173,7 +176,7 @@ void Connection::Authenticate(const Request& request, JuteReader in) {
   authenticated ? Reply(request, Code::kOk) : ReplyAndClose(request, Code::kAuthFailed);
 }
 
-// A server without SASL answers with no token, and the client goes on without.
+// If SASL is not configured, the reply has no token, and the client continues without authentication.
 void Connection::HandleSasl(const Request& request, JuteReader in) {
   const std::string_view token = in.Buffer().value_or("");
   if (!in.ok()) return Close("its credentials cannot be read");

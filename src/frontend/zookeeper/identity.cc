@@ -20,7 +20,7 @@ std::string_view DigestUser(std::string_view digest_id) {
   return digest_id.substr(0, digest_id.find(':'));
 }
 
-// Of "user:password".
+// Converts "user:password" to the id of the digest scheme.
 std::string MakeDigestId(std::string_view secret) {
   std::array<unsigned char, SHA_DIGEST_LENGTH> hash{};
   SHA1(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(), hash.data());
@@ -33,7 +33,7 @@ bool IsAnyone(const coord::AclId& acl_id) {
   return acl_id.scheme == "world" && acl_id.id == "anyone";
 }
 
-// NAME, NAME@REALM or NAME/HOST@REALM.
+// Accepts NAME, NAME@REALM and NAME/HOST@REALM.
 bool IsPrincipal(std::string_view id) {
   const std::size_t at = id.find('@');
   return at == std::string_view::npos || (at == id.find_last_of("/@") && std::ranges::count(id, '/') <= 1);
@@ -62,7 +62,7 @@ bool Identity::Add(coord::AclId id) {
 
 bool Identity::Authenticate(std::string_view scheme, std::string_view secret) {
   if (scheme == "digest") return IsSchemeEnabled(scheme) && Add({"digest", MakeDigestId(secret)});
-  return (scheme == "ip" || scheme == "x509") && HasScheme(scheme);  // by the connection itself
+  return (scheme == "ip" || scheme == "x509") && HasScheme(scheme);  // These ids come from the connection itself.
 }
 
 bool Identity::HasScheme(std::string_view scheme) const {

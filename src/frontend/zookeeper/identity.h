@@ -1,7 +1,6 @@
-// Identity: whom one connection has shown itself to be, and what its ACLs mean therefore. It is the connection's and
-// not the session's: clients show everything again when they come back.
-//
-// Owned by Connection. Thread rule: the port's thread.
+// Identity holds the ids that one connection has authenticated as, and resolves the ACLs in its requests. The ids
+// belong to the connection and not to the session, because clients authenticate again when they reconnect. Identity
+// runs on the main thread.
 #pragma once
 
 #include <optional>
@@ -16,21 +15,21 @@ class Identity {
  public:
   explicit Identity(const Options& options) : options_(options), caller_{{}, options.skip_acls} {}
 
-  // False: it has too many. They go into the log with each write.
+  // Returns false if the id is too long or there are too many. They are limited because each write logs all of them.
   bool Add(coord::AclId id);
   bool Authenticate(std::string_view scheme, std::string_view secret);
-  bool HasRequiredScheme() const;  // for the schemes that are required
+  bool HasRequiredScheme() const;  // True if no scheme is required, or the client has an id in one of them.
 
-  // As it is stored: without duplicates, and with who this is in place of `auth`. Nothing: it is invalid, or needs
-  // more than `*bytes_left`, which it is taken from.
+  // Returns the ACL to store: duplicates are removed, and `auth` entries are replaced by this connection's ids.
+  // Subtracts the ACL's size from `*bytes_left`. Returns nullopt if the ACL is invalid or larger than that.
   std::optional<coord::Acl> ResolveAcl(const coord::Acl& requested, std::int64_t* bytes_left) const;
-  void WriteWhoAmI(JuteWriter* out) const;  // whoAmI's answer
+  void WriteWhoAmI(JuteWriter* out) const;  // Writes the response to whoAmI.
   const coord::ZnodeCaller& caller() const { return caller_; }
 
  private:
   bool HasScheme(std::string_view scheme) const;
   bool IsSchemeEnabled(std::string_view scheme) const;
-  std::vector<coord::AclId> ExpandId(const coord::AclId& acl_id) const;  // nobody: it is invalid
+  std::vector<coord::AclId> ExpandId(const coord::AclId& acl_id) const;  // Returns no ids if `acl_id` is invalid.
 
   const Options& options_;
   coord::ZnodeCaller caller_;

@@ -1,8 +1,8 @@
-// Jute, ZooKeeper's encoding: big-endian numbers, and texts and lists behind their length, which is -1 for null. A
-// frame is its length and so many bytes.
+// JuteReader and JuteWriter implement Jute, ZooKeeper's wire encoding. Numbers are big-endian. Strings and lists are
+// prefixed with their length, which is -1 for null. A frame is a length followed by that many bytes.
 //
-// For the port, and for whoever is a client of one. Plain values, any thread. As base/codec.h's Reader, JuteReader
-// fails for good, gives zeros from then on, and is asked once at the end.
+// Like Reader in base/codec.h, a JuteReader that has failed stays failed and returns zeros, so callers check ok() once
+// at the end. Neither class is thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,7 @@ enum class Op : std::int32_t {
   kCheckWatches = 17,
   kRemoveWatches = 18,
   kCreateContainer = 19,
-  kDeleteContainer = 20,  // in ZooKeeper's logs; no client's
+  kDeleteContainer = 20,  // Appears only in ZooKeeper's logs. Clients do not send it.
   kCreateTtl = 21,
   kMultiRead = 22,
   kAuth = 100,
@@ -51,7 +51,7 @@ enum class Op : std::int32_t {
   kSetWatches2 = 105,
   kAddWatch = 106,
   kWhoAmI = 107,
-  // ClickHouse's
+  // ClickHouse Keeper's extensions.
   kFilteredList = 500,
   kCheckNotExists = 501,
   kCreateIfNotExists = 502,
@@ -71,12 +71,12 @@ class JuteReader {
   bool Bool() { return Byte() != 0; }
   std::int32_t Int();
   std::int64_t Long() { return static_cast<std::int64_t>(in_.GetOrdered64()); }
-  std::optional<std::string_view> Buffer();  // nothing: null
-  std::string_view String();                 // null fails
-  std::vector<std::string_view> Strings();   // here too
-  coord::Acl Acl();                          // null is empty
+  std::optional<std::string_view> Buffer();  // Returns nullopt for null.
+  std::string_view String();                 // Fails on null.
+  std::vector<std::string_view> Strings();   // Fails on null.
+  coord::Acl Acl();                          // Reads null as an empty list.
   coord::ZnodeStat Stat();
-  std::optional<Op> NextMultiOp();  // nothing: its end
+  std::optional<Op> NextMultiOp();  // Returns nullopt at the end of the multi.
 
   bool ok() const { return in_.ok(); }
   std::string_view rest() const { return in_.rest(); }
@@ -86,7 +86,7 @@ class JuteReader {
   Reader in_;
 };
 
-// Appends.
+// JuteWriter appends to a string.
 class JuteWriter {
  public:
   explicit JuteWriter(std::string* out) : out_(*out) {}
@@ -98,7 +98,7 @@ class JuteWriter {
   JuteWriter& Count(std::size_t count) { return Int(static_cast<std::int32_t>(count)); }
   JuteWriter& Long(std::int64_t value);
   JuteWriter& Buffer(std::optional<std::string_view> bytes);
-  JuteWriter& Acl(const coord::Acl& acl);  // the empty one as world:anyone
+  JuteWriter& Acl(const coord::Acl& acl);  // Writes an empty ACL as world:anyone.
   JuteWriter& Stat(const coord::ZnodeStat& stat);
   JuteWriter& MultiHeader(Op op) { return Int(op).Bool(false).Int(Code::kOk); }
   JuteWriter& MultiError(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
@@ -108,10 +108,11 @@ class JuteWriter {
   // Appends a copy of earlier output.
   void Repeat(std::size_t offset, std::size_t bytes) { out_.append(out_, offset, bytes); }
 
-  // Room for a number that is known later; where it is.
+  // Appends a placeholder for PatchInt or PatchLength, and returns its offset.
   std::size_t ReserveInt() { return Int(0).size() - kLengthBytes; }
   void PatchInt(std::size_t offset, std::size_t number);
-  void PatchLength(std::size_t offset) { PatchInt(offset, size() - offset - kLengthBytes); }  // of all behind it
+  // Sets the placeholder at `offset` to the number of bytes that follow it.
+  void PatchLength(std::size_t offset) { PatchInt(offset, size() - offset - kLengthBytes); }
   std::size_t size() const { return out_.size(); }
   void Truncate(std::size_t size) { out_.resize(size); }
 

@@ -1,5 +1,5 @@
-// The cost of ZooKeeper's operations at sizes N and 10N, from the request's bytes to the answer's, and what happens
-// when many clients ask for long answers at once.
+// Tests how the cost of ZooKeeper operations grows from size N to 10N, from request bytes to response bytes. Also tests
+// many clients that request long responses at once.
 #include <deque>
 #include <string>
 #include <vector>
@@ -18,7 +18,7 @@ std::string NumberedPath(const std::string& prefix, std::size_t n) {
   return prefix + std::to_string(1'000'000 + n);
 }
 
-// part(i, out) writes one or more operations with their headers.
+// Builds a multi request. `part(i, out)` writes one or more operations with their headers.
 template <class Part>
 std::string MultiFrame(std::size_t count, Part part, Op op = Op::kMulti) {
   return Frame([&](JuteWriter& out) {
@@ -76,7 +76,7 @@ struct LoadedPort : TestPort {
   TestClient client{*this};
 };
 
-// Only the last entry lets the test's client in.
+// Returns an ACL in which only the last entry admits the test's client.
 coord::Acl LongAcl(std::size_t entries) {
   coord::Acl acl;
   for (std::size_t i = 0; i < entries; ++i)
@@ -242,7 +242,7 @@ TEST(ZooKeeperCostTest, AMultiReadAboveTheAnswerLimitIsRefusedWithoutBuildingIts
   EXPECT_LT(cost.peak_bytes, 1 << 20);
 }
 
-// ---- many long answers
+// ---- Many long responses
 
 constexpr std::size_t kLongValueBytes = 300'000;
 
@@ -256,7 +256,7 @@ struct ManyReaders : LoadedPort {
     options.buffered_bytes_max = bytes;
     return options;
   }
-  // Returns the bytes that the readers got.
+  // Drains the output of all readers, and returns its total size.
   std::size_t ReadAll() {
     std::size_t bytes = 0;
     for (TestClient& reader : readers) {

@@ -1,7 +1,6 @@
-// Options: the settings of ZooKeeper's port (docs/reference/zookeeper.md has their names), and Hooks: what it leaves to
-// the server around it.
-//
-// Filled by server/zookeeper, tests and the simulator. Hooks are called on the port's thread; each may be empty.
+// Options holds the settings of the ZooKeeper port, which docs/reference/zookeeper.md describes. Hooks holds the
+// callbacks for the features that the surrounding server implements. Each hook may be empty, and runs on the main
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -18,39 +17,42 @@
 namespace quorate::frontend::zookeeper {
 
 struct Options {
-  std::uint64_t server_id = 0;  // the highest byte of the ids of sessions
+  std::uint64_t server_id = 0;  // Its low seven bits form the top byte of session ids.
   std::uint64_t session_timeout_min_ms = 4'000;
   std::uint64_t session_timeout_max_ms = 40'000;
-  std::uint64_t leaderless_grace_ns = 1'500'000'000;  // clients are kept so long without a leader: an election or two
+  // Clients stay connected this long without a leader, which allows for an election or two.
+  std::uint64_t leaderless_grace_ns = 1'500'000'000;
   bool read_only_mode = false;
   bool ttl_nodes = false;
   bool enforce_quotas = false;
   bool clickhouse_operations = false;
 
   bool skip_acls = false;
-  std::vector<std::string> schemes{"digest", "ip"};  // that ACLs may name besides world and auth
-  std::vector<std::string> required_schemes;         // of which a client must show one; empty: none
+  std::vector<std::string> schemes{"digest", "ip"};  // The schemes that ACLs may use besides world and auth.
+  std::vector<std::string> required_schemes;         // If not empty, a client must authenticate with one of these.
   std::vector<coord::AclId> super_users;
 
   std::uint64_t request_bytes_max = 0xfffff;
   std::uint64_t response_bytes_max = 256 << 20;
-  std::uint64_t buffered_bytes_max = 512 << 20;      // of all connections, in both directions; who holds most is closed
-  std::uint64_t watch_bytes_max = 1 << 30;           // the same
-  std::uint64_t inflight_write_bytes_max = 8 << 20;  // of all writes under way; further ones wait
-  // 0: no limit.
+  // These two limit the total over all connections. If one is exceeded, the connection that uses the most is closed.
+  std::uint64_t buffered_bytes_max = 512 << 20;
+  std::uint64_t watch_bytes_max = 1 << 30;
+  // Limits the total size of writes in flight. Further writes wait.
+  std::uint64_t inflight_write_bytes_max = 8 << 20;
+  // For the following limits, zero means no limit.
   std::uint64_t connections_max = 0;
   std::uint64_t connections_per_address_max = 0;
-  std::uint64_t sessions_max = 500'000;             // in the cluster
-  std::uint64_t sessions_per_address_max = 50'000;  // that were opened through this member
-  std::uint64_t watches_max = 2'000'000;            // of one connection
+  std::uint64_t sessions_max = 500'000;             // In the whole cluster.
+  std::uint64_t sessions_per_address_max = 50'000;  // Counts only sessions opened through this member.
+  std::uint64_t watches_max = 2'000'000;            // Per connection.
 };
 
-// The server's side of one client's SASL.
+// The server side of one client's SASL authentication.
 class SaslExchange {
  public:
   struct Step {
-    std::optional<std::string> token;  // for the client
-    std::optional<std::string> user;   // it is over, and this is who it is
+    std::optional<std::string> token;  // The token to send to the client.
+    std::optional<std::string> user;   // Set when authentication has succeeded.
   };
   virtual ~SaslExchange() = default;
   virtual Result<Step> ProcessToken(std::string_view token) = 0;
@@ -59,14 +61,16 @@ class SaslExchange {
 struct ReconfigRequest {
   std::optional<std::string> joining, leaving, members;
   std::int64_t from_version = -1;
-  bool allowed = false;  // by the ACL of /zookeeper/config
+  bool allowed = false;  // True if the ACL of /zookeeper/config lets the client write.
 };
 
 struct Hooks {
-  // Of all that a connection has sent, if that begins with no length. Nothing: it is no four-letter word.
+  // Receives a new connection's input if it does not begin with a valid frame length. Returns the response, or nullopt
+  // if the input is not a four-letter word.
   std::function<std::optional<std::string>(std::string_view input)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
-  // `done` once this member's /zookeeper/config says so; with nothing if the outcome is unknown.
+  // Changes the membership. On success, calls `done` once this member's /zookeeper/config shows the change. Passes
+  // nullopt if the outcome is unknown.
   std::function<void(ReconfigRequest, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;
 };
 

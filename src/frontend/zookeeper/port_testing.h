@@ -1,5 +1,5 @@
-// TestPort: a Service on the real state machine, over a group that executes at once; TestClient: one connection to it.
-// For tests and the fuzz target. Thread rule: the test's thread.
+// TestPort runs a Service on the real state machine, with a fake group that applies proposals at once. TestClient is
+// one connection to it. Both are for tests and the fuzz target, and are not thread-safe.
 #pragma once
 
 #include <memory>
@@ -20,7 +20,7 @@ struct TestPort : host::TestMember, private env::Random {
   Service service;
 };
 
-// write(out) gives what is in it.
+// Builds a frame whose content `write(out)` produces.
 template <class Write>
 std::string Frame(Write write) {
   std::string frame;
@@ -49,7 +49,7 @@ struct TestClient {
     Exchange(connect_frame);
   }
 
-  // All that is answered.
+  // Sends `bytes`, and returns all the output that results.
   std::string Exchange(std::string_view bytes) {
     std::string responses;
     for (connection->Receive(bytes);; connection->ProcessPendingInput()) {

@@ -1,11 +1,10 @@
-// ReadScheduler decides when a connection may build a long answer, such as a list of 100,000 children.
+// ReadScheduler decides when a connection may build a long response, such as a list of 100,000 children. It runs on the
+// main thread.
 //
-// An answer is built in one piece, because it must show one state of the tree. If many clients ask at once, building
-// all answers in one turn of the event loop would stop the heartbeats, and holding them all would exhaust the memory.
-// So a long answer is built only while the turn has work left and the unsent output of the port is below a limit. Other
-// connections wait in a queue, first come, first served. Short answers never wait.
-//
-// Owned by Service. Thread rule: the port's thread.
+// A response is built in one piece, because it must show one state of the tree. If many clients ask at once, building
+// all responses in one turn of the event loop would delay heartbeats, and holding them all would exhaust memory. A long
+// response is therefore built only while the turn has budget left and the port's unsent output is below a limit. Other
+// connections wait in a FIFO queue. Short responses never wait.
 #pragma once
 
 #include <cstddef>
@@ -22,20 +21,20 @@ namespace quorate::frontend::zookeeper {
 
 class ReadScheduler {
  public:
-  static constexpr std::size_t kWorkPerTurn = 1 << 20;  // bytes of long answers; the last one may exceed it
+  static constexpr std::size_t kWorkPerTurn = 1 << 20;  // In bytes. The last response of a turn may exceed it.
 
-  // `resume` runs in a later turn, for a connection that has waited. During the call, MayBuild is true until the
-  // connection has used up the turn or the memory.
+  // `resume` runs in a later turn for each connection that has waited. During that call, CanBuildResponse returns true
+  // until the turn's budget or the memory is used up.
   ReadScheduler(env::Executor& executor, std::uint64_t output_bytes_max, std::function<void(ConnectionId)> resume)
       : executor_(executor), output_bytes_max_(output_bytes_max), resume_(std::move(resume)) {}
 
   bool CanBuildResponse() const { return (waiting_.empty() || resuming_) && HasCapacity(); }
   void Enqueue(ConnectionId id);
   void OnResponseBuilt(std::size_t work);
-  void OnOutputChanged(std::uint64_t bytes_before, std::uint64_t bytes_now);  // of one connection
+  void OnOutputChanged(std::uint64_t bytes_before, std::uint64_t bytes_now);  // Reports one connection's output size.
 
   bool waits_for_memory() const { return !waiting_.empty() && output_bytes_ >= output_bytes_max_; }
-  const std::deque<ConnectionId>& waiting() const { return waiting_; }  // It may name closed connections.
+  const std::deque<ConnectionId>& waiting() const { return waiting_; }  // May include closed connections.
 
  private:
   bool HasCapacity() const { return work_ < kWorkPerTurn && output_bytes_ < output_bytes_max_; }
@@ -46,7 +45,7 @@ class ReadScheduler {
   const std::uint64_t output_bytes_max_;
   const std::function<void(ConnectionId)> resume_;
   std::deque<ConnectionId> waiting_;
-  std::size_t work_ = 0;  // in this turn
+  std::size_t work_ = 0;  // The work done in the current turn.
   std::uint64_t output_bytes_ = 0;
   bool scheduled_ = false;
   bool resuming_ = false;

@@ -13,13 +13,14 @@ namespace {
 
 using coord::AclEntry;
 
-// ClickHouse reads there which of its operations a server has: 500 to 503, and multiRead with them.
+// ClickHouse reads this path to learn which extensions the server supports. The flags announce operations 500 to 503
+// and the extended multiRead.
 constexpr std::string_view kKeeperFlagsPath = "/keeper/feature_flags";
 constexpr std::string_view kKeeperFlags = "\xf8";
 
 enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2 };
 constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
-constexpr std::size_t kSkippedChildBytes = 4;  // A child that a filter leaves out counts as so much output.
+constexpr std::size_t kSkippedChildBytes = 4;  // The work counted for a child that a filter omits.
 
 void AddPersistentWatch(const ReadContext& context, std::string_view path, WatchMode mode) {
   context.watches.data.Add(path, context.connection, mode);
@@ -30,7 +31,7 @@ class ReadHandler {
  public:
   enum class Mode : std::uint8_t {
     kAnswer,
-    kMeasure,  // Only work() is wanted. No watch is set, and values and repeated lists are counted but not written.
+    kMeasure,  // Only computes work(). Sets no watch, and counts values and repeated lists without writing them.
   };
 
   ReadHandler(const ReadContext& context, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
@@ -50,11 +51,11 @@ class ReadHandler {
 
  private:
   struct Listing {
-    std::size_t offset = 0, bytes = 0;  // in the output
+    std::size_t offset = 0, bytes = 0;  // The position in the output.
   };
 
   bool failed() const { return !in_.ok() || work() > work_max_; }
-  // Returns false, and fails the read, if `bytes` more would be too many.
+  // Returns false, and fails the read, if another `bytes` would exceed the work limit.
   bool Fits(std::size_t bytes) {
     if (work() + bytes > work_max_) skipped_bytes_ += bytes;
     return !failed();
@@ -87,11 +88,11 @@ class ReadHandler {
         context_.identity.WriteWhoAmI(&out_);
         return Code::kOk;
       default:
-        return Code::kOk;  // a ping
+        return Code::kOk;  // A ping.
     }
   }
 
-  // Reads the path, and looks the znode up.
+  // Reads the path from the request, finds its znode, and checks the permissions.
   Code LookUpNode(std::uint32_t permissions = AclEntry::kRead) {
     path_ = in_.String();
     const std::optional<coord::Znode> found = tree_.Find(path_);
@@ -111,7 +112,7 @@ class ReadHandler {
     return Code::kOk;
   }
 
-  // Asks for no permission.
+  // The exists request requires no permission.
   Code Exists() {
     const Code code = LookUpNode();
     const bool watch = in_.Bool();
@@ -244,7 +245,7 @@ class ReadHandler {
     return Code::kOk;
   }
 
-  // checkWatches is content with anybody's watch, as ZooKeeper 3.8's is.
+  // As in ZooKeeper 3.8, checkWatches succeeds if any connection watches the path.
   Code CheckOrRemoveWatches(Op op) {
     path_ = in_.String();
     const std::int32_t watcher_type = in_.Int();
@@ -264,7 +265,7 @@ class ReadHandler {
   const std::size_t start_;
   const std::size_t work_max_;
   const Mode mode_;
-  std::size_t skipped_bytes_ = 0;  // work that the output does not show, in bytes
+  std::size_t skipped_bytes_ = 0;  // Work that produced no output, in bytes.
   std::map<std::pair<std::string_view, ListFilter>, Listing> listings_;
   bool multi_ = false;
   std::string_view path_;
@@ -315,7 +316,7 @@ std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_v
                                 JuteWriter* out, std::size_t* work) {
   const std::size_t work_max = may_be_long ? context.options.response_bytes_max : kShortResponseBytes;
   if (may_be_long && op == Op::kMultiRead) {
-    // A small request can ask for a huge answer. Refuse it before building any of it, or else allocate it once.
+    // A small request can ask for a huge response. Measure first, in order to refuse it early or to allocate only once.
     const std::size_t bytes = MeasureRead(context, op, body, work_max);
     if (bytes > work_max) {
       *work += bytes;

@@ -1,7 +1,5 @@
-// The requests that a member answers by itself, from its tree as it is at that moment: reads and all about watches.
-//
-// Called by Connection, when a request's turn has come. Thread rule: the port's thread. A watch is set in the same step
-// as its read, so no change can fall between the two.
+// Functions that serve reads and watch requests from the local replica's current tree, without going through the log.
+// They run on the main thread. A watch is set in the same step as its read, so no change can fall between the two.
 #pragma once
 
 #include <optional>
@@ -25,19 +23,20 @@ struct ReadContext {
   const Identity& identity;
 };
 
-// An answer above this size is a long one. It may have to wait for its turn (read_scheduler.h).
+// A response above this size counts as long, and may have to wait for its turn (read_scheduler.h).
 inline constexpr std::size_t kShortResponseBytes = 8 << 10;
 
-// Writes the body of the answer, which means nothing unless the code is kOk. Not for the two that RestoreWatches has.
-// If the answer is long and `may_be_long` is false, it stops early, sets no watch and returns nothing.
-// Adds the bytes that it wrote or skipped to `work`.
+// Writes the body of the response, which is meaningful only if the returned code is kOk. If the response is long and
+// `may_be_long` is false, stops early, sets no watch and returns nullopt. Adds the bytes written or skipped to `*work`.
+// For setWatches and setWatches2, use RestoreWatches instead.
 std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long,
                                 JuteWriter* out, std::size_t* work);
-// Whether the answer would be long now. It has no effect.
+// Returns true if the response would be long in the current state. Has no side effects.
 bool IsLongRead(const ReadContext& context, Op op, std::string_view body);
-// Whether the size of the answer depends on the tree.
+// Returns true if the size of the response depends on the tree.
 bool ReadsData(Op op);
-// setWatches and setWatches2: sets those that would not have fired meanwhile, and gives the events of the others.
+// Serves setWatches and setWatches2. If a one-shot watch would have fired since the client's last zxid, appends its
+// event to `missed`. Sets all other watches again.
 Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed);
 
 }  // namespace quorate::frontend::zookeeper

@@ -13,11 +13,12 @@ namespace {
 constexpr std::uint64_t kServiceTickNs = 100'000'000;
 constexpr std::uint64_t kTicksPerSweep = 20;
 constexpr int kWarningsPerSweep = 4;
-// Long answers wait while a third of the buffers is in use. The rest holds the largest answer, requests and events.
+// Long responses wait while a third of the buffer limit is in use. The rest is for the largest response, requests and
+// events.
 constexpr std::uint64_t kLongResponseMemoryDivisor = 3;
 constexpr std::uint64_t kUnreadOutputTicks = 50;
 
-// "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
+// Returns "10.0.0.1" for both "10.0.0.1:4711" and "[::ffff:10.0.0.1]:4711", which a dual-stack socket reports.
 std::string PeerHost(std::string_view peer) {
   std::string_view host = peer.substr(0, peer.rfind(':'));
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
@@ -85,7 +86,7 @@ void Service::CloseAll() {
   for (const auto& [id, connection] : connections_) connection->Close();
 }
 
-// ---- what the state tells
+// ---- Notifications from the state machine
 
 void Service::OnEvent(const coord::ZnodeEvent& event) {
   using Type = coord::ZnodeEvent::Type;
@@ -115,13 +116,14 @@ void Service::OnDetached(SessionId session) {
   ForgetSessionIfEnded(session);
 }
 
-// Clients set their watches again when they come back, and so hear of what they have missed.
+// A snapshot produces no events, so all connections are closed. Clients restore their watches when they reconnect,
+// which reports the changes that they missed.
 void Service::OnSnapshotInstalled() {
   if (!QUORATE_BUG(zk_events_lost_in_snapshot)) CloseAll();
   for (const auto& [session, address] : std::map(session_addresses_)) ForgetSessionIfEnded(session);
 }
 
-// ---- whether it serves
+// ---- Periodic tasks and the serving mode
 
 void Service::Tick() {
   UpdateMode();
@@ -162,7 +164,7 @@ void Service::UpdateMode() {
   }
 }
 
-// ---- limits
+// ---- Limits
 
 bool Service::AdmitSession(SessionId session, const std::string& address) {
   if (LimitReached(std::max(context_.feed.tree().sessions().size(), session_addresses_.size()),

@@ -1,9 +1,8 @@
-// Service: ZooKeeper's client port on one member, without its sockets. It has what connections share: who has which
-// session, the watches, the limits, and whether this member serves at all.
+// Service implements the ZooKeeper client port of one member, apart from its sockets. It holds the state that
+// connections share: the attached sessions, the watches, the limits, and the serving mode. It runs on the main thread,
+// and reads the tree of the local replica directly.
 //
-// Made by server/zookeeper and by the simulator. Thread rule: the group's executor thread, since it reads the tree.
-//
-// Invariant: each event is in the output of its watchers before anything that was read from the state that it made.
+// Invariant: a watch event is added to a connection's output before any response that reflects the same change.
 #pragma once
 
 #include <cstdint>
@@ -26,20 +25,22 @@ namespace quorate::frontend::zookeeper {
 
 class Service final : private coord::ZnodeListener {
  public:
+  // The mode is kServing while a leader is known, and for Options::leaderless_grace_ns afterwards. Then it is kReadOnly
+  // if that is enabled, or else kDown. It is also kDown during an import.
   enum class Mode : std::uint8_t { kServing, kReadOnly, kDown };
   struct Context {
     coord::Backend& backend;
     coord::ZnodeFeed& feed;
     env::Executor& executor;
     const env::Clock& clock;
-    env::Random& random;  // for passwords
+    env::Random& random;  // For session ids and passwords.
   };
   using Connections = std::map<ConnectionId, std::shared_ptr<Connection>>;
 
   Service(Options options, Hooks hooks, const Context& context);
-  ~Service() override;  // drops every connection
+  ~Service() override;  // Drops every connection.
 
-  // `peer` is "HOST:PORT". Null: a limit is reached.
+  // Creates a connection for `peer`, given as "HOST:PORT". Returns null if a connection limit has been reached.
   std::shared_ptr<Connection> Accept(const std::string& peer, std::function<void()> wake);
   void CloseAll();
 
@@ -48,11 +49,11 @@ class Service final : private coord::ZnodeListener {
   const Connections& connections() const { return connections_; }
   const Watches& watches() const { return watches_; }
   PortStats& traffic() { return traffic_; }
-  Accounts accounts() const;  // all zero without connections
+  Accounts accounts() const;  // Returns counters for leak checks. All are zero without connections.
 
  private:
   friend class Connection;
-  using CountByAddress = std::map<std::string, std::uint64_t>;  // by address; none is 0
+  using CountByAddress = std::map<std::string, std::uint64_t>;  // Has no entries with a count of zero.
 
   void OnEvent(const coord::ZnodeEvent& event) override;
   void OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) override;
@@ -78,7 +79,7 @@ class Service final : private coord::ZnodeListener {
   SessionRenewer renewer_;
   ReadScheduler read_scheduler_;
   Mode mode_ = Mode::kDown;
-  std::uint64_t serves_until_ns_ = 0;  // unless a leader is known again
+  std::uint64_t serves_until_ns_ = 0;  // Extended whenever a leader is known.
   env::TimerId timer_ = 0;
   std::uint64_t ticks_ = 0;
   int warnings_left_ = 0;

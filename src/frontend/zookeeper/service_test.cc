@@ -1,4 +1,4 @@
-// What cannot be brought about at will from outside; tests/zookeeper has the rest.
+// Tests of situations that are hard to produce from outside the process. tests/zookeeper covers the rest.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -8,7 +8,7 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-// "0 event -101 "
+// Summarizes response frames by their codes, for example "0 event -101 ".
 std::string ResponseCodes(std::string_view responses) {
   std::string codes;
   for (JuteReader frames(responses); !frames.rest().empty();) {

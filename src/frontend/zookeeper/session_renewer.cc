@@ -7,7 +7,7 @@ namespace quorate::frontend::zookeeper {
 namespace {
 
 constexpr std::uint64_t kBatchDelayNs = 20'000'000;
-constexpr std::size_t kRenewalsMax = 5'000;  // in one command
+constexpr std::size_t kRenewalsMax = 5'000;  // Per command.
 
 }  // namespace
 

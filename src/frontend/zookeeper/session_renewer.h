@@ -1,8 +1,9 @@
-// Renewals: takes what this member hears of its clients to the log, many sessions in one command.
+// SessionRenewer proposes renewals for the sessions of this member's active clients, with many sessions in one command.
+// It runs on the main thread.
 //
-// Owned by Service. Thread rule: the port's thread. A member answers pings by itself, so a client cannot tell that its
-// renewals do not arrive. Whose does not in time is given up: the client then looks for another member while its
-// session still lives.
+// A member answers pings locally, so a client cannot tell whether its renewals are committed. A failed renewal is
+// retried until its deadline. After that, SessionRenewer calls `on_failure`, and the connection is closed. The client
+// can then move to another member while its session is still alive.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +32,7 @@ class SessionRenewer {
       : backend_(backend), executor_(executor), clock_(clock), on_failure_(std::move(on_failure)) {}
   ~SessionRenewer() { executor_.Cancel(timer_); }
 
+  // Schedules `renewal` to be proposed soon after `not_before_ns`.
   void Add(std::uint64_t not_before_ns, const Renewal& renewal);
 
  private:

@@ -1,4 +1,5 @@
-// What is counted of a connection and of the whole port, for four-letter words and metrics. Plain values.
+// Traffic counters for one connection and for the whole port, which four-letter words and metrics report. They are not
+// thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -19,15 +20,15 @@ struct SampleStats {
 };
 
 struct TrafficStats {
-  std::uint64_t received = 0, sent = 0;  // frames
+  std::uint64_t received = 0, sent = 0;  // In frames.
   SampleStats latency_ns;
 };
 
 struct ConnectionStats : TrafficStats {
   std::uint64_t opened_ns = 0;
-  // Of the last answer:
+  // The following fields describe the last response.
   Op op = Op::kCreateSession;
-  std::int32_t xid = -1;  // that was a client's own
+  std::int32_t xid = -1;  // Ignores the reserved negative xids, such as that of a ping.
   Revision zxid = -1;
   std::uint64_t last_response_ns = 0;
 };

@@ -5,7 +5,7 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kWatchOverheadBytes = 160;  // besides its path
+constexpr std::uint64_t kWatchOverheadBytes = 160;  // Counted in addition to the path.
 
 }  // namespace
 
@@ -59,8 +59,8 @@ void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<
       if (mode == WatchMode::kOnce) one_shot_watchers.push_back(watcher);
     }
   }
-  // No watched prefix of `rest` is longer than what `rest` shares with the watched path before it. That skips most
-  // ancestors of a deep path.
+  // No watched prefix of `rest` can be longer than the common prefix of `rest` and the watched path that sorts just
+  // before it. This skips most ancestors of a deep path.
   for (std::string_view rest = path; notify_recursive && !rest.empty();) {
     auto before = recursive_.upper_bound(rest);
     if (before == recursive_.begin()) break;

@@ -42,9 +42,10 @@ class WriteParser {
   }
 
  private:
-  // As what it is answered in a multi.
+  // Parses one operation, and returns the op type that its result has in a multi.
   Op ParseOne(Op op, ZnodeOp* out) {
-    const bool null_is_invalid = op == Op::kSetData || op == Op::kSetAcl || op == Op::kCheck;  // and not unreadable
+    // For these operations, a null path counts as an invalid path rather than as a malformed request.
+    const bool null_is_invalid = op == Op::kSetData || op == Op::kSetAcl || op == Op::kCheck;
     out->path = null_is_invalid ? in_.Buffer().value_or("") : in_.String();
     switch (op) {
       case Op::kCreate:
@@ -83,7 +84,7 @@ class WriteParser {
     return op;
   }
 
-  // Alone the operation says whether it is a container; in a multi ZooKeeper goes by the flags for everything.
+  // As in ZooKeeper, the op type decides whether a single create makes a container, but in a multi the flags decide.
   Op ParseCreate(Op op, ZnodeOp* out) {
     out->type = op == Op::kCreateIfNotExists ? ZnodeOp::Type::kCreateIfAbsent : ZnodeOp::Type::kCreate;
     ParseData(out);

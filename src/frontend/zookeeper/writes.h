@@ -1,7 +1,8 @@
-// The requests that change znodes as commands, and their outcomes as answers.
+// Functions that convert write requests to commands, and the commands' outcomes to responses. They may be called on any
+// thread.
 //
-// Called by Connection. Plain functions. What can be refused without a look at the tree is marked here, and refused in
-// its turn: in a multi an earlier operation may fail first.
+// If an operation is invalid regardless of the tree, the parser only marks it with ZnodeOp::refusal. The error is
+// reported when the command is applied, because an earlier operation of a multi may fail first.
 #pragma once
 
 #include <optional>
@@ -17,12 +18,12 @@ bool IsWrite(Op op);
 
 struct ParsedWrite {
   coord::WriteZnodes command;
-  std::vector<Op> multi_ops;  // of a multi: as what each is answered
+  std::vector<Op> multi_ops;  // For a multi, the op type to report in each operation's result.
 };
-// Nothing: it cannot be read. REQUIRES IsWrite(op).
+// Returns nullopt if the request is malformed. REQUIRES IsWrite(op).
 std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& identity, const Options& options);
 
-// The body of the answer, and the code for its header.
+// Writes the body of the response, and returns the code for its header.
 Code EncodeWriteResponse(Op op, const std::vector<Op>& multi_ops, const coord::ZnodesWritten& written, JuteWriter* out);
 
 }  // namespace quorate::frontend::zookeeper

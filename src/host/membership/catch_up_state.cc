@@ -3,7 +3,7 @@
 namespace quorate::members {
 namespace {
 
-// There may be hours of log to execute.
+// The barrier has no deadline, because applying the log may take hours.
 constexpr std::uint64_t kNoDeadline = ~std::uint64_t{0};
 
 }  // namespace
@@ -21,7 +21,8 @@ bool CatchUpState::caught_up() const {
   return barrier_leader_ && barrier_leader_ == CurrentLeader();
 }
 
-// What one barrier shows stays true under the next leader; but who was without one for a while has missed something.
+// Starts a read barrier unless one has passed under the current leader. Losing the leader invalidates the last barrier
+// even if the same leader returns, because the member may have missed entries in between.
 void CatchUpState::Poll() {
   const std::optional<LeaderTerm> leader = CurrentLeader();
   if (!leader) barrier_leader_.reset();
@@ -30,7 +31,7 @@ void CatchUpState::Poll() {
   group_.ReadBarrier(kNoDeadline, [this, leader, alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
     if (alive.expired()) return;
     barrier_in_flight_ = false;
-    if (fate != replica::Fate::kApplied) return;  // a snapshot is being loaded: the next look asks again
+    if (fate != replica::Fate::kApplied) return;  // For example, during a snapshot load. The next Poll retries.
     barrier_leader_ = leader;
     caught_up_once_ = true;
     if (caught_up()) on_caught_up_();

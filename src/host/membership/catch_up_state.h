@@ -1,14 +1,15 @@
-// Present: whether the tables of this member say what is so now.
+// CatchUpState tracks whether this member's tables are current.
 //
-// A member executes the log from some moment of the past on: a newcomer from the cluster's first command, one that was
-// away from where it stopped. On the way its tables say who the members were then, where they were reached, what they
-// understood. So there is one rule for whatever is done by these tables outside the log: while now() is false it is not
-// done, and what was told last (the join's answer, DIR/cluster) goes on counting.
+// A member applies the log from some point in the past: a new member from the first entry, a restarted member from
+// where it stopped. Meanwhile its tables show past members, addresses and feature levels. So code outside apply must
+// not act on these tables while caught_up() is false. Until then, the member list from the join response or from
+// DIR/cluster remains valid.
 //
-// now() is true once this member has executed everything that had been decided when it met its present leader: a read
-// barrier for each leadership. A newcomer is told who it is after its entry was decided, so it then finds itself.
+// caught_up() is true once the member has passed a read barrier under the current leader. It has then applied
+// everything that was committed when it met that leader. A new member learns its id only after the entry that adds it
+// was committed, so it then finds itself in the table.
 //
-// Made by server/ and sim/ for a group. Thread rule: the group's executor thread.
+// Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
 
 #include <cstdint>
@@ -24,15 +25,15 @@ namespace quorate::members {
 
 class CatchUpState {
  public:
-  // `reached`: now() has become true.
+  // `on_caught_up` is called each time caught_up() becomes true.
   CatchUpState(replica::Group& group, std::function<void()> on_caught_up);
 
   bool caught_up() const;
-  // Whether they ever were of the present in this life: they are newer then than what it was told at its start.
+  // True once any read barrier has passed in this incarnation. The tables are then newer than the startup member list.
   bool caught_up_once() const { return caught_up_once_; }
 
-  void Poll();                                            // about every 100 ms
-  void OnReadBarrierPassed() { caught_up_once_ = true; }  // a read barrier that somebody else had asked for
+  void Poll();                                            // Call about every 100 ms.
+  void OnReadBarrierPassed() { caught_up_once_ = true; }  // For barriers that other code requested.
 
  private:
   using LeaderTerm = std::pair<ReplicaId, consensus::Ballot>;
@@ -40,7 +41,7 @@ class CatchUpState {
 
   replica::Group& group_;
   const std::function<void()> on_caught_up_;
-  std::optional<LeaderTerm> barrier_leader_;  // whose barrier was passed last
+  std::optional<LeaderTerm> barrier_leader_;  // The leader under which the last barrier passed.
   bool barrier_in_flight_ = false;
   bool caught_up_once_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -1,5 +1,5 @@
-// FakeGroup: of a group only its leadership, how far the others are, and the read barriers that it is asked for. Tests
-// of members/ only. Thread rule: the test's thread.
+// FakeGroup is a replica::Group for tests. The test sets its leadership and its peers' progress, and completes its read
+// barriers. Not thread-safe.
 #pragma once
 
 #include <functional>

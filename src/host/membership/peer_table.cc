@@ -8,7 +8,7 @@
 namespace quorate::members {
 namespace {
 
-constexpr std::uint32_t kTableLevel = 2;  // from this feature level on there is a table
+constexpr std::uint32_t kTableLevel = 2;  // The first feature level that has a member table.
 
 }  // namespace
 
@@ -60,9 +60,9 @@ void PeerTable::Sync() {
   for (const auto& [id, member] : peers) dialled.push_back(member);
   const Status updated = sinks_.transport(dialled, machine_.removed_members());
   if (!updated.ok()) LogError("cannot follow the member table: " + updated.message());
-  // A member that is leaving keeps its own last word of who it was.
+  // A removed member keeps the last file that still lists it.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
-  const Status written = sinks_.file(dialled);  // a leaver's vote may be needed after a restart, too
+  const Status written = sinks_.file(dialled);  // A leaving member's vote may be needed after a restart too.
   if (!written.ok()) LogError("cannot write the members into the data directory: " + written.message());
 }
 

@@ -1,11 +1,11 @@
-// PeerTable: keeps a member's links, and what its data directory says of the others, at what the member table says.
+// PeerTable keeps a member's peer links, and the member list in its data directory, in sync with the member table.
 //
-// Made by server/ and sim/, told after applying. Thread rule: the group's executor thread; works in a task of its own,
-// because neither may be done inside a callback of the transport.
+// Until the member has caught up (catch_up_state.h), PeerTable keeps the previous peers. A new member replays entries
+// about members that are long gone, and must not drop its links to the current members because of them. A removed
+// member stays a peer while it takes part in consensus, so that it learns of its removal. After that, the transport
+// answers its connections with "removed".
 //
-// While the table is not of the present (present.h) it stays with whom it was told last: a newcomer reads in the log of
-// members that are long gone, and must not part for them with those who teach it. A removed member stays a peer while
-// it still takes part in consensus, so that it hears of its removal; then its calls are answered with "removed".
+// Runs on the main thread. Updates run in a posted task, because they are not allowed inside a transport callback.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@
 
 namespace quorate::members {
 
-using MemberList = std::vector<coord::MemberInfo>;  // ascending by id
+using MemberList = std::vector<coord::MemberInfo>;  // Sorted by id.
 
 class PeerTable {
  public:
@@ -29,11 +29,12 @@ class PeerTable {
     std::function<Status(const MemberList& peers, const std::vector<ReplicaId>& removed)> transport;
     std::function<Status(const MemberList& members)> file;
   };
-  // `told`: who the members are, this one too, as the data directory has it; they count while the table does not say.
+  // `startup_members` is the list from the data directory, including this member. It applies while there is no member
+  // table.
   PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group, const coord::Machine& machine,
             const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
 
-  void OnApplied();  // and when the table has come to the present
+  void OnApplied();  // Also call this when the member has caught up.
 
  private:
   bool NeedsSync() const;
@@ -46,7 +47,7 @@ class PeerTable {
   const CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const Sinks sinks_;
-  std::map<ReplicaId, coord::MemberInfo> known_;      // all that were ever followed in this life
+  std::map<ReplicaId, coord::MemberInfo> known_;      // Every member seen in this incarnation.
   std::uint64_t synced_changes_ = ~std::uint64_t{0};  // Machine::member_changes
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;

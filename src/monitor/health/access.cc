@@ -21,8 +21,9 @@ enum Asset : unsigned {
   kZnodes = 2,
   kConsulData = 4,
   kConsulTokens = 8,
-  kAllAssets = 15,   // The etcd API reaches all of the above, because a snapshot holds the whole space.
-  kZnodePaths = 16,  // ZooKeeper shows some paths despite ACLs, so only a port that admits no stranger protects them.
+  kAllAssets = 15,  // The etcd API reaches all of the above, because a snapshot holds the whole space.
+  // ZooKeeper shows some paths despite ACLs, so only a port that requires authentication protects them.
+  kZnodePaths = 16,
 };
 
 // What a caller without credentials gets from one listener in one space.

@@ -1,7 +1,7 @@
 // The `access` check reports what a caller without credentials can do on each listener and in each space.
 //
-// Each member describes its listeners and its replicas in an AccessReport, which is part of its vitals. CheckAccess
-// combines the reports. These are plain values and pure functions.
+// Each member describes its listeners and its replicas in an AccessReport, which is part of its health report.
+// CheckAccess combines the reports. These are plain values and pure functions.
 //
 // Invariant: the size of a report and the number of findings do not grow with the number of spaces, because spaces
 // with the same protection form one group.
@@ -17,7 +17,7 @@
 namespace quorate::server::health {
 
 struct ListenerAccess {
-  // Members of different builds exchange these words. A build skips a listener whose words it does not know.
+  // Members of different builds exchange these strings. A build skips a listener whose strings it does not know.
   static constexpr char kEtcd[] = "etcd", kAdmin[] = "admin", kMetrics[] = "metrics", kPeer[] = "peer",
                         kZooKeeper[] = "ZooKeeper", kAdminServer[] = "AdminServer", kConsul[] = "Consul",
                         kDns[] = "DNS";
@@ -42,13 +42,13 @@ struct SpaceAccess {
   bool is_default = false;
   bool has_users = false;
   bool znode_acls = false;
-  std::vector<ListenerAccess> listeners;  // They lead to these spaces only.
+  std::vector<ListenerAccess> listeners;  // Listeners that serve only these spaces.
   std::vector<std::string> names;         // The first few, sorted.
   bool has_more_names = false;            // The group has spaces that `names` omits.
 };
 
 struct AccessReport {
-  std::vector<ListenerAccess> listeners;  // They lead to every space.
+  std::vector<ListenerAccess> listeners;  // Listeners that serve every space.
   std::vector<SpaceAccess> spaces;        // `default`, and the spaces of which the member has a replica.
 
   // Adds `group`, or merges its names into the group that has the same protection.
@@ -64,8 +64,8 @@ struct MemberAccess {
   const AccessReport* report;
 };
 
-// Returns one finding for each group of spaces. It is a warning if one listener exposes what another protects, and a
-// note otherwise. If members disagree about the state of `default`, the first member counts.
+// Returns one finding for each group of spaces. The finding is a warning if one listener exposes data that another
+// protects, and a note otherwise. If members disagree about the state of `default`, the first member's report is used.
 Findings CheckAccess(const std::vector<MemberAccess>& members);
 
 }  // namespace quorate::server::health

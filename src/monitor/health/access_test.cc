@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+// Tests which combinations of listeners the `access` check reports as a warning, and which as a note.
 namespace quorate::server::health {
 namespace {
 

@@ -1,4 +1,4 @@
-// Data, backups, clocks, versions, and how the members are laid out. See diagnosis.h.
+// Implements CheckCluster(): quota and alarms, backups, transactions, clocks, versions and member placement.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -13,7 +13,7 @@ constexpr std::int64_t kQuotaNearPercent = 80;
 constexpr std::int64_t kUncompactedRevisions = 100'000;
 constexpr std::int64_t kInDoubtSeconds = 60;
 constexpr std::int64_t kClockSkewMaxMs = 1'000;
-constexpr std::int64_t kSettledSeconds = 10;  // a new cluster has its feature level by then
+constexpr std::int64_t kSettledSeconds = 10;  // A new cluster has raised its feature level by then.
 
 std::int64_t MaxOverMembers(const ClusterHealth& cluster, std::int64_t HealthReport::*field) {
   std::int64_t max = 0;
@@ -29,7 +29,7 @@ Remedy CompactRemedy(const HealthReport& report) {
 
 void CheckData(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best_report();
-  std::int64_t quota = 0;  // each member has its own, and the smallest raises the alarm for all
+  std::int64_t quota = 0;  // Each member has its own quota. The smallest one raises the alarm for all.
   for (const HealthReport& member : cluster.reports()) {
     if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
   }
@@ -60,7 +60,7 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
                      ReplaceRemedy("If one differs", ""),
                      {"Then end the alarm", "quorate alarm disarm"}}});
   }
-  const auto history = best.size_bytes - best.in_use_bytes;  // znodes and locks take revisions, and leave none
+  const auto history = best.size_bytes - best.in_use_bytes;  // Znodes and locks use revisions but leave no history.
   const bool large_history =
       (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
   if (large_history && best.compact_revision <= 0 && !best.auto_compaction) {
@@ -183,7 +183,7 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
 void CheckLayout(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best_report();
   const std::int64_t voters = best.VoterCount();
-  // With a member that has no vote yet, the number is about to change.
+  // If there is a learner, the number of voters is probably about to change.
   if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
     out->push_back(
         {Severity::kWarning,

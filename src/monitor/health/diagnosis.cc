@@ -8,7 +8,8 @@
 namespace quorate::server::health {
 
 ClusterHealth::ClusterHealth(std::vector<HealthReport> reports) : reports_(std::move(reports)) {
-  for (HealthReport& report : reports_) {  // a protocol takes an election's time to notice these
+  // Disregard a leader that is unreachable or has lost its quorum. Consensus needs an election timeout to notice this.
+  for (HealthReport& report : reports_) {
     const MemberStatus* leader = report.FindMember(report.leader);
     const bool lost_quorum = report.leader == report.id && 2 * report.ReachableVoterCount() <= report.VoterCount();
     if (lost_quorum || (leader != nullptr && !leader->reachable)) report.leader = {};

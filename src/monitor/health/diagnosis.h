@@ -1,8 +1,9 @@
-// Diagnosis: what the vitals of a cluster's members say is wrong. The status page and `quorate doctor` share it.
+// Diagnoses a cluster from the health reports of its members. The status page and `quorate doctor` share these checks.
+// The functions are pure, and take the current time from the reports.
 //
-// Thread rule: pure; the time is that of the vitals. docs/guide/monitor.md lists the checks with their limits, and
-// deploy/monitoring has alerts with the same. Invariant: nothing that may lose writes is advised while a majority is
-// known to run.
+// docs/guide/monitor.md lists the checks and their thresholds. The alerts in deploy/monitoring use the same thresholds.
+//
+// Invariant: no remedy that can lose writes is suggested while a majority is known to be running.
 #pragma once
 
 #include <cstdint>
@@ -14,44 +15,47 @@
 
 namespace quorate::server::health {
 
-inline constexpr std::int64_t kBackupAgeSeconds = 26 * 3600;  // a day, and time for the next to be made
+inline constexpr std::int64_t kBackupAgeSeconds = 26 * 3600;  // One day, plus time to take the next backup.
 
-// The vitals of those members that could be heard, read together.
+// ClusterHealth combines the reports that could be collected into one view of the cluster.
 class ClusterHealth {
  public:
-  // REQUIRES one at least, all of one cluster, one of each member.
+  // REQUIRES: `reports` is not empty, belongs to one cluster, and has at most one report per member.
   explicit ClusterHealth(std::vector<HealthReport> reports);
 
   const std::vector<HealthReport>& reports() const { return reports_; }
-  // Whose word counts for the whole: the leader's, or else that of who has come furthest.
+  // Returns the report that represents the cluster: the leader's, or else the one with the highest commit index.
   const HealthReport& best_report() const { return reports_.front(); }
-  const HealthReport* FindReport(ReplicaId member) const;  // null: it was not heard
-  bool IsUp(ReplicaId member) const;                       // it was heard, or somebody reaches it
+  const HealthReport* FindReport(ReplicaId member) const;  // Null if the member sent no report.
+  bool IsUp(ReplicaId member) const;                       // The member reported, or another member reaches it.
   std::string NameOf(ReplicaId member) const;
-  // Several members on 127.0.0.1, as `quorate local` makes them: nobody counts on those outliving their machine.
+  // Returns true for several members on localhost, as `quorate local` creates. Such a cluster is not expected to
+  // survive the loss of its machine.
   bool IsLocalCluster() const;
-  // "n1 leads, 3 of 3 members are up"
+  // Returns a line such as "n1 leads, 3 of 3 members are up".
   std::string Summary() const;
 
  private:
   std::vector<HealthReport> reports_;
 };
 
-// Worst first.
+// Runs all checks, and returns the findings with the most severe first.
 Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds = kBackupAgeSeconds);
 
-// ---- its parts
+// The parts of Diagnose(). Each appends its findings to `out`.
 
-// quorum_checks.cc: who leads, who is missing, who does not reach whom.
+// Checks for a missing leader, missing members and broken links (quorum_checks.cc).
 void CheckQuorum(const ClusterHealth& cluster, Findings* out);
-// member_checks.cc: disk, certificates, lag and limits of one member. What is not known of it is left at its default.
+// Checks the disk, certificates, lag and limits of one member (member_checks.cc). Fields that the caller does not know
+// may be left at their defaults.
 void CheckMember(const HealthReport& member, Findings* out);
-// integrity_checks.cc: replicas that have diverged.
+// Checks for replicas that have diverged (integrity_checks.cc).
 void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
-// cluster_checks.cc: data, backups, clocks, versions, and how the members are laid out.
+// Checks quota and alarms, backups, transactions, clocks, versions and member placement (cluster_checks.cc).
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
 
-// For those who know more than vitals say. Arguments may be empty.
+// Remedies that the checks of `quorate doctor` use too. `condition` starts the sentence. An empty name or path is shown
+// as a placeholder.
 Remedy ReplaceRemedy(const std::string& condition, const std::string& name);
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir);
 Remedy BackupRemedy(const std::string& folder);

@@ -1,7 +1,8 @@
-// Finding: one thing that is wrong, how bad it is, and what mends it; and the words that findings are made of.
+// A Finding is the result of a health check: a problem, its severity and its remedies. This file also has the
+// formatting helpers for the messages. All types are plain values.
 //
-// Made by the checks of this folder and of cli/doctor. Plain values, no thread rule. Invariant: what a member or a user
-// has named is one word of a command, whatever it holds.
+// Names and paths in a suggested command must go through ShellQuote(), so that each stays one word whatever it
+// contains.
 #pragma once
 
 #include <cstdint>
@@ -11,15 +12,15 @@
 
 namespace quorate::server::health {
 
-// The numbers are the exit status of `quorate doctor`.
+// The values are the exit codes of `quorate doctor`.
 enum class Severity : std::uint8_t {
-  kNote = 0,      // nothing is wrong
-  kWarning = 1,   // clients are served; it can wait for the morning
-  kCritical = 2,  // clients are refused, or will be at any moment
+  kNote = 0,      // Nothing is wrong.
+  kWarning = 1,   // Clients are served, and the fix is not urgent.
+  kCritical = 2,  // Clients are refused, or may be at any moment.
 };
 std::string_view SeverityName(Severity severity);
 
-// Causes stand before what follows from them: findings of one severity are told in this order.
+// Findings of equal severity are listed in this order, so causes come before their effects.
 enum class Check : std::uint8_t {
   kClusters,
   kDirectory,
@@ -47,19 +48,19 @@ enum class Check : std::uint8_t {
   kBackup,
   kAccess,
 };
-// As --json and --ignore say them, in the same order.
+// Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();
 const std::string& CheckName(Check check);
 
 struct Remedy {
   std::string text;
-  std::string command = {};  // empty: there is none for it
+  std::string command = {};  // Empty if there is no command.
 };
 
 struct Finding {
   Severity severity = Severity::kNote;
   Check check = Check::kQuorum;
-  std::string member;  // empty: it is about the cluster
+  std::string member;  // Empty if the finding concerns the whole cluster.
   std::string message;
   std::vector<Remedy> fixes;
   std::vector<std::string> details = {};  // Each is shown on a line of its own.
@@ -67,7 +68,7 @@ struct Finding {
 using Findings = std::vector<Finding>;
 
 void SortWorstFirst(Findings* findings);
-// "well", "warning" or "critical".
+// Returns "well", "warning" or "critical", according to the most severe finding.
 std::string_view VerdictOf(const Findings& findings);
 
 inline constexpr std::int64_t kSecondsPerDay = 86'400;
@@ -75,10 +76,10 @@ inline constexpr std::int64_t kSecondsPerDay = 86'400;
 std::string FormatBytes(std::int64_t bytes);                     // "1.5 GiB"
 std::string FormatSeconds(std::int64_t seconds);                 // "3 min"
 std::string FormatNames(const std::vector<std::string>& names);  // "n1, n2 and n3"
-// For a shell; `otherwise` stands for a text that is not known.
+// Quotes `text` as one shell word. Returns `placeholder` if `text` is empty.
 std::string ShellQuote(const std::string& text, std::string_view placeholder = "DIR");
 
-// The parts, texts and whole numbers, one behind the other.
+// Concatenates strings and integers.
 template <class... Parts>
 std::string Concat(const Parts&... parts) {
   std::string text;

@@ -129,7 +129,7 @@ json::value ToJson(const T& from) {
   if constexpr (std::integral<T> || Is<T, std::string>) {
     return json::value(from);
   } else if constexpr (Is<T, ReplicaId> || Is<T, ClusterId>) {
-    return json::value(std::to_string(from.value));  // more digits than a browser's numbers have
+    return json::value(std::to_string(from.value));  // Too large for a JavaScript number.
   } else if constexpr (requires { from.begin(); }) {
     json::array items;
     for (const auto& item : from) items.push_back(ToJson(item));
@@ -189,7 +189,7 @@ std::string EncodeHealthReports(const std::vector<HealthReport>& reports) {
 
 std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text) {
   json::parse_options options;
-  options.allow_invalid_utf8 = true;  // names and paths are bytes
+  options.allow_invalid_utf8 = true;  // Names and paths are arbitrary bytes.
   json::error_code error;
   std::vector<HealthReport> reports;
   FromJson(json::parse(text, error, {}, options), reports);

@@ -1,9 +1,10 @@
-// Vitals: how one member is, in its own words. Members tell each other (exchange.h), /vitals tells `quorate doctor`,
-// and diagnosis.h judges them.
+// HealthReport is one member's description of its own state. Members exchange their reports (report_exchange.h), the
+// /vitals endpoint serves them to `quorate doctor`, and diagnosis.h evaluates them.
 //
-// Plain values, no thread rule. They travel as JSON. Decoding is total: what a build does not know it passes over, what
-// is missing or of another type keeps its default, and numbers are cut to a range in which sums cannot overflow.
-// Invariant: nothing that a member does depends on them.
+// Reports are plain values, encoded as JSON. Decoding tolerates other versions: unknown fields are skipped, and fields
+// that are missing or have the wrong type keep their defaults. Numbers are clamped so that sums cannot overflow.
+//
+// Invariant: reports are for monitoring only. No decision of a member depends on them.
 #pragma once
 
 #include <cstdint>
@@ -17,32 +18,33 @@
 
 namespace quorate::server::health {
 
-inline constexpr std::string_view kSilentPeerProblem = "connected, but says nothing";  // one of Seat::trouble
+// A value of MemberStatus::problem.
+inline constexpr std::string_view kSilentPeerProblem = "connected, but says nothing";
 
-// A row of the member table, and what the one who speaks knows of that member.
+// A row of the member table, with what the reporting member knows about that member.
 struct MemberStatus {
   ReplicaId id;
-  std::string name;  // empty: it has never started
+  std::string name;  // Empty if the member has never started.
   std::string peer_url;
   std::string client_url;
   bool is_voter = true;
-  bool reachable = false;  // it is the speaker, or linked to it and not fallen silent
+  bool reachable = false;  // The reporter itself, or connected to it and not silent.
   bool rolled_back = false;
-  std::string problem;              // why it is not reached, as far as is known
-  std::int64_t silent_ms = -1;      // since the last contact; -1: none since the speaker's start
-  std::int64_t clock_ahead_ms = 0;  // of the speaker's, at least
+  std::string problem;              // Why the member is unreachable, if known.
+  std::int64_t silent_ms = -1;      // Time since the last contact, or -1 if none since the reporter started.
+  std::int64_t clock_ahead_ms = 0;  // A lower bound on how far its clock is ahead of the reporter's.
 };
 
 struct Certificate {
-  std::string flag;  // that names its file: "--peer-cert-file"
+  std::string flag;  // The flag that names the file, such as "--peer-cert-file".
   std::string file;
-  std::int64_t not_after = 0;  // seconds since 1970
-  std::string problem;         // why the file cannot be used; then there is no end
+  std::int64_t not_after = 0;  // Unix time in seconds.
+  std::string problem;         // Why the file is unusable. If set, `not_after` is meaningless.
 };
 
 struct DiskSpace {
   std::int64_t free_bytes = 0;
-  std::int64_t size_bytes = 0;  // 0: not known
+  std::int64_t size_bytes = 0;  // Zero if unknown.
 };
 
 // A local replica whose state hash differs from that of other replicas.
@@ -53,8 +55,8 @@ struct Divergence {
 };
 
 struct Integrity {
-  std::int64_t agreed_index = 0;  // The newest index at which a peer had this member's hash of the space default.
-  std::int64_t quarantined = 0;   // Local replicas.
+  std::int64_t agreed_index = 0;  // The newest index at which a peer had the same hash of the space `default`.
+  std::int64_t quarantined = 0;   // The number of quarantined local replicas.
   std::int64_t differing = 0;     // Local replicas that differ from a peer's and are not quarantined.
   std::vector<Divergence> examples;
 };
@@ -64,65 +66,67 @@ struct HealthReport {
   ReplicaId id;
   std::string name;
   std::string version;
-  std::string machine;        // the same for members on one
-  bool on_localhost = false;  // no other machine can reach its peer address
+  std::string machine;        // Equal for members that run on the same machine.
+  bool on_localhost = false;  // The peer address is not reachable from other machines.
   std::string data_dir;
   std::int64_t wall_ms = 0;
   std::int64_t uptime_seconds = 0;
 
   std::vector<MemberStatus> members;
-  ReplicaId leader;  // 0: none is known
+  ReplicaId leader;  // Zero if no leader is known.
   std::int64_t leaderless_seconds = 0;
   std::int64_t term = 0;
   std::int64_t commit = 0;
-  std::int64_t lag_entries = 0;  // that others have said are decided, and are not executed here
-  std::int64_t lag_seconds = 0;  // since the oldest of them was heard of
+  std::int64_t lag_entries = 0;  // Entries known to be committed but not yet applied here.
+  std::int64_t lag_seconds = 0;  // Time since this member learned of the oldest of those entries.
   bool installing = false;
   std::int64_t feature_level = 0;
   std::int64_t feature_level_max = 0;
-  std::int64_t mixed_versions_seconds = 0;  // for so long it has seen another version than its own
+  std::int64_t mixed_versions_seconds = 0;  // How long a connected peer has run a different version.
 
   std::int64_t revision = 0;
   std::int64_t compact_revision = 0;
   std::int64_t size_bytes = 0;
   std::int64_t in_use_bytes = 0;
-  std::int64_t quota_bytes = 0;  // 0: none
-  bool auto_compaction = false;  // by itself
+  std::int64_t quota_bytes = 0;  // Zero means no limit.
+  bool auto_compaction = false;
   bool alarm_no_space = false;
   bool alarm_corrupt = false;
-  std::int64_t in_doubt_seconds = 0;  // of the oldest transaction of which a database holds a branch
-  std::int64_t backup_ms = 0;         // when a client last took a whole snapshot from any member; 0: not seen
+  std::int64_t in_doubt_seconds = 0;  // Age of the oldest transaction with a prepared branch in a database.
+  std::int64_t backup_ms = 0;         // When a client last saved a full snapshot from any member. Zero if unknown.
 
-  std::string recovery_problem;                // why --databases has no effect on this member
-  std::vector<std::string> database_problems;  // "NAME: problem", as recovery reports them
+  std::string recovery_problem;                // Why --databases has no effect on this member.
+  std::vector<std::string> database_problems;  // Lines of the form "NAME: problem", from recovery.
 
   DiskSpace disk;
-  bool disk_full = false;  // writes are refused
-  std::int64_t syncs = 0;  // of the log, in the last minute
+  bool disk_full = false;  // Writes are refused.
+  std::int64_t syncs = 0;  // Log syncs in the last minute.
   std::int64_t sync_mean_us = 0;
-  std::int64_t sync_in_flight_ms = 0;  // so long the one that is under way has taken
-  std::string archive_folder;          // the folder in which it has kept what it had when it was set back
+  std::int64_t sync_in_flight_ms = 0;  // How long the current sync has been running.
+  std::string archive_folder;          // The folder with this member's data from before a rollback, if any.
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;
-  std::int64_t spaces = 0;         // of the fleet
-  std::int64_t ports_failing = 0;  // of spaces
-  std::string port_problem;        // of the first of them
+  std::int64_t spaces = 0;         // The number of spaces in the cluster.
+  std::int64_t ports_failing = 0;  // Ports of spaces that could not be opened.
+  std::string port_problem;        // The error of the first such port.
   std::vector<Certificate> certificates;
   Integrity integrity;
   AccessReport access;
 
-  const MemberStatus* FindMember(ReplicaId member) const;  // null: none
+  const MemberStatus* FindMember(ReplicaId member) const;  // Null if not found.
   bool CanReach(ReplicaId member) const;
   std::int64_t VoterCount() const;
   std::int64_t ReachableVoterCount() const;
 };
 
-// Those of the one who speaks stand first.
+// By convention, the sender's own report comes first.
 std::string EncodeHealthReports(const std::vector<HealthReport>& reports);
-std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text);  // never empty
+// Returns nullopt if `text` holds no report, or if a report lacks its member id.
+std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text);
 
-// For who has not said who he is where users are asked for: without addresses, paths, and texts that may hold them.
+// Removes addresses, paths, and messages that may contain them. This is for unauthenticated callers when authentication
+// is enabled.
 void RedactReport(HealthReport* report);
 
 }  // namespace quorate::server::health

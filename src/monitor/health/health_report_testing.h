@@ -1,4 +1,4 @@
-// Vitals of made-up clusters, for the tests of those who judge them.
+// Builds health reports of imaginary clusters, for tests of the checks.
 #pragma once
 
 #include <string>
@@ -9,9 +9,10 @@
 
 namespace quorate::server::health {
 
-inline constexpr std::int64_t kTestNow = 1'800'000'000;  // seconds since 1970
+inline constexpr std::int64_t kTestNow = 1'800'000'000;  // Unix time in seconds.
 
-// n1 with id 1 and so on, each on its own machine; n1 leads, and nothing is wrong.
+// Returns the reports of a healthy cluster. The members are n1, n2, ... with ids 1, 2, ..., each on its own machine. n1
+// is the leader.
 inline std::vector<HealthReport> HealthyMembers(int count) {
   std::vector<MemberStatus> members;
   std::vector<HealthReport> reports;
@@ -37,7 +38,7 @@ inline std::vector<HealthReport> HealthyMembers(int count) {
   return reports;
 }
 
-// The first `count` and the rest do not reach each other; only a majority keeps n1 as its leader.
+// Partitions the first `count` members from the rest. They keep n1 as their leader only if they are a majority.
 inline void PartitionAfter(std::size_t count, std::vector<HealthReport>* reports) {
   for (HealthReport& report : *reports) {
     for (MemberStatus& peer : report.members) peer.reachable = (peer.id.value <= count) == (report.id.value <= count);
@@ -45,7 +46,7 @@ inline void PartitionAfter(std::size_t count, std::vector<HealthReport>* reports
   }
 }
 
-// "critical quorum, warning member-down n2"
+// Summarizes findings, as in "critical quorum, warning member-down n2".
 inline std::string Headings(const Findings& findings) {
   std::string text;
   for (const Finding& finding : findings) {
@@ -55,7 +56,7 @@ inline std::string Headings(const Findings& findings) {
   return text;
 }
 
-// Each with a semicolon behind it.
+// Returns the commands of the finding's remedies, each followed by a semicolon.
 inline std::string CommandsOf(const Finding& finding) {
   std::string text;
   for (const Remedy& remedy : finding.fixes) text += remedy.command.empty() ? "" : remedy.command + ";";

@@ -20,7 +20,7 @@ constexpr std::uint64_t kSilenceTimeoutNs = 5 * kNsPerSecond;
 constexpr std::size_t kSyncSecondsKept = 60;
 constexpr std::int64_t kNsPerMs = 1'000'000;
 
-// `since` is when `holds` last became true.
+// Keeps `since` at the time when `condition` last became true, or unset while it is false.
 void TrackSince(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
   *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
 }
@@ -38,7 +38,8 @@ void FillStoreFields(const coord::Machine& machine, HealthReport* report) {
 
 }  // namespace
 
-// What never changes of the vitals, and what takes the disk to find out. While `busy`, the reactor has only `known`.
+// Holds the fields of the report that are constant or that need disk access. While `busy` is set, a background thread
+// owns `pending` and `certificates`, and the main thread reads only `latest`.
 struct HealthReporter::HostProbe {
   explicit HostProbe(const ServeConfig& config) {
     std::error_code error;
@@ -63,7 +64,7 @@ struct HealthReporter::HostProbe {
     pending.disk = DiskSpaceAt(pending.data_dir);
     pending.certificates = certificates.Scan();
     if (!pending.archive_folder.empty())
-      pending.archive_folder = FindArchiveFolder(pending.data_dir);  // only a start makes one
+      pending.archive_folder = FindArchiveFolder(pending.data_dir);  // Only a restart can add a new one.
   }
 
   CertificateScanner certificates;
@@ -96,7 +97,8 @@ void HealthReporter::SampleMetrics(std::uint64_t now_ns) {
     mixed = mixed || (state.linked && (!state.report || state.report->version != Version()));
     if (!state.report) continue;
     committed = std::max(committed, state.report->commit);
-    // So it outlives restarts in turn. One from a clock that ran ahead would stay the newest for ever.
+    // Adopting the peers' value lets it survive a rolling restart. Ignore a time in the future, which comes from a fast
+    // clock and would hide later backups.
     const std::int64_t backup_ms = state.report->backup_ms;
     if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
   }

@@ -1,7 +1,8 @@
-// Pulse: takes this member's vitals, tells them to the others every second, and keeps theirs.
+// HealthReporter builds this member's health report, sends it to the peers every second, and keeps the peers' latest
+// reports. The reports feed /vitals, /metrics and the status page.
 //
-// Made by Node, whose housekeeping calls Look; read for /vitals, /metrics and the status page. Thread rule: the
-// reactor's thread. Invariant: that thread never waits for the disk here, so a member can say that its disk hangs.
+// It runs on the main thread. After construction it never waits for the disk on that thread, so a member can still
+// report that its disk hangs.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +35,7 @@ class HealthReporter {
     replica::Group& group;
     host::GroupBackend& backend;
     const env::TcpTransport& transport;
-    env::Transport& links;  // the group's way to it
+    env::Transport& links;  // The transport as the group sees it. Reports are sent through it.
     const env::IncarnationTracker& peer_memory;
     env::Disk& disk;
     const env::Clock& clock;
@@ -49,14 +50,17 @@ class HealthReporter {
   };
 
   explicit HealthReporter(Sources sources);
-  // For the transport, in the group's place.
+  // Returns the listener to register with the transport instead of the group. It forwards all other traffic to the
+  // group.
   env::TransportListener& listener() { return exchange_; }
+  // Call periodically. Samples and broadcasts once a second, and also broadcasts when the leader or the number of links
+  // has changed.
   void Poll(std::uint64_t now_ns);
 
   HealthReport LocalReport() const;
-  // Its own, then those of whom it hears.
+  // Returns the local report, followed by the reports of the peers that are not silent.
   std::vector<HealthReport> AllReports() const;
-  // The same for the client port, where the list of members may be for users only.
+  // Like AllReports(), but redacted if authentication is enabled. Use this on the client port.
   std::vector<HealthReport> AllReportsForClients() const;
 
  private:
@@ -77,12 +81,12 @@ class HealthReporter {
   const std::shared_ptr<HostProbe> probe_;
   ReportExchange exchange_;
   LagTracker lag_;
-  std::deque<SyncTotals> syncs_{SyncTotals()};  // since the start, as of each second of the last minute
+  std::deque<SyncTotals> syncs_{SyncTotals()};  // Cumulative totals, one per second of the last minute.
   std::uint64_t next_sample_ns_ = 0;
-  std::pair<ReplicaId, std::uint64_t> last_broadcast_state_;  // leader and number of links
+  std::pair<ReplicaId, std::uint64_t> last_broadcast_state_;  // The leader and the number of open links.
   std::optional<std::uint64_t> leaderless_since_ns_;
   std::optional<std::uint64_t> mixed_versions_since_ns_;
-  std::int64_t backup_ms_ = 0;  // the newest that others have told of
+  std::int64_t backup_ms_ = 0;  // The newest backup time that a peer has reported.
 };
 
 }  // namespace quorate::server::health

@@ -8,13 +8,15 @@
 #include "monitor/health/lag_tracker.h"
 #include "monitor/health/report_exchange.h"
 
+// Tests the health checks and their thresholds, the encoding of reports, lag tracking and the exchange of reports.
 namespace quorate::server::health {
 namespace {
 
 struct DiagnosisTest : ::testing::Test {
   std::string FindingHeadings() const { return Headings(Diagnose(ClusterHealth(reports))); }
   std::string AdvisedCommands() const { return CommandsOf(Diagnose(ClusterHealth(reports)).at(0)); }
-  // Nothing is found at `good`, and this at `bad`; afterwards it is as before.
+  // Expects no finding when `number` is `good`, and returns the findings when it is `bad`. Restores `number`
+  // afterwards.
   std::string FindingsPastLimit(std::int64_t& number, std::int64_t good, std::int64_t bad) const {
     const std::int64_t before = std::exchange(number, good);
     EXPECT_EQ(FindingHeadings(), "") << good;
@@ -111,7 +113,7 @@ TEST_F(DiagnosisTest, MixedVersionsAreANoteForADayAndThenAWarning) {
   EXPECT_EQ(AdvisedCommands(), "quorate upgrade check;quorate upgrade finish;");
   reports[2].version = "1.1";
   EXPECT_EQ(FindingHeadings(), "note versions");
-  reports.pop_back();  // too old to tell its vitals
+  reports.pop_back();  // Its version is too old to send reports.
   reports[0].mixed_versions_seconds = kSecondsPerDay + 1;
   EXPECT_EQ(FindingHeadings(), "warning versions");
 }
@@ -147,7 +149,7 @@ TEST(LagTrackerTest, LagIsMeasuredFromTheOldestUnappliedCommit) {
   EXPECT_EQ(lag.seconds() + lag.entries(), 0);
 }
 
-// Is the transport, the group and the clock; its peer is a mirror.
+// Acts as the transport, the group and the clock. The test simulates a peer by feeding the sent frames back in.
 struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListener, env::Clock {
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes frame) override { sent.push_back(std::move(frame)); }
@@ -166,7 +168,7 @@ TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFram
   const ReplicaId peer(1);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   exchange.OnFrame(peer, LinkId(1), sent.at(0).Slice(0, 20));
-  exchange.OnFrame(ReplicaId(2), LinkId(2), sent[0]);  // in another's name
+  exchange.OnFrame(ReplicaId(2), LinkId(2), sent[0]);  // The report's id does not match the sender.
   exchange.Broadcast();
   EXPECT_EQ(sent.size(), 1u);
   exchange.OnFrame(peer, LinkId(1), sent[0]);

@@ -31,7 +31,8 @@ Result<env::CertificatePtr> CertificateOfKey(const env::TlsOptions& files) {
   return Status::InvalidArgument(files.key_file + " is not its key");
 }
 
-// Bundles keep CAs that have ended: what counts is the newest of the issuer's name, or else the newest of all.
+// A bundle may contain expired CAs. Returns the latest expiry among the CAs named as the issuer of `leaf`, or among all
+// CAs if none matches.
 std::int64_t CaExpiry(const std::vector<env::CertificatePtr>& authorities, const X509* leaf) {
   std::pair<bool, std::int64_t> best;
   for (const env::CertificatePtr& ca : authorities) {
@@ -46,7 +47,7 @@ std::int64_t CaExpiry(const std::vector<env::CertificatePtr>& authorities, const
 
 std::string MachineFingerprint() {
   std::string machine_id;
-  if (!(std::ifstream("/proc/sys/kernel/random/boot_id") >> machine_id)) {  // a service may be kept from /proc/sys
+  if (!(std::ifstream("/proc/sys/kernel/random/boot_id") >> machine_id)) {  // A sandbox may hide /proc/sys.
     char host[256] = {};
     ::gethostname(host, sizeof host - 1);
     std::ifstream("/etc/machine-id") >> machine_id;
@@ -93,7 +94,7 @@ std::vector<Certificate> CertificateScanner::Scan() {
     }
     if (std::exchange(source.modified_times, modified_times) != modified_times) source.certificates = Read(source);
     for (const Certificate& found : source.certificates) {
-      if (!found.problem.empty()) source.modified_times.clear();  // chmod mends it without writing
+      if (!found.problem.empty()) source.modified_times.clear();  // A chmod may fix it without changing the mtime.
       all.push_back(found);
     }
   }

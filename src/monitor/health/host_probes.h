@@ -1,7 +1,7 @@
-// What the machine says about a member: its name, room on the disk, files set aside, when certificates end.
+// Inspects the machine that a member runs on: its identity, free disk space, archived data and certificate expiry.
 //
-// Asked by Pulse in the background, and by `quorate doctor` for a member that does not run. Thread rule: blocks; a
-// CertificateSurvey has one thread at a time. Invariant: nothing is written.
+// The functions block on I/O and write nothing. They do not need a running member, so `quorate doctor` can use them on
+// a stopped one.
 #pragma once
 
 #include <filesystem>
@@ -13,18 +13,20 @@
 
 namespace quorate::server::health {
 
-// The same in all containers of a machine, and says nothing else of it.
+// Returns a hash that is equal in all containers on one machine, and reveals nothing else about the machine.
 std::string MachineFingerprint();
+// Returns zeros if the file system cannot be queried.
 DiskSpace DiskSpaceAt(const std::string& path);
-// A folder of node/directory/data_archive.h; empty: none.
+// Returns the name of the newest set-back-N folder (node/directory/data_archive.h), or an empty string.
 std::string FindArchiveFolder(const std::string& data_dir);
 
+// CertificateScanner reports when the configured certificates expire, or why they are unusable. Not thread-safe.
 class CertificateScanner {
  public:
-  // The files of one end, and the flags that name its certificate and its CAs.
+  // Adds the files of one TLS endpoint. The flag names identify the certificate and the CA file in the results.
   void Add(const env::TlsOptions& files, const std::string& certificate_flag, const std::string& ca_flag);
   void AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers);
-  // Files are read again only when they have changed.
+  // Returns the state of all certificates. Files are read again only if they have changed or were unusable.
   std::vector<Certificate> Scan();
 
  private:

@@ -1,4 +1,4 @@
-// See diagnosis.h.
+// Implements CheckIntegrity(), which reports replicas that have diverged.
 #include <set>
 
 #include "monitor/health/diagnosis.h"

@@ -1,7 +1,11 @@
-// Lag: how far a member is behind what it has heard is decided, and for how long. Positions of two members are never of
-// the same moment, so their difference would call every busy member behind; what was heard of is truly past.
+// LagTracker measures how far a member's applied index is behind the highest commit index that it has heard of, in
+// entries and in seconds.
 //
-// Fed by Pulse once a second. Thread rule: plain code with one owner; the time is given.
+// The indexes of two members are never sampled at the same instant, so comparing them directly would show every busy
+// member as lagging. Instead, the tracker records when it first saw each commit index, and reports the age of the
+// oldest one that is not yet applied.
+//
+// Call Update() about once a second. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -31,7 +35,7 @@ class LagTracker {
     std::uint64_t at_ns = 0;
     std::int64_t committed = 0;
   };
-  std::deque<Sample> samples_;  // that are not reached yet, rising
+  std::deque<Sample> samples_;  // Commit indexes that are not yet applied, ascending.
   std::int64_t entries_ = 0;
   std::int64_t seconds_ = 0;
 };

@@ -1,4 +1,4 @@
-// Disk, certificates, lag and limits of one member. See diagnosis.h.
+// Implements CheckMember(): the disk, certificates, lag and limits of one member.
 #include <utility>
 
 #include "monitor/health/diagnosis.h"
@@ -6,20 +6,20 @@
 namespace quorate::server::health {
 namespace {
 
-constexpr std::int64_t kDiskFullBytes = 16 << 20;     // not for one more file of the log
-constexpr std::int64_t kLogReserveBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
+constexpr std::int64_t kDiskFullBytes = 16 << 20;     // Too little for another log segment.
+constexpr std::int64_t kLogReserveBytes = 512 << 20;  // The log, including the part kept for a lagging member.
 constexpr std::int64_t kSlowSyncUs = 50'000;
-constexpr std::int64_t kSyncSamplesMin = 5;  // one slow sync makes no slow disk
+constexpr std::int64_t kSyncSamplesMin = 5;  // A single slow sync is not reported.
 constexpr std::int64_t kHangingSyncMs = 5'000;
 constexpr std::int64_t kBehindSeconds = 10;
-constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // programs that renew do so 30 days before the end
+constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // Automatic renewal usually runs 30 days ahead.
 constexpr std::int64_t kOpenFilesMin = 4096;
 
 void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
   const bool size_known = disk.size_bytes > 0;
-  const std::int64_t needed_bytes =
-      kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
+  // Leave space for an incoming snapshot and for the keyspace that is built from it.
+  const std::int64_t needed_bytes = kLogReserveBytes + 2 * member.size_bytes;
   const std::string free_space =
       Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
   const Remedy free_up_space{

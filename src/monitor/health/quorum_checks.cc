@@ -1,4 +1,4 @@
-// Who leads, who is missing, and who does not reach whom. See diagnosis.h.
+// Implements CheckQuorum(): a missing leader, missing members, and broken links between members.
 #include <algorithm>
 #include <utility>
 
@@ -25,7 +25,7 @@ bool HasTlsFailure(const ClusterHealth& cluster) {
   });
 }
 
-// " (http://10.0.0.2:2380: connection refused)"
+// Returns text such as " (http://10.0.0.2:2380: connection refused)".
 std::string FormatUrlAndProblem(const MemberStatus& peer) {
   if (peer.peer_url.empty()) return "";
   return Concat(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
@@ -74,7 +74,7 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
   return finding;
 }
 
-// Members that run and have no link; each pair once.
+// Reports running members that cannot reach each other. Each pair is listed once.
 void CheckLinks(const ClusterHealth& cluster, Findings* out) {
   std::string broken_links;
   for (const HealthReport& member : cluster.reports()) {
@@ -116,7 +116,7 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
                          best.VoterCount(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
                   {}};
   if (HasTlsFailure(cluster)) {
-    finding.fixes = {RenewRemedy()};  // who fails in a handshake is there
+    finding.fixes = {RenewRemedy()};  // A member that fails the handshake is running, so do not advise recovery.
     return finding;
   }
   std::vector<std::string> names;
@@ -140,7 +140,7 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
 
 void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best_report();
-  std::vector<MemberStatus> down_voters;  // of the voters
+  std::vector<MemberStatus> down_voters;
   for (const MemberStatus& peer : best.members) {
     const std::string name = cluster.NameOf(peer.id);
     if (!cluster.IsUp(peer.id)) {

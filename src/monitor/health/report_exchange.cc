@@ -5,7 +5,7 @@
 namespace quorate::server::health {
 namespace {
 
-// As replica/peer_message.h begins its frames: version 1, and group 0, which there is not.
+// A frame header as in replica/peer_message.h, with version 1 and group 0. No real group has that id.
 constexpr std::string_view kReportFramePrefix("\1\0", 2);
 constexpr std::size_t kReportBytesMax = 64 << 10;
 

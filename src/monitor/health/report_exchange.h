@@ -1,10 +1,12 @@
-// Exchange: members tell each other their vitals over the links that they have, so that each can say how all are. It
-// stands between the transport and the group, and takes its own frames out.
+// ReportExchange sends this member's health report over the existing peer links, and keeps the latest report of each
+// peer. Any member can therefore describe the whole cluster. It sits between the transport and the group, and consumes
+// only the report frames. It runs on the main thread.
 //
-// Owned by Pulse. Thread rule: the reactor's thread. Invariants:
-//  1. Every other frame and every change of a link reaches the group as it came.
-//  2. Who has not told its own on a link is sent one frame there and no more: an older build drops and counts them.
-//  3. What was heard on a link goes with it.
+// Invariants:
+// 1. All other frames and all link events reach the group unchanged.
+// 2. A peer gets one report when its link comes up, and more only after it has sent a report itself. Older versions
+//    drop these frames and count each one.
+// 3. A peer's report is discarded when its link goes down.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +26,8 @@ class ReportExchange final : public env::TransportListener {
   struct PeerState {
     bool linked = false;
     std::optional<HealthReport> report;
-    std::uint64_t last_contact_ns = 0;  // of the last contact
-    // The time that a frame was on its way makes a clock seem behind, never ahead.
+    std::uint64_t last_contact_ns = 0;
+    // A lower bound, because the transit time of a frame only makes the sender's clock appear behind.
     std::int64_t clock_ahead_ms = 0;
   };
 
@@ -33,6 +35,7 @@ class ReportExchange final : public env::TransportListener {
                  std::function<HealthReport()> local_report)
       : transport_(transport), group_(group), clock_(clock), local_report_(std::move(local_report)) {}
 
+  // Sends the local report to every peer that has sent a report on its current link.
   void Broadcast();
   const std::map<ReplicaId, PeerState>& peers() const { return peers_; }
 

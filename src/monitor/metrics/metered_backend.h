@@ -1,6 +1,6 @@
-// MeteredBackend: a coord::Backend that tells a Meter how long what its clients ask for takes, and hands everything on.
-//
-// Made by Node, for the frontends; what the server does by itself goes past it. Thread rule: the reactor's thread.
+// MeteredBackend wraps a coord::Backend, and records the latency of successful writes and read barriers in a Meter. It
+// also records when a snapshot download completes. Only the frontends use it, so the server's internal requests are not
+// counted. It runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,8 @@ namespace quorate::server {
 
 class MeteredBackend final : public coord::Backend {
  public:
-  // `is_all`: whether the cluster has no other space, without which a snapshot is no backup of it.
+  // `is_only_space` returns true if the cluster has no other space. Only then does a snapshot count as a backup of the
+  // cluster.
   MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_only_space)
       : backend_(backend), clock_(clock), meter_(meter), is_only_space_(std::move(is_only_space)) {}
 
@@ -66,7 +67,7 @@ class MeteredBackend final : public coord::Backend {
   }
 
  private:
-  // Counts as a backup when its last piece is taken.
+  // Records a backup when the last piece of the snapshot has been read.
   class Download final : public coord::SnapshotDownload {
    public:
     Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& owner)

@@ -9,7 +9,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes over well within this time
+constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // Another member takes over well within this time.
 constexpr std::size_t kOpenKeysPerPoll = 10'000;
 constexpr std::int64_t kOldestKeysRead = 100;
 
@@ -30,8 +30,8 @@ void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::in
                     });
 }
 
-// Stands in for the report while no recovery runs. It follows one open transaction at a time, and names its databases
-// once it has seen the transaction open for its whole limit. Nobody is going to end that transaction's branches.
+// Produces a substitute report while no recovery is running. It tracks one open transaction at a time. Once that
+// transaction has exceeded its time limit, the report names its databases, because nothing will end its branches.
 class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinder> {
  public:
   using Done = std::function<void(std::string_view report)>;

@@ -1,6 +1,5 @@
-// RecoveryReport: what recovery says of transactions over databases in the store (txn/sql/report.h).
-//
-// Made by Node, for metrics and the status page, and by LedgerServer. Thread rule: the reactor's thread.
+// RecoveryReport caches the status that the recovery of SQL transactions publishes in the store (txn/sql/report.h), and
+// turns it into metrics and problem descriptions. Not thread-safe. In a node, it runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -17,13 +16,14 @@
 
 namespace quorate::server {
 
-// Calls `done` with a database that one of the oldest transactions in `machine` names. The name is empty if there is
-// none, or if a recovery is running there. `done` is not called if a read fails.
+// Finds a database that is named by one of the oldest transactions in `machine`, and passes its name to `done`. The
+// name is empty if there is no such database, or if a recovery is running. `done` is not called if a read fails.
 void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done);
 
 class RecoveryReport {
  public:
-  // Reads the report's key: `done` gets its value, empty if there is none, now or later or, where it fails, never.
+  // Reads the key that holds the report, and passes its value to `done`, possibly before returning. The value is empty
+  // if the key does not exist. `done` is not called if the read fails.
   using ReadFunction = std::function<void(std::function<void(std::string_view value)> done)>;
   explicit RecoveryReport(ReadFunction read) : read_(std::move(read)) {}
   // Reads this member's state. If no recovery runs, the report names the databases of an abandoned transaction.
@@ -37,9 +37,10 @@ class RecoveryReport {
     space_problems_ = std::move(space_problems);
   }
 
-  // Reads it; what cannot be read at once is there next time.
+  // Starts a read of the report, and returns the latest known report. The result of a read that does not finish at once
+  // is returned by a later call.
   const txn::RecoveryReport& Refresh();
-  // Of the oldest branch that is prepared and has not ended; 0: there is none.
+  // Returns the age of the oldest branch that is still prepared, or 0 if there is none.
   double OldestPreparedAgeSeconds();
   // Returns why this process cannot provide recovery, or an empty string. Empty unless ExpectRecovery was called.
   std::string RecoveryProblem() const;
@@ -52,7 +53,7 @@ class RecoveryReport {
   txn::RecoveryReport last_report_;
   std::function<std::string()> drivers_problem_;
   std::function<std::vector<std::string>()> space_problems_;
-  std::uint64_t reported_ms_ = 0;  // when a report was last present, by the monotonic clock
+  std::uint64_t reported_ms_ = 0;  // The monotonic time at which a report was last present.
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

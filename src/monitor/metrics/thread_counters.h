@@ -16,20 +16,21 @@ namespace quorate::server {
 class ThreadCounters {
  public:
   struct Thread {
-    std::string name;  // "home", "edge-1", ...
+    std::string name;  // "home" for the main thread, "edge-N" for a worker.
     clockid_t clock{};
-    std::uint64_t busy_ns = 0;        // on a core, since its start
-    double utilization = 0;           // the share of the last second
-    net::ServerMetrics metrics = {};  // as of the last Count
+    std::uint64_t busy_ns = 0;        // CPU time since the thread started.
+    double utilization = 0;           // The busy fraction of the last second.
+    net::ServerMetrics metrics = {};  // As of the last CollectMetrics().
   };
 
   virtual ~ThreadCounters() = default;
 
-  // Asks every reactor for its numbers; without edges `done` is called from inside.
+  // Fetches the metrics of every thread, and then calls `done`. Without worker threads, `done` runs before this
+  // returns.
   virtual void CollectMetrics(std::function<void()> done) = 0;
   virtual bool has_port() const = 0;
   virtual const std::vector<Thread>& threads() const = 0;
-  virtual net::ServerMetrics TotalMetrics() const = 0;  // as of the last Count
+  virtual net::ServerMetrics TotalMetrics() const = 0;  // As of the last CollectMetrics().
   virtual std::uint64_t stalled_ns() const = 0;         // The total length of the stalled intervals.
 };
 

@@ -1,6 +1,5 @@
-// A member's vitals as numbers, so that alerts can ask what `quorate doctor` asks.
-//
-// Used by RenderMetrics. Thread rule: pure.
+// Exports a member's health report as Prometheus metrics, so that alerts can test the same conditions as `quorate
+// doctor`.
 #pragma once
 
 #include "monitor/health/health_report.h"

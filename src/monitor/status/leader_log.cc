@@ -8,9 +8,9 @@ namespace {
 
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
 constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecondNs;
-constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecondNs;  // between two lines of the same trouble
+constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecondNs;  // Between two messages about one problem.
 
-// "a, b and c", if these are the words between two and between the last two.
+// With the separators ", " and " and ", returns "a, b and c".
 std::string JoinList(const std::vector<std::string>& parts, std::string_view separator,
                      std::string_view last_separator) {
   std::string out;
@@ -80,7 +80,7 @@ void LeaderLog::UpdateLeader(std::uint64_t now_ns, const View& view, std::vector
                                (resolved ? ", after " + leaderless_.duration() + " without a leader" : "")});
 }
 
-// Why there may be no leader: "n2 and n3 do not answer (n2: connection refused)".
+// Returns the likely reason for the missing leader, such as "n2 and n3 do not answer (n2: connection refused)".
 std::string LeaderLog::DescribeSilentVoters() const {
   std::vector<std::string> names;
   std::vector<std::string> reasons;

@@ -1,8 +1,10 @@
-// LeaderLog: what a member's log says of who leads, and of what keeps it from serving: no leader, a state that is still
-// on its way, decided entries that wait. Trouble that lasts is told after five seconds, now and then while it goes on,
-// and with how long it took when it is over.
+// LeaderLog produces the log messages about leader changes, and about conditions that keep this member from serving: a
+// missing leader, a pending snapshot, or a backlog of unapplied entries.
 //
-// Fed by LeaderReport ten times a second. Thread rule: plain code with one owner; the time is given.
+// A problem is logged once it has lasted five seconds, and again at growing intervals of up to ten minutes. When a
+// logged problem ends, a final message gives its duration.
+//
+// The caller supplies the time and writes the messages. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -23,16 +25,16 @@ class LeaderLog {
     std::function<std::string(ReplicaId)> name_of;
     struct SilentVoter {
       std::string name;
-      std::string reason;  // empty: not known
+      std::string reason;  // Empty if unknown.
     };
-    std::function<std::vector<SilentVoter>()> silent_voters;  // the voters that there is no link to
+    std::function<std::vector<SilentVoter>()> silent_voters;  // Voters that are disconnected or send nothing.
   };
   struct View {
-    ReplicaId leader;                 // 0: none is known, or none that serves yet
-    consensus::Ballot ballot;         // that it leads with
-    bool learner = false;             // this member has no vote
-    bool awaiting_snapshot = false;   // it waits for a snapshot: no reads
-    std::uint64_t apply_backlog = 0;  // decided entries that it has yet to execute
+    ReplicaId leader;                 // Zero unless a leader is known and established.
+    consensus::Ballot ballot;         // The leader's ballot.
+    bool learner = false;             // This member has no vote.
+    bool awaiting_snapshot = false;   // Reads wait until the snapshot is installed.
+    std::uint64_t apply_backlog = 0;  // Committed entries not yet applied. Zero if there are only a few.
   };
   struct Line {
     bool is_warning = false;
@@ -41,18 +43,18 @@ class LeaderLog {
 
   LeaderLog(ReplicaId self, Hooks hooks) : self_(self), hooks_(std::move(hooks)) {}
 
-  // The lines that are due, seldom any.
+  // Returns the messages that are due, usually none.
   std::vector<Line> Update(std::uint64_t now_ns, const View& view);
-  // In a few words, what it does at the moment, or waits for.
+  // Returns a short status line that says what the member is doing or waiting for.
   std::string Summary(const View& view) const;
 
  private:
-  // Something that should not last.
+  // Tracks how long one problem has lasted, and decides when to log it.
   class ProblemTimer {
    public:
     enum class Event { kNone, kOngoing, kResolved };
     Event Update(std::uint64_t now_ns, bool active);
-    std::string duration() const;  // "12 s", of the last See
+    std::string duration() const;  // As of the last Update(), such as "12 s".
 
    private:
     std::optional<std::uint64_t> since_ns_;
@@ -69,7 +71,7 @@ class LeaderLog {
   ProblemTimer leaderless_;
   ProblemTimer awaiting_snapshot_;
   ProblemTimer behind_;
-  ReplicaId leader_;  // the last that was told of
+  ReplicaId leader_;  // The leader that was last logged.
   consensus::Ballot ballot_;
   bool learner_ = false;
 };

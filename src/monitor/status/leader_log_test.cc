@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+// Tests the text and the timing of LeaderLog's messages.
 namespace quorate::server {
 namespace {
 
@@ -15,7 +16,8 @@ class LeaderLogTest : public testing::Test {
  protected:
   using Lines = std::vector<std::string>;
 
-  // What is said from now on for so many seconds, each line with the second it comes in.
+  // Advances the time by `seconds`, and returns the messages. Each starts with its time in seconds, and "!" for a
+  // warning.
   Lines RunFor(std::uint64_t seconds, const LeaderLog::View& view) {
     Lines lines;
     for (const std::uint64_t end = now_ns_ + seconds * kSecond; now_ns_ < end; now_ns_ += kSecond / 10) {

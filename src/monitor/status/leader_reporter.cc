@@ -7,10 +7,10 @@
 namespace quorate::server {
 namespace {
 
-// So much waits for a moment on every busy member.
+// A backlog up to these limits is normal on a busy member, and is not reported.
 constexpr std::uint64_t kBacklogEntriesMax = 20'000;
 constexpr std::uint64_t kBacklogBytesMax = 32 << 20;
-constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // several elections
+constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // Long enough for several elections.
 
 }  // namespace
 
@@ -55,7 +55,7 @@ LeaderLog::View LeaderReporter::CurrentView() const {
 std::string LeaderReporter::NameOf(ReplicaId member) const {
   for (const coord::MemberInfo& info : backend_.members()) {
     if (info.id == member && !info.name.empty()) return info.name;
-    if (info.id == member && !info.peer_urls.empty()) return info.peer_urls[0];  // it has not told its name yet
+    if (info.id == member && !info.peer_urls.empty()) return info.peer_urls[0];  // It has not published its name yet.
   }
   return "member " + std::to_string(member.value);
 }

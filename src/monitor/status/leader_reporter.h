@@ -1,7 +1,6 @@
-// LeaderReport: tells the log and the service manager who leads, and what keeps this member from serving. It looks at
-// the group and the links; LeaderLog has the words.
-//
-// Made by Node, whose housekeeping calls Look. Thread rule: the reactor's thread.
+// LeaderReporter watches the group and the peer links, and reports the current leader and anything that keeps this
+// member from serving. It writes to the log and to the service manager. LeaderLog composes the messages. It runs on the
+// main thread, where Poll() must be called periodically.
 #pragma once
 
 #include <cstdint>
@@ -35,14 +34,15 @@ class LeaderReporter {
   const host::GroupBackend& backend_;
   const env::TcpTransport& transport_;
   ServiceManager& manager_;
-  // While there is no leader: since when a peer has said nothing. Who is well takes part in elections.
+  // Records when each peer last sent a frame, while there is no leader. A healthy peer takes part in elections, so
+  // silence indicates a problem.
   struct PeerActivity {
     std::uint64_t frames = 0;
     std::uint64_t at_ns = 0;
   };
   std::map<ReplicaId, PeerActivity> peer_activity_;
   std::uint64_t last_poll_ns_ = 0;
-  bool ready_log_pending_;  // once, in the words that those wait for who start an etcd
+  bool ready_log_pending_;  // Log etcd's "ready" message once, because scripts wait for it.
   LeaderLog log_;
 };
 

@@ -77,7 +77,7 @@ bool H1ResponseParser::ParseStatusLine(std::string_view line) {
 }
 
 bool H1ResponseParser::ParseField(std::string_view line) {
-  if (line.front() == ' ' || line.front() == '\t') return true;  // the rest of a folded one
+  if (line.front() == ' ' || line.front() == '\t') return true;  // Ignore the continuation of a folded header.
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos || line.find('\r') != std::string_view::npos) return false;
   reply_.headers.emplace_back(LowerCase(line.substr(0, colon)), TrimWhitespace(line.substr(colon + 1)));

@@ -1,7 +1,6 @@
-// H1ResponseParser: one answer out of the bytes that an HTTP/1.1 server sends (RFC 9112). Private to net/.
-//
-// Made by HttpClient for each request. Thread rule: plain code with one owner. Invariant: whatever the server sends,
-// this holds a head of kHeadBytesMax and a body of `body_bytes_max`, and is over after a bounded number of bytes.
+// H1ResponseParser incrementally parses one HTTP/1.1 response (RFC 9112). Whatever the server sends, the parser stores
+// at most kHeadBytesMax of headers and `body_bytes_max` of body, and finishes after a bounded amount of input. Internal
+// to net/, and not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -21,12 +20,12 @@ class H1ResponseParser {
   H1ResponseParser(bool is_head_request, std::size_t body_bytes_max)
       : is_head_request_(is_head_request), body_bytes_max_(body_bytes_max) {}
 
-  Status Parse(std::string_view input);  // not ok: it is no HTTP
-  void OnEof();                          // of the connection
+  Status Parse(std::string_view input);  // Fails if the input is not HTTP or the headers are too long.
+  void OnEof();                          // Call when the connection has closed.
 
   bool has_head() const { return state_ > State::kFields; }
   bool done() const { return state_ == State::kDone; }
-  bool reusable() const { return reply_.complete && keep_alive_; }  // the connection
+  bool reusable() const { return reply_.complete && keep_alive_; }  // The connection can carry another request.
   HttpReply& reply() { return reply_; }
 
  private:
@@ -53,9 +52,9 @@ class H1ResponseParser {
   const std::size_t body_bytes_max_;
   State state_ = State::kStatus;
   bool keep_alive_ = false;
-  std::string line_;                   // unfinished
-  std::size_t line_bytes_ = 0;         // of all lines, those around chunks too
-  std::uint64_t body_bytes_left_ = 0;  // of the body or the chunk
+  std::string line_;                   // The incomplete current line.
+  std::size_t line_bytes_ = 0;         // The total of all lines, including chunk framing.
+  std::uint64_t body_bytes_left_ = 0;  // In the body or the current chunk.
   HttpReply reply_;
 };
 

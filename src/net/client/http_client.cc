@@ -13,7 +13,7 @@ namespace quorate::net {
 namespace {
 
 constexpr std::size_t kIdleConnectionsMax = 64;
-constexpr std::uint64_t kIdleTimeoutNs = 30'000'000'000;  // well before a server closes one under a request
+constexpr std::uint64_t kIdleTimeoutNs = 30'000'000'000;  // Well below the idle timeouts of servers.
 
 bool IsOneWord(std::string_view text) {
   return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
@@ -45,7 +45,7 @@ struct HttpClient::Pool {
     std::uint64_t since_ns = 0;
   };
 
-  // Null if there is none that the server has left open.
+  // Returns an idle connection that the server has not closed, or null.
   std::unique_ptr<Stream> TakeIdle() {
     while (!idle.empty()) {
       Idle last = std::move(idle.back());
@@ -95,7 +95,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   }
 
  private:
-  // Both at once: a server may refuse a body that it has not read.
+  // Reads and writes concurrently, because a server may reject a request before it has read the body.
   void StartIo() {
     stream_->WaitWritable(shared_from_this());
     stream_->WaitReadable(shared_from_this());
@@ -105,7 +105,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     if (!done_) return;
     const IoResult result = stream_->Write(std::string_view(output_).substr(sent_));
     sent_ += result.bytes;
-    // The reader finds out why it is closed.
+    // If the connection is closed, OnReadable reports the cause.
     if (result.state != IoResult::State::kClosed && sent_ < output_.size()) stream_->WaitWritable(shared_from_this());
   }
 
@@ -139,7 +139,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
   const std::shared_ptr<Pool> pool_;
   H1ResponseParser parser_;
-  Done done_;  // empty when it is over
+  Done done_;  // Empty once the exchange has finished or was cancelled.
   env::ScopedTimer deadline_;
   std::shared_ptr<env::TcpDial> dial_;
   std::unique_ptr<Stream> stream_;

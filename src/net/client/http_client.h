@@ -1,9 +1,11 @@
-// HttpClient: requests to one HTTP/1.1 server, any number at once, over connections that it keeps between them.
+// HttpClient sends concurrent requests to one HTTP/1.1 server, and reuses idle connections. It runs on its reactor's
+// thread.
 //
-// Used by health checks, the agent and the import from Consul. Thread rule: the reactor's thread. Invariants:
-//  1. `done` is called once, from the loop, unless the call was destroyed. It may destroy call and client.
-//  2. No request is sent twice and no redirect is followed.
-//  3. What would end a line of a request's head is refused, not sent.
+// Invariants:
+// 1. `done` runs exactly once, from the event loop, unless the Call was destroyed first. It may destroy the Call and
+//    the client.
+// 2. Requests are never retried, and redirects are not followed.
+// 3. A request is rejected unsent if its method, target or headers contain a line break.
 #pragma once
 
 #include <cstddef>
@@ -25,22 +27,24 @@ namespace quorate::net {
 
 struct HttpReply {
   int status = 0;
-  std::string status_text = {};                    // "200 OK"
-  HttpHeaders headers = {};                        // names in lower case
-  std::vector<std::string> raw_header_names = {};  // those names as they came
+  std::string status_text = {};                    // For example, "200 OK".
+  HttpHeaders headers = {};                        // Names are in lower case.
+  std::vector<std::string> raw_header_names = {};  // The same names, as received.
   std::string body = {};
-  bool complete = false;  // else the body was longer than was asked for, or broke off
+  bool complete = false;  // False if the body exceeded the limit or was cut off.
 };
 
 class HttpClient {
  public:
   struct Limits {
-    std::uint64_t timeout_ns = 10'000'000'000;  // of the whole call
+    std::uint64_t timeout_ns = 10'000'000'000;  // For the whole call.
     std::uint64_t connect_timeout_ns = 2'000'000'000;
     std::size_t body_bytes = std::size_t{1} << 30;
   };
-  // FAILED_PRECONDITION: nothing was sent, so another server may be asked. INVALID_ARGUMENT: it cannot be sent.
+  // FAILED_PRECONDITION means that nothing was sent, so the caller may try another server. After UNAVAILABLE, the
+  // server may have received the request. INVALID_ARGUMENT means that the request is malformed.
   using Done = std::function<void(Result<HttpReply>)>;
+  // Destroying a Call cancels its request.
   class Call {
    public:
     virtual ~Call() = default;
@@ -48,9 +52,9 @@ class HttpClient {
 
   HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server, std::shared_ptr<env::TlsContext> tls);
 
-  // The body's length is added to the headers, and a host if they name none.
+  // Sends `request`. Sets the Content-Length header, and adds a Host header if there is none.
   [[nodiscard]] std::unique_ptr<Call> Send(const HttpRequest& request, const Limits& limits, Done done);
-  void CloseIdle();  // after a failure: they may lead to a host that is gone
+  void CloseIdle();  // Call after a failure, because idle connections may lead to a dead host.
   const env::HostPort& server() const;
 
  private:

@@ -1,5 +1,5 @@
-// The headers of HTTP/1.1 whose value is a list: "Connection: keep-alive, Upgrade" (RFC 9110, section 5.6.1). Private
-// to net/; plain functions.
+// Helpers for HTTP/1.1 headers whose value is a list, such as "Connection: keep-alive, Upgrade" (RFC 9110, section
+// 5.6.1). Internal to net/.
 #pragma once
 
 #include <string>
@@ -10,10 +10,10 @@
 
 namespace quorate::net {
 
-std::string_view TrimWhitespace(std::string_view text);  // spaces and tabs at both ends
-std::string LowerCase(std::string_view text);            // of ASCII
+std::string_view TrimWhitespace(std::string_view text);  // Removes spaces and tabs at both ends.
+std::string LowerCase(std::string_view text);            // Converts only ASCII letters.
 
-// The elements of all lines of that name, in lower case; empty ones are passed over.
+// Returns the non-empty elements of all headers with the given name, in lower case.
 std::vector<std::string> ListElements(const HttpHeaders& headers, std::string_view lower_case_name);
 bool HasElement(const HttpHeaders& headers, std::string_view lower_case_name, std::string_view lower_case_element);
 

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t kChunkDigitsMax = 16;
 constexpr std::string_view kNoRequestLine = "this is no request line";
-constexpr std::size_t kReserveMax = 64 * 1024;  // of a body that is only announced
+constexpr std::size_t kReserveMax = 64 * 1024;  // The most to reserve for a body that has not arrived yet.
 
 bool IsDigit(char c) {
   return c >= '0' && c <= '9';
@@ -43,13 +43,13 @@ bool IsFieldValue(std::string_view text) {
   return All(text, [](char c) { return !IsControlCharacter(c) || c == '\t'; });
 }
 
-// Host and port of a URI (RFC 3986, section 3.2).
+// Checks the characters of a URI's host and port (RFC 3986, section 3.2).
 bool IsHost(std::string_view text) {
   constexpr std::string_view kPunctuation = "!$%&'()*+,-.:;=[]_~";
   return All(text, [&](char c) { return IsLetterOrDigit(c) || kPunctuation.find(c) != std::string_view::npos; });
 }
 
-// A '%' begins the number of a byte.
+// Checks that two hex digits follow each '%'.
 bool IsPath(std::string_view text) {
   const auto is_hex = [](char c) { return IsDigit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); };
   for (std::size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%', at + 1)) {
@@ -58,7 +58,7 @@ bool IsPath(std::string_view text) {
   return true;
 }
 
-// Digits only; nothing: it is no number, or above what fits.
+// Returns nullopt if `digits` has other characters or overflows.
 std::optional<std::uint64_t> ParseUnsigned(std::string_view digits, int base) {
   std::uint64_t number = 0;
   const char* const end = digits.data() + digits.size();
@@ -93,8 +93,8 @@ void H1Parser::RefuseLongLine() {
   Refuse(400, "the chunks say too much besides their data");
 }
 
-// The head's lines may end with a bare line feed (section 2.2), those of chunks may not: what stands before a proxy may
-// not see an end there.
+// Lines of the head may end with a bare LF (section 2.2). Chunk size lines may not, because a proxy in front might not
+// treat a bare LF as a line end.
 std::size_t H1Parser::ParseLine(std::string_view input) {
   const std::size_t end = input.find('\n');
   if (std::min(end, input.size()) > header_bytes_left_ + (state_ == State::kChunkHead ? kChunkDigitsMax : 0)) {
@@ -102,7 +102,7 @@ std::size_t H1Parser::ParseLine(std::string_view input) {
     return 0;
   }
   if (end == std::string_view::npos) {
-    // TLS, say, may not get to a line's end, and waits for an answer.
+    // Refuse other protocols early. A TLS client, for example, may never send a line end and would wait for a response.
     const std::string_view method = input.substr(0, input.find(' '));
     if (state_ == State::kRequestLine && input != "\r" && !IsToken(method)) Refuse(400, kNoRequestLine);
     return 0;
@@ -140,7 +140,7 @@ std::size_t H1Parser::ParseChunkEnd(std::string_view input) {
   return kEnd.size();
 }
 
-// Section 3: three words with one space between them.
+// Section 3: the method, target and version are separated by single spaces.
 void H1Parser::ParseRequestLine(std::string_view line) {
   const std::size_t first = std::min(line.find(' '), line.size());
   const std::size_t second = line.find(' ', first + 1);
@@ -162,8 +162,8 @@ void H1Parser::ParseVersion(std::string_view version) {
   http10_ = number[2] == '0';
 }
 
-// Section 3.2: a path, or a whole URI as to a proxy, whose host is then the one that counts. CONNECT has host and port,
-// OPTIONS may have "*".
+// Section 3.2: the target is a path or an absolute URI, whose host overrides the Host header. CONNECT takes a host and
+// port, and OPTIONS may take "*".
 void H1Parser::ParseTarget(std::string_view target) {
   constexpr std::string_view kInvalidTarget = "this is no target";
   if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kInvalidTarget);
@@ -187,7 +187,7 @@ void H1Parser::ParseTarget(std::string_view target) {
   if (!IsPath(std::string_view(request_.target).substr(0, request_.target.find('?')))) Refuse(400, kInvalidTarget);
 }
 
-// Section 5, of the head or the trailers. A line that begins with a blank goes on with the one before.
+// Section 5: parses a header or trailer line. A line that starts with whitespace continues the previous field.
 void H1Parser::ParseField(std::string_view line) {
   const bool in_head = state_ == State::kFields;
   if (line.empty()) {
@@ -217,7 +217,7 @@ void H1Parser::EndHead() {
   keep_alive_ = !close && (!http10_ || HasElement(headers, "connection", "keep-alive"));
   FrameBody();
   if (state_ == State::kFields) state_ = State::kComplete;
-  // RFC 9110, section 10.1.1; HTTP/1.0 does not know it, and who has no body does not wait.
+  // RFC 9110, section 10.1.1. Only an HTTP/1.1 client with a body to send waits for "100 Continue".
   const std::vector<std::string> expected = ListElements(headers, "expect");
   const bool has_continue = std::find(expected.begin(), expected.end(), "100-continue") != expected.end();
   if (!expected.empty() && !has_continue) Refuse(417, "only 100-continue can be expected");
@@ -243,7 +243,8 @@ void H1Parser::ExpectBody(std::uint64_t body_bytes, State next_state) {
   if (body_bytes > 0) state_ = next_state;
 }
 
-// Section 6.3: how long the body is. What cannot be told for sure is refused, since the rest would be run as requests.
+// Section 6.3: determines the body's length. Ambiguous framing is refused, because leftover body bytes would be run as
+// requests.
 void H1Parser::FrameBody() {
   const HttpHeaders& headers = request_.headers;
   if (FindHeader(headers, "transfer-encoding") == nullptr) return FrameByLength();
@@ -253,8 +254,8 @@ void H1Parser::FrameBody() {
     return Refuse(400, "Transfer-Encoding has to end with chunked");
   }
   if (codings.size() > 1) return Refuse(501, "unsupported transfer encoding");
-  // The length does not count. Who sends both may have been understood otherwise on the way here: nothing more is taken
-  // from this connection (section 6.1).
+  // Content-Length is ignored. If both headers are present, an intermediary may have framed the request differently, so
+  // close the connection after it (section 6.1).
   if (FindHeader(headers, "content-length") != nullptr) keep_alive_ = false;
   state_ = State::kChunkHead;
 }
@@ -273,7 +274,7 @@ void H1Parser::FrameByLength() {
   if (!refusal_.has_value()) request_.body.reserve(std::min<std::uint64_t>(*length, kReserveMax));
 }
 
-// Section 7.1: the size, and perhaps extensions, which nobody here knows.
+// Section 7.1: parses the chunk size and ignores any chunk extensions.
 void H1Parser::ParseChunkHead(std::string_view line) {
   const std::string_view size = line.substr(0, line.find_first_of("; \t"));
   const std::string_view rest = TrimWhitespace(line.substr(size.size()));

@@ -1,11 +1,11 @@
-// H1Parser: one request out of the bytes of an HTTP/1.1 connection, as RFC 9112 has it. Where the standard leaves a
-// choice, Go's server is followed, which clients of etcd have been tried against. Private to net/.
+// H1Parser incrementally parses one HTTP/1.1 request according to RFC 9112. Where the standard allows a choice, it
+// mostly follows Go's server, against which etcd clients are tested. Internal to net/, and not thread-safe.
 //
-// Made by H1ServerSession for each request. Thread rule: plain code with one owner. Invariants:
-//  1. Nothing behind the request is taken: the rest of the input is the next one.
-//  2. After a refusal nothing more is taken. Where the next request begins is then unknown, or what would be taken for
-//  one may be this one's body: the connection has to end.
-//  3. Head and trailers hold at most `header_bytes`, the body `body_bytes`.
+// Invariants:
+// 1. It consumes no input beyond the end of the request. The rest belongs to the next request.
+// 2. After a refusal it consumes nothing more, and the caller must close the connection. The start of the next request
+//    is then unknown, and body bytes could be mistaken for a request.
+// 3. The head and trailers together hold at most `header_bytes`, and the body at most `body_bytes`.
 #pragma once
 
 #include <cstddef>
@@ -28,19 +28,19 @@ class H1Parser {
   H1Parser(std::size_t header_bytes, std::size_t body_bytes)
       : header_bytes_left_(header_bytes), body_bytes_max_(body_bytes) {}
 
-  // Takes what it can use from the front of `input`, and says how much that was. An unfinished line is left there.
+  // Parses a prefix of `input` and returns its length. An incomplete line is not consumed.
   std::size_t Parse(std::string_view input);
 
   const std::optional<Refusal>& refusal() const { return refusal_; }
-  bool started() const { return state_ != State::kRequestLine; }  // more than empty lines has come
+  bool started() const { return state_ != State::kRequestLine; }  // A request line has been parsed.
   bool has_head() const { return state_ > State::kFields; }
   bool complete() const { return state_ == State::kComplete; }
 
-  // Once it has its head.
-  bool expects_continue() const { return expects_continue_; }  // the client may wait with the body until it is told
+  // These three are valid once has_head() is true.
+  bool expects_continue() const { return expects_continue_; }  // The client may wait for "100 Continue".
   bool keep_alive() const { return keep_alive_; }
   bool http10() const { return http10_; }
-  // Also of a refused one, as far as it came.
+  // After a refusal, the request holds the parts parsed so far.
   HttpRequest& request() { return request_; }
 
  private:
@@ -68,10 +68,10 @@ class H1Parser {
   bool http10_ = false;
   bool keep_alive_ = true;
   bool expects_continue_ = false;
-  std::uint64_t body_bytes_left_ = 0;  // of a chunk, if it comes in chunks
-  std::string authority_;              // of a target that is a whole URI: it replaces the Host
+  std::uint64_t body_bytes_left_ = 0;  // In the body or the current chunk.
+  std::string authority_;              // From an absolute-form target. Overrides the Host header.
   HttpRequest request_;
-  HttpHeaders trailers_;  // read for their form only
+  HttpHeaders trailers_;  // Validated but not used.
   std::optional<Refusal> refusal_;
 };
 

@@ -1,8 +1,8 @@
-// RFC 9112 rule by rule: bytes in, answers out. Each row is followed by one more request on the same connection, which
-// is answered only if the row's end was found where the standard has it.
+// Tests the HTTP/1.1 server against the rules of RFC 9112, one table row per case. Each row is followed by another
+// request on the same connection, which is answered only if the server found the end of the row's request correctly.
 //
-// The same rows go to a server written in Go when QUORATE_GO_SERVER names one ("127.0.0.1:2379" of an etcd):
-// tests/compat/http1_test.py does that.
+// If QUORATE_GO_SERVER holds the address of a Go server, such as an etcd at "127.0.0.1:2379", the same rows are also
+// sent there. tests/compat/http1_test.py sets it.
 #include <gtest/gtest.h>
 
 #include <boost/asio/ip/tcp.hpp>
@@ -36,8 +36,8 @@ const std::string kFinalRequest = kGet + "Connection: close\r\n\r\n";
 struct Row {
   std::string_view section;
   std::string bytes;
-  std::string_view statuses;          // with that of the request behind it
-  std::string_view go_statuses = {};  // where Go's server differs; "-": it is not asked
+  std::string_view statuses;          // Includes the status of the follow-up request.
+  std::string_view go_statuses = {};  // Set where Go's server differs. "-" skips the row for Go.
 };
 
 std::vector<Row> MessageRows() {
@@ -161,14 +161,15 @@ std::vector<Row> Rows() {
   return rows;
 }
 
-// The status of every answer on a connection that is sent `bytes`, until its server closes it.
+// Sends `first`, if any, and waits for its response to begin. Then sends `bytes`, and returns the status codes of all
+// responses until the server closes the connection.
 std::string SendAndCollectStatuses(const env::HostPort& server, const std::string& first, const std::string& bytes) {
   boost::asio::io_context context;
   tcp::socket socket(context);
   socket.connect({boost::asio::ip::make_address(server.host), server.port});
   const timeval minute{60, 0};
   ::setsockopt(socket.native_handle(), SOL_SOCKET, SO_RCVTIMEO, &minute, sizeof minute);
-  boost::system::error_code ignored;  // it may have heard enough before the end
+  boost::system::error_code ignored;  // The server may close the connection before it has read everything.
   std::string response;
   if (!first.empty()) {
     boost::asio::write(socket, boost::asio::buffer(first));
@@ -212,14 +213,15 @@ TEST(Rfc9112Test, GoServerYieldsExpectedStatuses) {
   for (const Row& row : Rows()) {
     if (row.go_statuses == "-") continue;
     const std::string_view expected = row.go_statuses.empty() ? row.statuses : row.go_statuses;
-    // etcd tells HTTP/1.1 from gRPC by the first request line, and says nothing to one that is neither.
+    // Send a valid request first. etcd picks HTTP/1.1 or gRPC from the first request line, and ignores a connection
+    // that is neither.
     EXPECT_EQ(SendAndCollectStatuses(*server, kGet + "\r\n", row.bytes + kFinalRequest), "200 " + std::string(expected))
         << row.section << "\n"
         << row.bytes.substr(0, 300);
   }
 }
 
-// What a parser makes of `bytes` that come in such pieces.
+// Feeds `bytes` to the parser in pieces of `chunk_size`, and describes the parsed requests.
 std::string ParseInChunks(const std::string& bytes, std::size_t chunk_size) {
   std::string parsed;
   std::string input;

@@ -8,7 +8,7 @@ namespace quorate::server {
 namespace {
 
 bool ClientsNeedCertificates(const ServeConfig& config) {
-  // With etcd's flags, the certificates may be meant for --listen-metrics-urls alone.
+  // With etcd's flags, the certificates may be meant only for --listen-metrics-urls.
   const bool for_clients = !config.uses_etcd_flags || std::ranges::any_of(config.listen_etcd, &ClientAddress::tls);
   if (for_clients && RequiresCertificate(config.etcd_tls)) return true;
   const zookeeper::Settings* settings = config.zookeeper.get();

@@ -1,6 +1,4 @@
-// How --auto-compaction-mode and --auto-compaction-retention are written, which are etcd's.
-//
-// Called by server/config/config. Stateless, no thread rule.
+// Parses --auto-compaction-mode and --auto-compaction-retention, which have the same syntax as in etcd.
 #pragma once
 
 #include <string>
@@ -10,8 +8,9 @@
 
 namespace quorate::server {
 
-// "periodic" or "revision", and "10h", "30m", or a bare number: hours, or revisions; 0 = off. INVALID_ARGUMENT says
-// which flag is wrong.
+// `mode` is "periodic" or "revision". In periodic mode, `retention` is a duration such as "30m", or a number of hours.
+// In revision mode, it is a number of revisions. Zero disables automatic compaction. Returns INVALID_ARGUMENT with the
+// name of the invalid flag.
 Result<host::CompactionPolicy> ParseCompactionPolicy(const std::string& mode, const std::string& retention);
 
 }  // namespace quorate::server

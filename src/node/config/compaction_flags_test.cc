@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+// Tests the parsing of the automatic compaction flags.
 namespace quorate::server {
 namespace {
 

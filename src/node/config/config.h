@@ -1,6 +1,8 @@
-// ServeConfig: what `quorate serve` was asked for, checked, and the identities that follow from it.
+// Defines the configuration of `quorate serve`. ServeFlags holds the flags as text, and Validate() turns them into a
+// ServeConfig, which includes the member ids and the cluster id.
 //
-// Filled by cli/ (flags beat environment beats file), validated here once. Plain values, no thread rule.
+// The code in cli/ fills in ServeFlags. The command line overrides the environment, which overrides the configuration
+// file. All types here are plain values.
 #pragma once
 
 #include <cstdint>
@@ -31,10 +33,10 @@ struct Settings;
 }
 
 using env::HostPort;
-// "HOST:PORT"; an etcd-style URL, "http://HOST:PORT" or "https://HOST:PORT", is understood as well.
+// Parses "HOST:PORT", or an etcd-style URL such as "http://HOST:PORT" or "https://HOST:PORT".
 Result<HostPort> ParseAddress(std::string_view text);
 
-// Where clients are served, or told to go: a port, or a socket file.
+// An address that is served or advertised to clients: a TCP port or a socket file.
 struct ClientAddress {
   HostPort host_port;
   bool tls = false;
@@ -42,7 +44,8 @@ struct ClientAddress {
   friend bool operator==(const ClientAddress&, const ClientAddress&) = default;
 };
 
-struct SpaceAddress {  // it leads to that space and no other
+// A client address that serves only one space.
+struct SpaceAddress {
   std::string space;
   coord::SpacePort::Wire protocol = coord::SpacePort::Wire::kEtcd;
   ClientAddress address;
@@ -63,7 +66,8 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
-struct ServeFlags {  // as typed; empty = not given
+// The flags of `quorate serve`, as the user typed them. An empty string means that the flag was not given.
+struct ServeFlags {
   std::string name = "n1";
   std::string data_dir = "quorate.data";
   std::string protocol = "raft";
@@ -124,49 +128,49 @@ struct ServeFlags {  // as typed; empty = not given
   std::string tls_min_version = "TLS1.2";
   std::string join;
   std::string databases;
-  std::string heartbeat_interval;  // as etcd's, in milliseconds, or a time
+  std::string heartbeat_interval;  // A duration, or milliseconds as in etcd.
   std::string election_timeout;
   std::string log_level = "info";
-  std::string log_outputs = "stderr";  // or stdout, systemd/journal, files; etcd's "default" is stderr
-  std::string logger = "text";         // or zap: JSON, as etcd's
+  std::string log_outputs = "stderr";  // Also stdout, systemd/journal or files. "default" means stderr.
+  std::string logger = "text";         // "zap" selects etcd's JSON format.
 };
 
-// How a flag's text is written; base/quantities.h reads it.
+// The syntax of a flag's value. The parsers are in base/quantities.h.
 enum class FlagKind {
-  kText,    // as it is typed
-  kList,    // parts between commas, blanks around them
-  kNumber,  // a count
-  kTime,    // "72h0m0s"; a number alone where the flag has a unit of its own
+  kText,  // Used verbatim.
+  kList,  // Comma-separated. Blanks around the items are ignored.
+  kNumber,
+  kTime,    // "72h0m0s", or a bare number if the flag has a default unit.
   kSize,    // "8GiB", "8589934592"
-  kSwitch,  // true or false; true when it stands alone
+  kSwitch,  // "true" or "false". A flag without a value is true.
 };
 
-// The parts in which people look for a flag, in the order of help, the example file and docs/reference/configure.md.
+// The sections of the help text, the example file and docs/reference/configure.md, in their order of appearance.
 enum class FlagGroup { kMember, kCluster, kClients, kTls, kStorage, kLimits, kLog, kHidden };
-std::string_view FlagGroupTitle(FlagGroup group);  // empty: nobody is shown its flags
+std::string_view FlagGroupTitle(FlagGroup group);  // Empty if the group's flags are hidden.
 
-// The one list of the flags: command line, environment, file, help and docs/reference/configure.md are made from it.
+// Describes one flag. The command line parser, the environment variables, the configuration file, the help text and
+// docs/reference/configure.md are all derived from ServeFlagSpecs().
 struct FlagSpec {
-  std::string_view name;  // without the dashes
+  std::string_view name;  // Without the leading dashes.
   std::string ServeFlags::*field;
   FlagKind kind;
   FlagGroup group;
-  std::string_view value_name;  // what stands for its value: "HOST:PORT"; empty for a switch
-  std::string_view
-      default_value;      // what holds when it is not given, as it is typed; empty: nothing, or what `help` says
-  std::string_view unit;  // of a number that stands alone
+  std::string_view value_name;  // The placeholder in the help text, such as "HOST:PORT". Empty for a switch.
+  // The default, as a user would type it. Empty if there is none, or if `help` describes it.
+  std::string_view default_value;
+  std::string_view unit;  // The unit of a bare number.
   std::string_view help;
-  bool common = false;  // `serve --help` explains it; the others are for --help-all and the manual page
+  bool common = false;  // Explained by `serve --help`, not only by --help-all and the manual page.
 };
 const std::vector<FlagSpec>& ServeFlagSpecs();
 
-// Who writes etcd's name of a flag, or mistypes ours, is told which is meant: "--listen-client-urls is etcd's: here it
-// is
-// --listen-etcd...". `name` may have dashes in front, and what it names in the answer has `dashes`. Empty: no idea.
+// Returns a hint for an unknown flag: the equivalent of an etcd flag, or the closest match for a typo. Returns an empty
+// string if there is no hint. `name` may have leading dashes. Flags in the hint are prefixed with `dashes`.
 std::string SuggestFlag(std::string_view name, std::string_view dashes);
 
 inline constexpr std::uint64_t kDefaultLogKeepBytes = std::uint64_t{256} << 20;
-inline constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // etcd's
+inline constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // Same as etcd.
 inline constexpr std::uint64_t kDefaultHeartbeatNs = 50'000'000;
 inline constexpr std::uint64_t kDefaultElectionNs = 300'000'000;
 
@@ -175,73 +179,78 @@ struct ServeConfig {
   std::string data_dir;
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   std::string token;
-  std::vector<Member> members;            // ascending by id; of the initial cluster, later those of the member table
-  ReplicaId self;                         // one of them
-  ClusterId cluster;                      // 0 while joining and not yet told
-  std::vector<ReplicaId> initial_voters;  // what consensus begins with when the log says nothing; never changes
-  std::optional<std::vector<HostPort>> join;  // whom a member without data asks for admission; nothing = it begins one
-  bool rejoining = false;             // it was set back, and asks until it is admitted (node/directory/data_archive.h)
-  HostPort advertise_peer;            // where the others reach this member; port 0 = nobody said
-  HostPort listen_peer;               // port 0 = none: a lone server
-  bool listen_peer_explicit = false;  // by --listen-peer: stays when the cluster file names another address
-  bool advertise_peer_explicit = false;       // by --advertise-peer: the member moves there
-  std::vector<Member> flag_members;           // names and addresses in --initial-cluster, whatever the directory says
-  std::vector<ClientAddress> listen_etcd;     // empty = none
-  HostPort listen_admin;                      // port 0 = none
-  bool uses_etcd_flags = false;               // it was started with those: the log advises none of `quorate serve`
-  std::vector<ClientAddress> listen_metrics;  // /metrics and health without the rest of the client port
-  std::vector<std::string> advertise_etcd;    // URLs
-  env::TlsOptions etcd_tls;                   // of the client port
-  env::TlsOptions peer_tls;                   // of the links to the other members, in both directions
-  std::int64_t quota_bytes = kDefaultQuotaBytes;  // of the keyspace; 0 = no limit
+  std::vector<Member> members;  // Sorted by id. First the initial cluster, later the member table.
+  ReplicaId self;               // The id of this member.
+  ClusterId cluster;            // Zero until a joining node has learned the id.
+  // The voters that consensus uses until the log changes the membership. Never changes.
+  std::vector<ReplicaId> initial_voters;
+  // The peers that a node without data asks for admission. If unset, the node bootstraps a cluster.
+  std::optional<std::vector<HostPort>> join;
+  // The node was rolled back, and retries joining until it is admitted. See node/directory/data_archive.h.
+  bool rejoining = false;
+  HostPort advertise_peer;                 // The address that other members dial. Port 0 if not given.
+  HostPort listen_peer;                    // Port 0 means no peer port, as on a single node.
+  bool listen_peer_explicit = false;       // Set by --listen-peer, which overrides the address in the cluster file.
+  bool advertise_peer_explicit = false;    // Set by --advertise-peer. The member table is updated to match.
+  std::vector<Member> flag_members;        // From --initial-cluster, even if the data directory differs.
+  std::vector<ClientAddress> listen_etcd;  // Empty if the port is closed.
+  HostPort listen_admin;                   // Port 0 if the port is closed.
+  bool uses_etcd_flags = false;            // Started with etcd's flags, so the log suggests no `quorate serve` flags.
+  std::vector<ClientAddress> listen_metrics;      // These addresses serve only /metrics and health checks.
+  std::vector<std::string> advertise_etcd;        // URLs.
+  env::TlsOptions etcd_tls;                       // For the client port.
+  env::TlsOptions peer_tls;                       // For incoming and outgoing peer links.
+  std::int64_t quota_bytes = kDefaultQuotaBytes;  // Limits the keyspace. Zero means no limit.
   host::CompactionPolicy auto_compaction;
-  std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
+  std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // Caps the cluster's feature level.
   std::size_t max_request_bytes = 0;
   std::size_t max_txn_operations = 0;
-  std::uint32_t max_streams = 0;              // that a client may have open on one connection
-  std::optional<std::size_t> worker_threads;  // beside home; nothing: as suits the machine
+  std::uint32_t max_streams = 0;              // Concurrent streams per client connection.
+  std::optional<std::size_t> worker_threads;  // If unset, chosen from the number of cores.
   std::size_t main_thread_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;
-  std::uint64_t snapshot_rate_bytes = 0;  // a second, of snapshots sent to other members; 0 = no limit
-  std::uint64_t log_retention_ns = 0;     // how long released segments of the log are kept; 0 = not at all
-  std::uint64_t log_keep_bytes = kDefaultLogKeepBytes;  // of the log, for a linked member that is behind
-  std::string auth_token;                               // "simple", or "jwt" and its options
+  std::uint64_t snapshot_rate_bytes = 0;                // Bytes per second for outgoing snapshots. Zero means no limit.
+  std::uint64_t log_retention_ns = 0;                   // How long released log segments are kept. Zero keeps none.
+  std::uint64_t log_keep_bytes = kDefaultLogKeepBytes;  // Log kept for a connected follower that lags.
+  std::string auth_token;                               // "simple", or "jwt" and its options.
   std::uint64_t auth_token_ttl_ms = 0;
   int bcrypt_cost = 0;
-  std::uint64_t memory_bytes = 0;  // for the keyspace: index, cache, what is not yet durable, the engine's own
+  std::uint64_t memory_bytes = 0;  // The keyspace's budget: index, cache, unflushed writes and storage engine.
   std::uint64_t heartbeat_ns = kDefaultHeartbeatNs;
-  std::uint64_t election_ns = kDefaultElectionNs;  // silence of a leader this long to twice this: somebody stands
-  std::string databases;  // the file that names those that take part in transactions; empty: none
+  std::uint64_t election_ns = kDefaultElectionNs;  // The actual timeout is between this and twice this.
+  std::string databases;                           // The file that lists SQL databases for transactions. May be empty.
   std::vector<SpaceAddress> listen_spaces;
-  std::vector<std::string> space_domains;  // in small letters
+  std::vector<std::string> space_domains;  // In lower case.
   HttpAccess http;
   LogSetup log;
-  std::shared_ptr<const zookeeper::Settings> zookeeper;  // null: that port is closed
+  std::shared_ptr<const zookeeper::Settings> zookeeper;  // Null if the ZooKeeper port is not configured.
   std::shared_ptr<const consul::Settings> consul;
 };
 
-bool IsWildcard(const std::string& host);  // it stands for all of the machine's addresses
+// Returns true if `host` stands for all addresses of the machine.
+bool IsWildcard(const std::string& host);
 
 // Returns true if a listener with these options refuses a client that shows no certificate.
 bool RequiresCertificate(const env::TlsOptions& tls);
 
-// "https://HOST:PORT" with TLS between the members, else "http://HOST:PORT".
+// Returns "https://HOST:PORT" if the peer links use TLS, and "http://HOST:PORT" otherwise.
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer);
 
-// ", etcd on 127.0.0.1:2379, admin on 127.0.0.1:7070": every port that is open, and of each that is not what opens it.
+// Lists the open ports for the startup log, as in ", etcd on 127.0.0.1:2379, admin on 127.0.0.1:7070". Unless the node
+// was started with etcd's flags, also says how to open a closed client or admin port.
 std::string DescribePorts(const ServeConfig& config);
 
-// INVALID_ARGUMENT names the flag and what to write instead.
+// Validates and parses the flags. Returns INVALID_ARGUMENT with the name of the invalid flag and a suggested fix.
 Result<ServeConfig> Validate(const ServeFlags& flags);
 
-// INVALID_ARGUMENT: the first members do not have this one among them, which who begins a cluster must be. A member
-// with data may have another name than it had then.
+// Returns INVALID_ARGUMENT if --initial-cluster does not list this node. This is required only to bootstrap a cluster.
+// A node that already has data may have been renamed since then.
 Status CheckSelf(const ServeConfig& config);
 
-// Ids are hashes of names, peer addresses and the token, so every member computes the same.
+// Ids are hashes of the names, the peer addresses and the token, so all members compute the same ids.
 ReplicaId MakeReplicaId(std::string_view name, const HostPort& peer, std::string_view token);
 ClusterId MakeClusterId(const std::vector<Member>& members, std::string_view token);
-// The identities of a cluster that begins with config->members.
+// Sets `cluster`, `self` and `initial_voters` for a cluster that is bootstrapped with config->members.
 void SetIdentities(ServeConfig* config);
 
 }  // namespace quorate::server

@@ -35,8 +35,8 @@ std::string FormatNumber(double number) {
   return digits;
 }
 
-// As the flag would be typed; the parts of an array are those of a list, and so are the keys of a table with their
-// values: initial-cluster = { n1 = "10.0.0.1:2380", n2 = "10.0.0.2:2380" }.
+// Converts a TOML value to the text of a flag. An array becomes a comma-separated list. A table becomes a list of
+// KEY=VALUE items, as in: initial-cluster = { n1 = "10.0.0.1:2380", n2 = "10.0.0.2:2380" }.
 std::optional<std::string> ToFlagValue(const toml::node& value) {
   if (const auto* text = value.as_string()) return text->get();
   if (const auto* boolean = value.as_boolean()) return boolean->get() ? "true" : "false";
@@ -62,7 +62,8 @@ std::optional<std::string> ToFlagValue(const toml::node& value) {
   return list;
 }
 
-// What TOML's own message does not say to people who write name = n1, or memory = 8GiB. Empty: it is something else.
+// Returns a hint if the line has an unquoted value, such as `name = n1` or `memory = 8GiB`, because the TOML parser's
+// own message does not mention quotes. Returns an empty string for other errors.
 std::string MissingQuotesHint(const std::string& text, toml::source_index line) {
   std::istringstream lines(text);
   std::string bad_line;

@@ -1,4 +1,4 @@
-// The list of `quorate serve`'s flags, and whom people mean who write another name.
+// Defines the flags of `quorate serve`, and the suggestions for unknown flags.
 #include <algorithm>
 #include <array>
 #include <string>
@@ -186,7 +186,7 @@ const std::vector<FlagSpec>& LogFlags() {
 
 struct EtcdFlag {
   std::string_view name;
-  std::string_view equivalent;  // empty: there is none
+  std::string_view equivalent;  // Empty if Quorate has no equivalent.
 };
 constexpr EtcdFlag kEtcdFlags[] = {
     {"listen-client-urls", "listen-etcd"},

@@ -1,6 +1,6 @@
-// Settings: what Consul's port was asked for, checked. docs/reference/consul.md lists the keys.
+// Settings holds the validated configuration of the Consul HTTP and DNS ports. docs/reference/consul.md lists the keys.
 //
-// Made by server::Validate, also where no such port is open. Plain values, no thread rule.
+// server::Validate() creates the settings even if neither port is open. They are plain values.
 #pragma once
 
 #include <string>
@@ -16,15 +16,15 @@ namespace quorate::server::consul {
 struct Settings {
   std::vector<ClientAddress> listen;
   std::vector<HostPort> listen_dns;
-  std::string advertise_address;  // empty: where the port listens, or where the other members reach this one
-  frontend::consul::Options api;  // but for node and address
+  std::string advertise_address;  // If empty, derived from the listen address or the peer address.
+  frontend::consul::Options api;  // The node name and address are not filled in here.
   frontend::dns::Settings dns;
   std::vector<net::IpNetwork> check_networks;
 
   bool enabled() const { return !listen.empty() || !listen_dns.empty(); }
 };
 
-// INVALID_ARGUMENT names the flag, the key and what is wrong.
+// `listen` is the parsed --listen-consul. Returns INVALID_ARGUMENT with the flag, the key and the reason.
 Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress> listen);
 
 }  // namespace quorate::server::consul

@@ -10,7 +10,8 @@
 namespace quorate::server {
 namespace {
 
-// With their flags. A lone server has its peer port too, although it opens that only when it gets company.
+// Returns the node's own ports with the names of their flags. A single node reserves its peer port too, although it
+// does not open that port until a second member is added.
 std::vector<std::pair<const char*, HostPort>> ReservedPorts(const ServeConfig& config) {
   std::vector<std::pair<const char*, HostPort>> reserved{
       {"listen-peer", config.listen_peer.port != 0 ? config.listen_peer : config.advertise_peer},

@@ -1,6 +1,5 @@
-// Where a node opens a space's port, and the ports that it has for itself, which no space can get.
-//
-// Used by Service and Ports. No thread rule.
+// Determines where a node opens the port of a space, and checks that such a port does not collide with the node's own
+// ports. The functions may be called from any thread.
 #pragma once
 
 #include <string>
@@ -11,13 +10,15 @@
 
 namespace quorate::server {
 
-// One without a host opens on those of --listen-etcd.
+// Returns the hosts on which to open `port`. A port without a host uses the hosts of --listen-etcd, or 127.0.0.1 if
+// there are none.
 std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::SpacePort& port);
 
-// A space's port uses TLS if the node's own port for the same protocol can.
+// A space's port uses TLS if TLS is configured for the node's own port of the same protocol.
 bool UsesTls(const ServeConfig& config, const coord::SpacePort& port);
 
-// INVALID_ARGUMENT names the flag. What other nodes have, they tell when they fail to open it.
+// Returns INVALID_ARGUMENT, with the name of the flag, if one of `ports` collides with a port of this node. A collision
+// on another node is reported only when that node fails to open the port.
 Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports);
 
 }  // namespace quorate::server

@@ -1,4 +1,4 @@
-// The files with certificates and keys that flags name, read: by the node at its start, and to check the flags.
+// Reads the certificate and key files that the flags name. This is done at startup, and to check a configuration.
 #pragma once
 
 #include <memory>
@@ -11,16 +11,17 @@
 
 namespace quorate::server {
 
-// Null without TLS. `prefix` is "peer-" for the members' links; INVALID_ARGUMENT names the flag and the file.
+// Returns null if TLS is disabled. `prefix` is "peer-" for the peer links, and empty for the client port. An error
+// names the flag and the file.
 Result<std::shared_ptr<env::TlsContext>> OpenTls(const std::string& prefix, const env::TlsOptions& options);
 
-// The keys of --auth-token; null when it needs none.
+// Reads the JWT keys of --auth-token. Returns null for simple tokens.
 Result<std::shared_ptr<const frontend::etcd::JwtKeys>> ReadTokenKeys(const ServeConfig& config);
 
-// The file of --databases is there. What stands in it is for quorate-drivers to judge.
+// Checks that the file of --databases is readable. Its content is validated by quorate-drivers.
 Status CheckDatabases(const ServeConfig& config);
 
-// All of them can be read.
+// Checks that all of the files above can be read.
 Status CheckSecrets(const ServeConfig& config);
 
 }  // namespace quorate::server

@@ -1,6 +1,5 @@
-// What the flags say of spaces: addresses that end in =SPACE, and --space-domain.
-//
-// Used by Validate. Plain functions, no thread rule.
+// Parses the flags that route clients to spaces: listen addresses of the form ADDRESS=SPACE, and --space-domain. The
+// functions may be called from any thread.
 #pragma once
 
 #include <string>
@@ -11,12 +10,14 @@
 
 namespace quorate::server {
 
-// Of "ADDRESS=SPACE"; the space is empty where none is named.
+// Splits "ADDRESS=SPACE" into its two parts. The second part is empty if `item` names no space.
 std::pair<std::string_view, std::string_view> SplitAddressAndSpace(std::string_view item);
-std::string DropSpaceAddresses(std::string_view list);  // the items that name none
-// REQUIRES the addresses and the TLS of `config`.
+// Returns the comma-separated `list` without the items that name a space.
+std::string DropSpaceAddresses(std::string_view list);
+// Parses --space-domain. REQUIRES: `advertise_etcd` and `etcd_tls` of `config` are set.
 Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config);
-// What a server name of TLS chooses: its first label, if it lies below one of `domains` and is none of them.
+// Returns the space that the TLS server name `host` selects, which is its first label. Returns nullopt unless `host` is
+// a subdomain of one of `domains` and is not itself in `domains`.
 std::optional<std::string> SpaceOfHost(std::string_view host, const std::vector<std::string>& domains);
 
 }  // namespace quorate::server

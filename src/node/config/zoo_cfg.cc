@@ -18,7 +18,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::streamsize kFileBytesMax = 1 << 20;
-// ZooKeeper's, where they are not those of --listen-zookeeper.
+// ZooKeeper's defaults, where they differ from the defaults of --listen-zookeeper.
 constexpr std::string_view kFileDefaults =
     "tickTime=3000,maxClientCnxns=60,admin.enableServer=true,admin.serverAddress=0.0.0.0,"
     "metricsProvider.httpHost=0.0.0.0";
@@ -45,7 +45,7 @@ void SetIfEmpty(std::string* flag, std::string value) {
   if (flag->empty()) *flag = std::move(value);
 }
 
-// A lone server needs none.
+// Sets the property "myid" from the file DATA_DIR/myid. A single server needs no such file.
 Status FindMyId(const std::string& data_dir, Properties& properties) {
   const ServerLines servers = TakeServerLines(properties);
   if (servers.empty() || properties.Take("myid") || !properties.status().ok()) return properties.status();
@@ -59,7 +59,7 @@ Status FindMyId(const std::string& data_dir, Properties& properties) {
   return Status::Ok();
 }
 
-// In containers a server's own line has the wildcard, and the others' files have its host's name.
+// In containers, a server's own line often has the wildcard address, while the other servers' files have its host name.
 std::string OwnPeerAddress(env::HostPort peer, const ServeFlags& flags) {
   if (!flags.advertise_peer.empty()) return flags.advertise_peer;
   std::array<char, HOST_NAME_MAX + 1> name{};
@@ -67,7 +67,7 @@ std::string OwnPeerAddress(env::HostPort peer, const ServeFlags& flags) {
   return peer.ToString();
 }
 
-// The voters begin the cluster. An observer joins it, once their leader has entered it.
+// The voters bootstrap the cluster. An observer joins later, once the leader has added it as a member.
 void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& properties, ServeFlags* flags) {
   bool listen_on_all = false;
   properties.TakeBool("quorumListenOnAllIPs", &listen_on_all);
@@ -85,7 +85,7 @@ void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& 
   if (ensemble.servers.size() == 1 && ensemble.standalone_enabled) return;
   env::HostPort listen = ensemble.PeerAddress(own_line);
   if (listen_on_all) listen.host = listen.host.find(':') == std::string::npos ? kAnyHost : "::";
-  // Otherwise it listens where the member table says, also when the offset is not given any more.
+  // Otherwise the node listens on its address in the member table, even if peerPortOffset is later removed.
   if (IsAnyHost(listen.host) || ensemble.servers.size() == 1) SetIfEmpty(&flags->listen_peer, listen.ToString());
 }
 
@@ -107,7 +107,8 @@ void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags*
   }
 }
 
-// A server that never had a client leaves snapshot.0. What cannot be listed may hold anything.
+// Ignores snapshot.0, which even a server that never had a client writes. A directory that we have no permission to
+// list is assumed to hold data.
 bool HasZooKeeperData(const std::string& directory) {
   std::error_code error;
   for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end; it.increment(error)) {

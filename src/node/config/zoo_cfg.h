@@ -1,6 +1,7 @@
-// `quorate serve --zoo-cfg FILE`: ZooKeeper's own files as the flags that they amount to.
+// Implements `quorate serve --zoo-cfg FILE` by translating ZooKeeper's configuration files into the equivalent flags.
 //
-// Called by server::Validate, before it looks at any flag. Any thread. It only reads.
+// server::Validate() does this before it checks the flags. The functions write no files, and may be called from any
+// thread.
 #pragma once
 
 #include "base/result.h"
@@ -9,9 +10,10 @@
 
 namespace quorate::server::zookeeper {
 
-// The keys of the files, if there are any, with those of --zookeeper over them. Fills in flags that are empty.
+// Returns the properties of zoo.cfg and its dynamic file, if --zoo-cfg is given. Keys of --zookeeper override those of
+// the files. Also fills in empty `flags` from the files.
 Result<Properties> LoadProperties(ServeFlags* flags);
-// Whether a member has started in it before.
+// Returns true if a node has been started in `data_dir` before.
 bool HasMemberData(const std::string& data_dir);
 
 }  // namespace quorate::server::zookeeper

@@ -1,5 +1,5 @@
-// A keyspace with several files per level is damaged in each block in turn. It must then serve everything, or report
-// DATA_LOSS, which makes the member rebuild it (keyspace_test.cc, tests/process/damage_matrix_test.py).
+// Corrupts each block of a keyspace in turn, with several files per level. The keyspace must then serve all of its data
+// or report DATA_LOSS, which makes the node rebuild it (keyspace_test.cc, tests/process/damage_matrix_test.py).
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -87,7 +87,7 @@ std::vector<std::filesystem::path> TableFiles(const std::string& keyspace) {
   return files;
 }
 
-// Data blocks have 8 KiB. The index, the properties and the footer lie in the last 1.5 KiB or so.
+// Data blocks are 8 KiB. The index, the properties and the footer are in roughly the last 1.5 KiB.
 std::vector<std::uint64_t> OffsetsInEveryBlock(std::uint64_t size) {
   std::vector<std::uint64_t> offsets;
   for (std::uint64_t offset = 40; offset + 1'500 < size; offset += 8 << 10) offsets.push_back(offset);

@@ -11,11 +11,12 @@ namespace quorate::server {
 namespace {
 
 constexpr std::string_view kArchivePrefix = "set-back-";
-// What a member makes, and what begins like it. A file system's own things, and a user's, stay where they are.
+// The name prefixes of the files that a node creates. Other entries, such as lost+found or a user's files, are not
+// moved.
 constexpr std::array<std::string_view, 7> kDataFilePrefixes = {"cluster", "peers",    "lives",    "starts",
                                                                "wal",     "keyspace", "snapshots"};
 
-// 0: no such folder.
+// Returns N for "set-back-N", and 0 for any other name.
 std::uint64_t ArchiveNumber(std::string_view name) {
   std::uint64_t number = 0;
   if (!name.starts_with(kArchivePrefix)) return 0;
@@ -73,7 +74,7 @@ Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::str
 }
 
 Result<std::optional<std::string>> FinishRecovery(env::Disk& disk) {
-  const std::string staging = std::string(kRecoveryFolder) + "/.arriving";  // the old content is out of the way
+  const std::string staging = std::string(kRecoveryFolder) + "/.arriving";  // Exists once the old files are moved out.
   if (disk.Exists(kRecoveredDirectory)) {
     RETURN_IF_ERROR(MoveDataFiles(disk, "", kRecoveryFolder));
     RETURN_IF_ERROR(disk.Rename(kRecoveredDirectory, staging));

@@ -1,10 +1,11 @@
-// Setting aside: what a member that was set back does with its data directory before it returns under a new id.
+// Moves the contents of a data directory DIR into a subfolder, in a way that survives a crash at any step.
 //
-// The others told it that it has forgotten what it promised (env/incarnation_tracker.h). All that DIR holds goes to
-// DIR/set-back-N, "cluster" first: without that file no build starts under the old id any more, so its move is the
-// durable mark. A start that finds it moved goes on where the last one was interrupted, and joins anew.
+// A node is rolled back if it restarts with older data than it had acknowledged (env/incarnation_tracker.h). Such a
+// node must never run under its old id again. It moves its data to DIR/set-back-N and rejoins under a new id. The file
+// "cluster" moves first. No version of Quorate starts under the old id without that file, so this rename is the commit
+// point. The next start moves the remaining files.
 //
-// Called by Node when it is told, by a recovery, and by DataDirectory at start. Thread rule: blocking.
+// `quorate recover` replaces the contents of DIR in a similar way. All functions block on disk I/O.
 #pragma once
 
 #include <optional>
@@ -15,17 +16,19 @@
 
 namespace quorate::server {
 
-// Marks it; the name of the folder. Nothing else is moved: the log and the keyspace are still open.
+// Creates DIR/set-back-N, durably moves `cluster_file` into it, and returns the folder's name. Moves nothing else,
+// because the log and the keyspace are still open.
 Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_file);
-// REQUIRES that DIR has no file "cluster". Empty: it never was set back. Otherwise the rest is moved, and the folder's
-// name is the answer.
+// Moves the remaining data files into the newest archive folder, and returns the folder's name. Returns nullopt if no
+// archive was begun. REQUIRES: DIR does not contain `cluster_file`.
 Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file);
 
-// `quorate recover` makes a whole data directory under this name, which is its durable mark.
+// `quorate recover` builds a complete data directory. The recovery is committed once that directory has the name
+// kRecoveredDirectory.
 inline constexpr char kRecoveryFolder[] = "recovery";
 inline constexpr char kRecoveredDirectory[] = "recovery/new";
-// If there is one, its content takes the place of DIR's, which goes to DIR/before-recovery-N: that name is the answer.
-// Goes on where an earlier call was interrupted.
+// If a recovered directory exists, moves the data files of DIR to DIR/before-recovery-N and puts the recovered files in
+// their place. Returns the name of that folder, or nullopt if no recovery is pending. Resumes an interrupted call.
 Result<std::optional<std::string>> FinishRecovery(env::Disk& disk);
 
 }  // namespace quorate::server

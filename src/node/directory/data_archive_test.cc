@@ -13,6 +13,7 @@
 #include "env/disk_testing.h"
 #include "env/posix/posix_disk.h"
 
+// Tests archiving a data directory and installing a recovered one, including interrupted runs.
 namespace quorate::server {
 namespace {
 
@@ -56,7 +57,7 @@ TEST_F(DataArchiveTest, BeginMovesTheClusterFileAndFinishMovesTheRest) {
   EXPECT_EQ(*archive, "set-back-1");
   EXPECT_FALSE(Exists("cluster"));
   EXPECT_TRUE(Exists("wal"));
-  for (int start = 0; start < 2; ++start) {  // the first may be cut short anywhere
+  for (int start = 0; start < 2; ++start) {  // The call must be idempotent, because a start may be interrupted.
     const auto finished = FinishArchive(*disk_, "cluster");
     ASSERT_TRUE(finished.ok()) << finished.status().message();
     EXPECT_EQ(*finished, "set-back-1");

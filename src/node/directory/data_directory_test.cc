@@ -16,6 +16,7 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 
+// Tests DataDirectory: the format of the file "lives", first starts, rejoining, and the directories that it refuses.
 namespace quorate::server {
 namespace {
 
@@ -82,7 +83,7 @@ TEST(DataDirectory, FirstStartThatFailsAtAnyStepCanBeRetried) {
       Result<DataDirectory> directory = DataDirectory::Open(disk, random, &config, {});
       return directory.ok() ? directory->LogOpened(/*fresh=*/true) : directory.status();
     };
-    for (const std::uint64_t occurrence : {1, 2}) {  // the file is written once more when there is a log
+    for (const std::uint64_t occurrence : {1, 2}) {  // The cluster file is rewritten once the log exists.
       disk.FailOperation(step, occurrence, Status::Unavailable("input/output error"));
       EXPECT_EQ(start().message(), "input/output error") << static_cast<int>(step) << " " << occurrence;
       disk.Crash(env::Survival::kNothing);

@@ -11,7 +11,7 @@ constexpr std::string_view kShellSafeBytes =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./,:=@%+[]";
 constexpr std::uint16_t kPortOffset = 10'000;
 
-// As a shell takes it for one word.
+// Quotes `text`, if necessary, so that a shell treats it as one word.
 std::string ShellQuote(const std::string& text) {
   if (!text.empty() && text.find_first_not_of(kShellSafeBytes) == std::string::npos) return text;
   std::string quoted = "'";
@@ -39,7 +39,7 @@ std::string RestoreCommand(const ServeConfig& config, const std::string& target)
   return command;
 }
 
-// Whoever replaces the program in a start of etcd's has that etcd at the address that this start was to serve.
+// The user has probably reused etcd's command line, so we assume that etcd serves on this node's client address.
 std::string ImportCommand(const ServeConfig& config) {
   HostPort etcd_address =
       config.listen_etcd.empty() ? HostPort{"127.0.0.1", 2379} : config.listen_etcd.front().host_port;

@@ -1,5 +1,5 @@
-// What to do with an etcd's data directory that `quorate serve` was given: the commands that bring the data over, with
-// the paths and flags of that start. Called by DataDirectory. Plain function, any thread.
+// Builds the error message for a node that is started on an etcd data directory. The message lists the commands that
+// migrate the data, using the paths and flags of the failed start.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace quorate::server::etcd_file {
 
-// Several lines; the first is a sentence of its own.
+// Returns several lines of text. The first line can be shown on its own.
 std::string MigrationAdvice(const ServeConfig& config);
 
 }  // namespace quorate::server::etcd_file

@@ -1,7 +1,6 @@
-// Lineage: what a cluster's token says of where the cluster comes from. A restore and a recovery each add to the token,
-// and every member that joins is told it, so all know which clusters were given up for theirs.
-//
-// Used by restore/, membership/ and Node. Thread rule: pure.
+// Encodes the ancestry of a cluster in its token. A restore appends "-restored-DIGEST", and a recovery appends
+// "-supersedes-CLUSTER_ID". Every joining member receives the token, so all members know which clusters theirs has
+// superseded. The functions are pure.
 #pragma once
 
 #include <set>
@@ -14,8 +13,9 @@ namespace quorate::server {
 
 std::string RestoredToken(std::string token, std::string_view digest);
 std::string RecoveredToken(std::string token, ClusterId superseded);
+// Returns the ids of all clusters that were superseded by the recoveries recorded in `token`.
 std::set<ClusterId> SupersededClusters(std::string_view token);
-// Whether it is `origin`, or was made from that.
+// Returns true if `token` equals `origin`, or was derived from it by restores and recoveries.
 bool TokenDerivesFrom(std::string_view token, std::string_view origin);
 
 }  // namespace quorate::server

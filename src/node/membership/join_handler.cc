@@ -25,7 +25,7 @@ std::string JoinHandler::HandleRequest(std::string_view encoded) {
     if (!TokenDerivesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
     return EncodeStanding(claim->founder ? HandleFounderClaim(*claim) : ReplaceLostMember(claim->who));
   }
-  if (!host_.catch_up_state().caught_up()) return {};  // it would tell of a former time
+  if (!host_.catch_up_state().caught_up()) return {};  // The member table may be stale.
   if (const std::optional<JoinRequest> request = DecodeJoinRequest(encoded)) {
     return EncodeJoinAnswer(AnswerJoin(*request, MakeJoinHost(*request)));
   }
@@ -34,7 +34,8 @@ std::string JoinHandler::HandleRequest(std::string_view encoded) {
   return EncodeJoinAnswer(answer);
 }
 
-// A name says that a member has started. One that lost its disk before it could tell its name has started too.
+// A member that has a name counts as started. A member that lost its disk before it published its name has started too,
+// so it is given the name from the request.
 JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
   JoinHost cluster{config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
                    host_.machine().feature_level(), host_.backend().members()};
@@ -45,7 +46,8 @@ JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
   return cluster;
 }
 
-// Needs no leader: two of three that come back empty must not begin a cluster beside the one that is left.
+// Tells a node that is about to bootstrap whether the cluster already exists. This must work without a leader: if two
+// of three members restart with empty disks, they must not bootstrap a second cluster beside the survivor.
 Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
   if (SupersededClusters(config_.token).contains(claim.cluster)) return Standing::kBegun;
   const JoinHost cluster = MakeJoinHost(claim.who);
@@ -57,7 +59,8 @@ Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
                              any_member([&](const auto& member) { return member.id == claim.founder; });
     return first_start ? Standing::kNone : Standing::kBegun;
   }
-  // Its list is not the first one: addresses have changed since, or the cluster was restored.
+  // The sender computed a different cluster id. Either addresses changed after the bootstrap, or the cluster was
+  // restored.
   const bool is_member = any_member([&](const auto& member) { return HasPeerAddress(member, claim.who.peer); });
   return is_member && cluster.feature_level >= coord::kMembersLevel ? Standing::kBegun : Standing::kNone;
 }

@@ -1,11 +1,12 @@
-// Reception: answers those who call on the peer port with an empty data directory (join.h), and makes the place of a
-// member free that comes back without its directory.
-//
-// Made by Node, asked by the transport. Thread rule: the reactor's thread.
+// JoinHandler answers the requests that a node with an empty data directory sends to the peer port (join.h). If the
+// sender is a member that lost its data directory, JoinHandler has that member replaced, so that the node can join
+// under a new id. It runs on the main thread.
 //
 // Invariants:
-//  1. Nobody is given an id that was seen alive before: it would vote without what that one promised.
-//  2. Nothing is noted against the old member but through the log. So without a majority its disk may still come back.
+// 1. An id that was ever seen running is never handed out. Its new owner would vote without knowing the votes and
+//    acknowledgements of the old one.
+// 2. The old member is given up only through the log. So while the cluster has no quorum, that member can still return
+//    with its original disk.
 #pragma once
 
 #include <functional>
@@ -21,12 +22,14 @@ namespace quorate::server {
 class JoinHandler {
  public:
   struct PeerHooks {
-    std::function<bool(ReplicaId)> is_linked;      // now
-    std::function<bool(ReplicaId)> was_ever_seen;  // ever, by this member or by one that told it
+    std::function<bool(ReplicaId)> is_linked;      // The member is connected at the moment.
+    std::function<bool(ReplicaId)> was_ever_seen;  // Seen running by this node, or reported by a peer.
   };
   JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers);
 
-  std::string HandleRequest(std::string_view encoded);  // empty: this member cannot say now
+  // Handles an encoded JoinRequest or Claim, and returns the encoded reply. Returns an empty string if this node cannot
+  // answer yet.
+  std::string HandleRequest(std::string_view encoded);
 
  private:
   JoinHost MakeJoinHost(const JoinRequest& request) const;

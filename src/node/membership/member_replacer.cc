@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::uint64_t kFirstWarningDelayNs = 5'000'000'000;
 constexpr std::uint64_t kWarningIntervalNs = 60'000'000'000;
-constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // etcd's clients print ids as signed numbers at times
+constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // Some etcd clients print ids as signed numbers.
 
 }  // namespace
 
@@ -44,8 +44,7 @@ void MemberReplacer::Tick(std::uint64_t now_ns) {
   const std::vector<coord::MemberInfo> members = RolledBackMembers();
   if (members.empty() || proposing_) return;
   if (!HasLeader()) {
-    if (next_warning_ns_ == 0)
-      next_warning_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
+    if (next_warning_ns_ == 0) next_warning_ns_ = now_ns + kFirstWarningDelayNs;  // An election may be in progress.
     if (now_ns < next_warning_ns_) return;
     next_warning_ns_ = now_ns + kWarningIntervalNs;
     for (const coord::MemberInfo& member : members) LogWarn(Describe(member));
@@ -60,7 +59,7 @@ void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& re
   if (std::exchange(proposing_, true)) return;
   const ReplicaId id((random_.Next() & kIdMask) | 1);
   coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
-  command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // where users are asked for, it is root's
+  command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // Acts as root if auth is enabled.
   group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), 0,
                  [this, description = old.name + " " + reason,
                   alive = std::weak_ptr<const bool>(alive_)](const replica::ProposeResult& result) {

@@ -1,9 +1,9 @@
-// SetBackMembers: what this member does about others that were set back (env/incarnation_tracker.h): it has each
-// replaced by a new member at the same address, which is how the old one returns (node/directory/data_archive.h), and
-// says so.
+// MemberReplacer replaces each member that was rolled back (env/incarnation_tracker.h) with a new member at the same
+// address. The rolled-back node then rejoins under the new id (node/directory/data_archive.h). It runs on the main
+// thread.
 //
-// Made by Node, ticked by Housekeeping. Thread rule: the reactor's thread. Any member that knows proposes it; who comes
-// second is refused, for the old one is no member any more.
+// Any node that knows of the rollback may propose the replacement. Only the first proposal succeeds, because it removes
+// the old member.
 #pragma once
 
 #include <cstdint>
@@ -23,10 +23,12 @@ class MemberReplacer {
   MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group,
                  env::Random& random);
 
-  void Tick(std::uint64_t now_ns);  // about every 100 ms
-  // Proposes a new member in its place, unless such a proposal is under way. `why` is for the log: "was set back".
+  // Proposes a replacement if one is needed, or logs a warning if there is no leader. Call about every 100 ms.
+  void Tick(std::uint64_t now_ns);
+  // Proposes to replace `old` with a new member, unless a proposal is already in flight. `reason` follows the member's
+  // name in the log message, as in "was set back".
   void Replace(const coord::MemberInfo& old, const std::string& reason);
-  // For `quorate status`, a line for each.
+  // Returns one line for each rolled-back member, for `quorate status`.
   std::vector<std::string> Problems() const;
 
  private:
@@ -39,7 +41,7 @@ class MemberReplacer {
   replica::Group& group_;
   env::Random& random_;
   bool proposing_ = false;
-  std::uint64_t next_warning_ns_ = 0;  // when to say again that it waits
+  std::uint64_t next_warning_ns_ = 0;  // Zero until a replacement has to wait for a leader.
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -1,4 +1,4 @@
-// A member that was set back is replaced once, by a new one at its address, as soon as the cluster can decide it.
+// Tests that a rolled-back member is replaced exactly once, at the same address, as soon as the cluster can commit.
 #include "node/membership/member_replacer.h"
 
 #include <gmock/gmock.h>
@@ -23,7 +23,7 @@ constexpr ReplicaId kRolledBackMember(3);
 
 struct ReplacerFixture {
   explicit ReplacerFixture(TestMember& test_member) : member(test_member) {}
-  // The entries that a tick, and another before the first one's proposal is decided, have led to.
+  // Ticks twice, the second time before the first proposal is decided. Returns the number of entries applied.
   std::uint64_t Tick(std::uint64_t now_ns = kSecond) {
     const LogIndex before = member.machine->applied();
     replacer.Tick(now_ns);

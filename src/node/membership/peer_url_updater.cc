@@ -34,8 +34,8 @@ void PeerUrlUpdater::Tick() {
   std::string url = PeerUrl(config_, config_.advertise_peer);
   done_ = owner_of(url) == config_.self;
   if (done_) return;
-  // The table gives no URL to two, so members that have swapped addresses would wait for each other. Another spelling
-  // of the new one lets go of the old one.
+  // The table rejects duplicate URLs, so two members that swapped addresses would wait for each other forever.
+  // Registering the new URL with a trailing slash releases the old URL and breaks the cycle.
   if (owner_of(url)) url += '/';
   if (owner_of(url)) return;
   proposing_ = true;

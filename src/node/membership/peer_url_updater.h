@@ -1,8 +1,9 @@
-// Relocation: a member that starts with another --advertise-peer tells the member table. It dials the others itself, so
-// it needs nobody to know its new address first; where they have moved too, --initial-cluster says where to look.
+// PeerUrlUpdater updates this member's peer URL in the member table when the node starts with a different
+// --advertise-peer. The node dials its peers, so they do not need to know the new address in advance. If the peers have
+// moved too, --initial-cluster supplies their new addresses. It runs on the main thread.
 //
-// Made by Node, ticked by Housekeeping. Thread rule: the reactor's thread. Invariant: once the table had the address in
-// this life, nothing more is proposed, so `quorate member update` is not undone while the member runs.
+// Once the table has held the address during this incarnation, nothing more is proposed. A running node therefore does
+// not undo a later `quorate member update`.
 #pragma once
 
 #include <map>
@@ -13,7 +14,7 @@
 
 namespace quorate::server {
 
-// Of the members whom --initial-cluster has elsewhere than the data directory.
+// Returns the addresses in --initial-cluster that differ from those in the data directory, by member id.
 std::map<ReplicaId, HostPort> AlternatePeerAddresses(const ServeConfig& config);
 
 class PeerUrlUpdater {
@@ -21,7 +22,7 @@ class PeerUrlUpdater {
   PeerUrlUpdater(const ServeConfig& config, host::GroupHost& host)
       : config_(config), host_(host), done_(!config.advertise_peer_explicit) {}
 
-  void Tick();  // about every 100 ms
+  void Tick();  // Call about every 100 ms.
 
  private:
   const ServeConfig& config_;

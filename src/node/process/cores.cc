@@ -10,10 +10,11 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::size_t kDefaultWorkersMax = 6;  // more would wait for it, unless clients mostly shake hands
+// More workers would only wait for the main thread, unless the load is mostly handshakes.
+constexpr std::size_t kDefaultWorkersMax = 6;
 
 std::optional<std::size_t> ReadCgroupQuota(const std::string& folder) {
-  std::int64_t quota = 0;  // none is "max" or -1
+  std::int64_t quota = 0;  // "max" or -1 means no quota.
   std::int64_t period = 0;
   if (!(std::ifstream(folder + "/cpu.max") >> quota >> period)) {
     std::ifstream(folder + "/cpu.cfs_quota_us") >> quota;
@@ -35,7 +36,8 @@ std::optional<std::size_t> QuotaCores(const std::string& root) {
     const bool v2 = controllers.empty();
     if (!v2 && std::string(",").append(controllers).append(",").find(",cpu,") == std::string::npos) continue;
     const std::string mount = root + (v2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu");
-    // Up to the mount itself, which in a container is the container's group, whatever the path says.
+    // Walk up to the mount point. In a container, the mount point is the container's own cgroup, whatever the path
+    // says.
     for (path += '/'; path.find('/') != std::string::npos;) {
       path.resize(path.rfind('/'));
       const std::optional<std::size_t> quota = ReadCgroupQuota(mount + path);
@@ -52,7 +54,7 @@ std::size_t UsableCores() {
   return std::max<std::size_t>(1, std::min(cores, QuotaCores().value_or(cores)));
 }
 
-// Two cores are taken by home, and by the threads of log and keyspace.
+// The main thread and the threads of the log and the keyspace already keep two cores busy.
 std::size_t WorkerThreadsFor(std::size_t cores) {
   return cores <= 2 ? 0 : std::min(cores - 1, kDefaultWorkersMax);
 }

@@ -1,6 +1,5 @@
-// How many cores this process may use, and how many reactors suit them.
-//
-// Called by server/node.cc at the start. Thread rule: plain functions.
+// Determines how many cores this process may use, and the default number of worker threads. The functions may be called
+// from any thread.
 #pragma once
 
 #include <cstddef>
@@ -9,12 +8,12 @@
 
 namespace quorate::server {
 
-// The least quota of the process's control group and those above it (v1 and v2), in cores, rounded; nothing: it has
-// none. /proc and /sys are looked for below `root`.
+// Returns the smallest CPU quota of the process's cgroup and its ancestors (v1 or v2), rounded to whole cores. Returns
+// nullopt if there is no quota. `root` is prepended to the /proc and /sys paths, for tests.
 std::optional<std::size_t> QuotaCores(const std::string& root = "");
-// By affinity and quota; at least one.
+// Returns the number of cores that the CPU affinity and the quota allow. The result is at least one.
 std::size_t UsableCores();
-// Beside the home reactor.
+// Returns the default number of worker threads, which excludes the main thread.
 std::size_t WorkerThreadsFor(std::size_t cores);
 
 }  // namespace quorate::server

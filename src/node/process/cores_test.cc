@@ -8,6 +8,7 @@
 #include <fstream>
 #include <thread>
 
+// Tests the core count against fake cgroup files and CPU affinity, and the default number of worker threads.
 namespace quorate::server {
 namespace {
 

@@ -9,10 +9,10 @@ namespace quorate::server {
 
 void SetUpSignalsIfPid1() {
   if (getpid() != 1) return;
-  // Orphans of `docker exec` become its children: the kernel takes them away as soon as they end.
+  // Orphans of `docker exec` become children of PID 1. If SIGCHLD is ignored, the kernel reaps them when they exit.
   std::signal(SIGCHLD, SIG_IGN);
-  // The kernel keeps signals without a handler from a first process. Until the member runs, and has handlers that hand
-  // leadership over, ending at once is what they do elsewhere.
+  // The kernel does not deliver a signal to PID 1 unless it has a handler. Exit immediately, as any other process
+  // would, until the node installs the handlers that transfer leadership.
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int signal) { _exit(128 + signal); });
 }
 

@@ -1,10 +1,10 @@
-// What a server owes when it is the first process of a container, where no init is above it.
-//
-// Called by RunNode before anything else. Does nothing in any other process.
+// Sets up signal handling for a server that runs as PID 1 of a container, without an init process.
 #pragma once
 
 namespace quorate::server {
 
+// Makes the kernel reap child processes, and makes SIGTERM and SIGINT end the process. Call this early in startup. Does
+// nothing unless the process is PID 1.
 void SetUpSignalsIfPid1();
 
 }  // namespace quorate::server

@@ -21,7 +21,7 @@ namespace {
 constexpr auto kExtendInterval = std::chrono::seconds(5);
 constexpr std::string_view kExtendTimeoutMessage = "EXTEND_TIMEOUT_USEC=30000000";
 
-// Gone from the environment afterwards.
+// Returns the value of the variable, and removes the variable from the environment.
 std::string ConsumeEnvVariable(const char* name) {
   const char* const value = std::getenv(name);
   std::string result = value == nullptr ? "" : value;
@@ -37,7 +37,7 @@ std::optional<std::uint64_t> ReadNumber(const std::string& digits) {
   return number;
 }
 
-// -1: there is no such socket. A name that begins with '@' is abstract: no file (unix(7)).
+// Returns a connected socket, or -1 on failure. A name that starts with '@' is an abstract socket; see unix(7).
 int Connect(const std::string& name) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;

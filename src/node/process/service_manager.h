@@ -1,10 +1,12 @@
-// ServiceManager: what the server tells the program that started it and keeps it running, systemd as a rule: that it is
-// ready, what it does or waits for, that it is still at work, and that it stops. The protocol is that of sd_notify(3):
-// lines of NAME=VALUE in a datagram to the socket that NOTIFY_SOCKET names.
+// ServiceManager reports the server's state to its supervisor, usually systemd: readiness, a status line, watchdog
+// pings and shutdown. It implements sd_notify(3), which sends NAME=VALUE lines in a datagram to the socket that
+// NOTIFY_SOCKET names. Without that variable it does nothing.
 //
-// Made by Node before it has threads, since it changes the environment: what this process starts is not to speak in its
-// name. Without NOTIFY_SOCKET it does nothing. Thread rule: Node's thread; AtWork has one of its own. Invariant: a
-// manager that does not read holds nobody up: what it has missed is told when there is more to say, or the same again.
+// The constructor removes its variables from the environment, so that child processes cannot report on behalf of the
+// server. It must therefore run before any other thread starts. Use the object on the main thread only.
+//
+// Sending never blocks. If the supervisor's socket is full, the status and the readiness are sent by the next call to
+// NotifyStatus().
 #pragma once
 
 #include <condition_variable>
@@ -20,20 +22,20 @@ namespace quorate::server {
 
 class ServiceManager {
  public:
-  ServiceManager();  // from the environment
+  ServiceManager();
   ~ServiceManager();
   ServiceManager(const ServiceManager&) = delete;
   ServiceManager& operator=(const ServiceManager&) = delete;
 
   bool connected() const { return socket_ >= 0; }
-  void NotifyStatus(const std::string& status);  // told when it is another than the last
-  void NotifyReady();                            // with the last status
-  void NotifyStopping();                         // the last status
-  // From then on, as often as the manager wants to hear it, while `executor` turns.
+  void NotifyStatus(const std::string& status);  // Sends `status` unless it equals the last one sent.
+  void NotifyReady();                            // Also repeats the last status.
+  void NotifyStopping();                         // Later status updates are ignored.
+  // Pings the watchdog at half of the WATCHDOG_USEC interval for as long as `executor` runs.
   void StartWatchdog(env::Executor& executor);
 
-  // Asks for more time as long as it exists: a start that reads, and an end that writes much, may take longer than the
-  // manager would wait.
+  // While a TimeoutExtender exists, its own thread keeps extending the supervisor's timeout. A startup or shutdown with
+  // a lot of data to read or write may take longer than the supervisor would otherwise wait.
   class TimeoutExtender {
    public:
     explicit TimeoutExtender(const ServiceManager& manager);
@@ -53,9 +55,9 @@ class ServiceManager {
  private:
   bool Send(std::string_view lines) const;
 
-  int socket_ = -1;  // connected
+  int socket_ = -1;
   std::uint64_t watchdog_ns_ = 0;
-  std::string status_;  // the last that was told
+  std::string status_;  // The last status that was sent successfully.
   bool ready_pending_ = false;
   bool stopping_ = false;
 };

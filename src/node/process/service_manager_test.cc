@@ -1,4 +1,4 @@
-// The test plays systemd: it has the socket, and reads what a server says.
+// Tests ServiceManager against a fake systemd, which owns the notification socket and reads the messages.
 #include "node/process/service_manager.h"
 
 #include <gtest/gtest.h>
@@ -19,7 +19,7 @@ namespace {
 
 class FakeSystemd {
  public:
-  // `name` as NOTIFY_SOCKET has it: a path, or '@' and an abstract name.
+  // `name` has the format of NOTIFY_SOCKET: a path, or '@' followed by an abstract name.
   explicit FakeSystemd(const std::string& name)
       : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
     sockaddr_un address{};
@@ -75,7 +75,7 @@ TEST(ServiceManagerTest, NotificationsArriveOnPathAndAbstractSockets) {
 TEST(ServiceManagerTest, ClearsEnvironmentAndIgnoresForeignWatchdogAndBadSockets) {
   const FakeSystemd systemd(UniqueSocketName('@', "mine"));
   ::setenv("WATCHDOG_USEC", "1000", 1);
-  ::setenv("WATCHDOG_PID", "1", 1);  // of another process
+  ::setenv("WATCHDOG_PID", "1", 1);  // The watchdog is meant for another process.
   env::AsioExecutor executor;
   {
     ServiceManager manager;

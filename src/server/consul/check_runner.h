@@ -1,10 +1,14 @@
-// CheckRunner: this member's part in the health checks of one group: its share of those that call somebody, and, while
-// it leads, the aliases. TTLs and the end of what stays critical are the state's own timers (coord/consul).
+// CheckRunner runs this member's share of the HTTP, TCP and gRPC health checks of one group, and proposes their
+// results. On the leader, it also evaluates the alias checks. TTL checks and the deregistration of critical services
+// are timers in the state machine (coord/consul).
 //
-// Made by Port. Thread rule: the home reactor's thread; it may be destroyed at any time before its surroundings.
+// It runs on the main thread, and may be destroyed at any time before the objects in its context.
+//
 // Invariants:
-//  1. A verdict is proposed only if the catalogue says something else, and again until that has succeeded.
-//  2. One command is under way at a time. While no check calls anybody there are no beats, so a space may sleep.
+// 1. A result is proposed only if it differs from the catalogue, and is proposed again until the catalogue has it.
+// 2. At most one proposal is in flight.
+// 3. Heartbeats (checks/check_assigner.h) are proposed only while there are checks to probe, so an idle space can
+//    quiesce.
 #pragma once
 
 #include <cstdint>
@@ -39,9 +43,9 @@ class CheckRunner {
   const bool probes_enabled_, redact_output_;
   CheckAssigner assigner_;
   ProbeScheduler scheduler_;
-  std::set<std::string> unreported_;                    // checks, by key, whose verdicts the catalogue may lack
-  std::map<std::string, CheckResult> derived_results_;  // without a probe
-  // As of the last survey.
+  std::set<std::string> unreported_;                    // Keys of checks whose results the catalogue may lack.
+  std::map<std::string, CheckResult> derived_results_;  // Results that are computed without a probe.
+  // As of the last ScanChecks().
   coord::consul::Index scanned_index_ = 0;
   bool is_leader_ = false, has_targets_ = false;
 

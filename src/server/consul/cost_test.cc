@@ -1,4 +1,4 @@
-// Runs DNS lookups and alias checks at sizes N and 10N.
+// Checks that the cost of DNS lookups and alias checks grows linearly, by running them at sizes N and 10N.
 #include "base/testing/cost.h"
 
 #include "frontend/consul/api_testing.h"

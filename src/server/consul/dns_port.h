@@ -1,6 +1,5 @@
-// DnsPort: DNS for one group on one member, over UDP and TCP on each of its addresses.
-//
-// Made by Port. Thread rule: the home reactor's thread. It may be destroyed at any time before what it was given.
+// DnsPort serves Consul's DNS interface for one group on this node, over UDP and TCP. It runs on the main thread, and
+// may be destroyed at any time before the arguments of its constructor.
 #pragma once
 
 #include <list>
@@ -19,7 +18,9 @@ class DnsPort {
   DnsPort(const Port::Context& context, const frontend::consul::Options& options,
           frontend::consul::AclResolver& authority, env::Pacer& pacer, const frontend::dns::Settings& settings);
 
-  Status Listen(HostPort address, std::size_t connections_max);  // one more with each call
+  // Listens on `address` for both TCP and UDP. Call this once for each address.
+  Status Listen(HostPort address, std::size_t connections_max);
+  // These two serve a TCP connection and a UDP query that were received elsewhere. An empty answer must not be sent.
   void Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max);
   std::string AnswerDatagram(std::string_view query, const net::IpAddress& from);
   std::string Metrics() const;

@@ -18,7 +18,7 @@
 namespace quorate::server::consul {
 namespace {
 
-// What other hosts are most likely to reach this one at.
+// Returns the address at which other hosts are most likely to reach this node.
 std::string AdvertisedAddress(const ServeConfig& config, const std::vector<ClientAddress>& http) {
   if (!config.consul->advertise_address.empty()) return config.consul->advertise_address;
   for (const ClientAddress& address : http) {
@@ -30,7 +30,7 @@ std::string AdvertisedAddress(const ServeConfig& config, const std::vector<Clien
   return config.advertise_peer.host.empty() ? "127.0.0.1" : config.advertise_peer.host;
 }
 
-// The ports of all spaces share one thread for each lane, which starts when it is first needed.
+// The ports of all spaces share one thread per RenderQueue. Each thread starts when it is first needed.
 void RunLongRead(frontend::consul::RenderQueue lane, std::function<void()> task) {
   if (lane == frontend::consul::RenderQueue::kPatterns) {
     static store::WorkPool pattern_pool(1, /*niceness=*/10);
@@ -40,7 +40,7 @@ void RunLongRead(frontend::consul::RenderQueue lane, std::function<void()> task)
   default_pool.Post(std::move(task));
 }
 
-// Of the port's descriptors.
+// Divides the port's file descriptors among health checks, DNS and HTTP.
 struct DescriptorShares {
   DescriptorShares(const Port::Context& context, bool has_dns)
       : checks(context.config.consul->check_networks.empty() ? 0 : context.descriptors / 8 + 1),

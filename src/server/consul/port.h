@@ -1,7 +1,8 @@
-// Port: Consul's ports of one group on one member: their addresses, the API, and what that asks of the server.
+// Port serves Consul's HTTP API and DNS interface for one group on this node, and runs the node's share of the group's
+// health checks.
 //
-// Made by Node. Thread rule: the home reactor's thread, whatever --reactors says. It may be destroyed at any time
-// before its surroundings; its clients lose their connections then.
+// It runs on the main thread, even if there are worker threads. It may be destroyed at any time before the objects in
+// its context, which closes its client connections.
 #pragma once
 
 #include <cstddef>
@@ -27,30 +28,30 @@ class Port {
   struct Context {
     const ServeConfig& config;
     host::GroupHost& host;
-    coord::Backend& backend;  // the host's, as the meters see it
+    coord::Backend& backend;  // The backend for client requests.
     net::Reactor& reactor;
     env::Executor& executor;
     const env::Clock& clock;
     env::Random& random;
-    std::size_t descriptors = 0;                                        // for connections
-    std::function<std::set<ReplicaId>()> connected_peers;               // by their ids in that group
-    std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // of a space, which has no table of them
+    std::size_t descriptors = 0;                           // The file descriptors available for connections.
+    std::function<std::set<ReplicaId>()> connected_peers;  // Returns replica ids of this group.
+    std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // Set for a space, which has no member table.
   };
 
   static bool IsEnabled(const ServeConfig& config);
-  // At the addresses that the flags name.
+  // Listens on the addresses of --listen-consul and --listen-dns.
   static Result<std::unique_ptr<Port>> Open(const Context& context);
-  // At these; either list may be empty.
+  // Listens on the given addresses. Either list may be empty. The API of such a port cannot remove members.
   static Result<std::unique_ptr<Port>> Open(const Context& context, const std::vector<ClientAddress>& http,
                                             const std::vector<HostPort>& dns);
   virtual ~Port() = default;
 
-  // What was received elsewhere. An empty answer is not sent.
+  // These serve connections and queries that were received elsewhere. An empty answer must not be sent.
   virtual void Serve(std::unique_ptr<net::Stream> stream) = 0;
   virtual void ServeDns(std::unique_ptr<net::Stream> stream) = 0;
   virtual std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) = 0;
 
-  virtual std::string Metrics() const = 0;  // in Prometheus's format
+  virtual std::string Metrics() const = 0;  // In Prometheus format.
 };
 
 }  // namespace quorate::server::consul

@@ -1,7 +1,7 @@
-// AccessSurvey keeps this member's AccessReport current, and logs the findings of the `access` check when they first
+// AccessMonitor keeps this member's AccessReport current, and logs the findings of the `access` check when they first
 // appear or change.
 //
-// Owned by Serving. Main thread only. A survey wakes no space, and surveys become rarer as the number of replicas
+// Runs on the main thread. A refresh wakes no quiesced space, and refreshes become rarer as the number of replicas
 // grows.
 #pragma once
 
@@ -23,10 +23,11 @@ class AccessMonitor {
   AccessMonitor(const ServeConfig& config, host::GroupHost& system_group, spaces::SpaceManager& manager)
       : config_(config), system_group_(system_group), manager_(manager) {}
 
-  // Runs a survey if one is due. Until the member has caught up, its tables show an old state, and the report is empty.
+  // Refreshes the report if a refresh is due. Until the member has caught up, its tables show an old state, so the
+  // report stays empty.
   void Poll(std::uint64_t now_ns);
-  // Runs a survey ahead of time, so that the doctor sees a change that was just made. Only the interval for each
-  // replica still applies, which bounds the work that callers can cause.
+  // Refreshes the report early, so that `quorate doctor` sees a change that was just made. A minimum interval of 2 ms
+  // per local replica still applies, which bounds the work that callers can cause.
   void Refresh(std::uint64_t now_ns);
 
   const health::AccessReport& report() const { return report_; }
@@ -41,8 +42,8 @@ class AccessMonitor {
   spaces::SpaceManager& manager_;
   health::AccessReport report_;
   std::size_t warnings_ = 0;
-  std::set<std::vector<std::string>> logged_;  // The details of the previous survey's findings.
-  std::uint64_t earliest_refresh_ns_ = 0;      // Of the next survey.
+  std::set<std::vector<std::string>> logged_;  // The details of the previous refresh's findings.
+  std::uint64_t earliest_refresh_ns_ = 0;
 };
 
 }  // namespace quorate::server

@@ -12,9 +12,9 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
+constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for message overhead.
 
-// What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
+// Returns limits that admit a request of `bytes`, even when it is sent as JSON with base64 values.
 net::ServerLimits ServerLimitsFor(std::size_t bytes) {
   net::ServerLimits limits;
   limits.max_message_bytes = bytes + kEnvelopeBytes;
@@ -47,7 +47,8 @@ Status ClientEndpoints::Bind() {
   RETURN_IF_ERROR(
       Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
   if (!etcd_listener_)
-    etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+    // For the spaces' ports.
+    etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);
   client_tls_ = *tls;
   limits.max_connections = descriptors_.admin_connections;
   limits.http_filter = AdminPortFilter(config_);
@@ -117,7 +118,6 @@ void ClientEndpoints::Close() {
   drivers_.reset();
 }
 
-// What the ports answer with.
 void ClientEndpoints::StartFrontends() {
   frontend::etcd::Options frontend_options;
   frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
@@ -164,7 +164,8 @@ void ClientEndpoints::StartFrontends() {
   quarantined() ? etcd_listener_->Close() : etcd_listener_->Accept();
 }
 
-// Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
+// If the ZooKeeper port is enabled, it gets three quarters of the client descriptors. Such a node mainly serves
+// ZooKeeper clients, and each of them needs its own connection.
 std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
   return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0;
 }
@@ -178,7 +179,7 @@ Status ClientEndpoints::OpenZooKeeper() {
   return Status::Ok();
 }
 
-// The same of what is left: each blocked query has a connection.
+// The Consul port gets three quarters of the remaining descriptors, because each blocking query holds a connection.
 std::size_t ClientEndpoints::ConsulDescriptors() const {
   return consul::Port::IsEnabled(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
 }
@@ -232,7 +233,7 @@ MetricsSources ClientEndpoints::MakeMetricsSources() {
           }};
 }
 
-// The addresses are taken; nobody is accepted yet.
+// Creates a listener and binds `addresses`, but does not accept yet. Leaves `out` unchanged if there is no address.
 Status ClientEndpoints::Bind(const std::vector<ClientAddress>& addresses, const char* flag,
                              const net::ServerLimits& limits, net::HttpService* http, net::GrpcService* grpc,
                              std::unique_ptr<net::Listener>* out, const std::shared_ptr<env::TlsContext>& tls) {

@@ -1,7 +1,7 @@
-// Serving: all that a member shows to clients and operators: its ports, the frontends and edges behind them, its
-// metrics and its vitals.
+// ClientEndpoints owns everything that a node exposes to clients and operators: the ports, the frontends and worker
+// threads behind them, the metrics and the health report.
 //
-// Owned by Node, which calls its methods in the order in which they stand. Thread rule: the home thread.
+// Runs on the main thread. The public methods are declared in lifecycle order: startup, serving, shutdown.
 #pragma once
 
 #include <functional>
@@ -38,7 +38,7 @@ namespace quorate::server {
 
 class ClientEndpoints {
  public:
-  struct Dependencies {  // the member; all of it outlives this
+  struct Dependencies {  // Everything referenced here must outlive ClientEndpoints.
     host::GroupHost& host;
     SpaceNode& spaces;
     env::TcpTransport& transport;
@@ -52,21 +52,27 @@ class ClientEndpoints {
                   env::AsioExecutor& executor, net::Reactor& reactor)
       : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
 
-  Status LoadFlagFiles();  // that its flags name
-  Status Bind();           // probes are answered from here on, with what Say has said
+  // Reads the token keys, and checks that the --databases file is readable.
+  Status LoadFlagFiles();
+  // Binds the etcd, admin and metrics ports. Until Open, the admin and metrics ports answer probes with the text given
+  // to SetStartupStatus, and the etcd port accepts no connection.
+  Status Bind();
   void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
+  // Starts the frontends and worker threads, opens the remaining ports, and begins to accept clients.
   Status Open(Dependencies deps);
-  env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1
+  // Returns the listener that receives peer messages ahead of the system group.
+  env::TransportListener& listener() { return health_reporter_->listener(); }
+  // Starts the SQL database drivers, if any database is configured.
   Status StartDrivers();
   void LogServing() const;
 
   Reactors& reactors() { return *reactors_; }
-  void Poll(std::uint64_t now);  // about every 100 ms
+  void Poll(std::uint64_t now);  // Call about every 100 ms.
   void OnMemberJoining(const HostPort& peer);
   std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
 
   void StopDrivers();
-  void Close();  // REQUIRES that the reactors were stopped
+  void Close();  // Requires that reactors().Stop() was called.
 
  private:
   Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
@@ -95,7 +101,7 @@ class ClientEndpoints {
   LeaderCount leaders_;
   PeerTimes peer_times_;
   Meter meter_{clock_.MonotonicNs()};
-  std::optional<MeteredBackend> metered_;  // what the frontend sees of the host's backend
+  std::optional<MeteredBackend> metered_;  // The frontends reach the system group through this wrapper.
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::shared_ptr<env::TlsContext> client_tls_;
@@ -118,7 +124,7 @@ class ClientEndpoints {
   std::unique_ptr<net::Listener> probe_listener_;
   std::unique_ptr<zookeeper::Port> zookeeper_;
   std::unique_ptr<consul::Port> consul_;
-  std::optional<Reactors> reactors_;  // last: its threads end before anything else does
+  std::optional<Reactors> reactors_;  // Declared last, so that the worker threads stop first.
 };
 
 }  // namespace quorate::server

@@ -1,7 +1,7 @@
-// ProbePort: etcd's --listen-metrics-urls. /metrics, /health, /livez, /readyz and /version as the client port answers
-// them, and nothing of the keyspace: such a port asks nobody for a certificate or a password.
+// ProbePort serves etcd's --listen-metrics-urls. It answers /metrics, /health, /livez, /readyz and /version as the
+// client port does. It never serves keys, because such a port is usually open to unauthenticated clients.
 //
-// Made by Node. Thread rule: the reactor's thread.
+// Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@ class ProbePort final : public net::HttpService {
  public:
   explicit ProbePort(net::HttpService& client_port) : client_port_(client_port) {}
 
-  // The JSON gateway would be opened by OpenHttp, which is not passed on.
+  // OpenHttp is deliberately not forwarded, because it would expose the JSON gateway.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     client_port_.Handle(request, std::move(done));
   }

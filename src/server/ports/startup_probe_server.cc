@@ -8,7 +8,7 @@
 namespace quorate::server {
 namespace {
 
-// A start that is over sooner opens its ports once, and cuts nobody's connection.
+// The ports are bound only after this delay. A fast startup therefore binds them once and drops no connection.
 constexpr std::uint64_t kLongStartNs = 500'000'000;
 constexpr std::size_t kProbeConnectionsMax = 16;
 

@@ -1,8 +1,9 @@
-// EarlyPort: answers probes while the member's own thread blocks at the start: it reads its log, or waits to be let
-// into a cluster that has no leader. Without it a probe of /livez would have the member killed for that.
+// StartupProbeServer answers health probes while the main thread is blocked during startup, for example while it reads
+// the log or waits to join a cluster that has no leader. Otherwise a failing /livez probe could get the process killed.
 //
-// Made by Node, and ended before that takes the same addresses. Thread rule: it has a thread of its own; the methods
-// are its maker's. If an address cannot be had it does nothing: Node says why when it tries.
+// The server runs its own thread. Call its methods from the main thread, and destroy it before ClientEndpoints binds
+// the same addresses. If an address cannot be bound, the server stays silent, and ClientEndpoints reports the error
+// later.
 #pragma once
 
 #include <string>
@@ -16,10 +17,10 @@ namespace quorate::server {
 
 class StartupProbeServer {
  public:
-  // On the admin port, and on those for probes that are in the clear.
+  // Listens on the admin port and on the metrics ports that do not use TLS.
   explicit StartupProbeServer(const ServeConfig& config);
   ~StartupProbeServer();
-  void SetStatus(const std::string& status);  // as Front's
+  void SetStatus(const std::string& status);  // Sets the progress text that probes receive.
 
  private:
   env::AsioExecutor executor_;

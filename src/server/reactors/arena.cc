@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-// NOLINTNEXTLINE(readability-identifier-naming): jemalloc's; null where that is not linked in
+// NOLINTNEXTLINE(readability-identifier-naming): defined by jemalloc; null if jemalloc is not linked in
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* fresh, std::size_t size);
 
 namespace quorate::server {
@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t kDecayNs = 1'000'000'000;
 
-// An arena gives pages back only while it is used, and an edge without clients does nothing.
+// jemalloc releases an arena's pages only during allocator calls, and an idle worker thread makes none.
 void DecayPeriodically(env::Executor& executor, unsigned arena) {
   mallctl(std::string("arena.").append(std::to_string(arena)).append(".decay").c_str(), nullptr, nullptr, nullptr, 0);
   executor.After(kDecayNs, [&executor, arena] { DecayPeriodically(executor, arena); });

@@ -1,13 +1,12 @@
-// A part of the heap for one thread, so that reactors do not wait for each other's allocations.
-//
-// Called by Edge. Thread rule: the thread that runs `executor`.
+// Gives a thread its own jemalloc arena, so that threads do not contend for the allocator's locks.
 #pragma once
 
 #include "env/executor.h"
 
 namespace quorate::server {
 
-// From now on the calling thread allocates from an arena of its own. Without jemalloc nothing happens.
+// Makes the calling thread allocate from a new arena. Call it on the thread that runs `executor`, which then returns
+// unused pages to the system once per second. Does nothing without jemalloc.
 void UseDedicatedArena(env::Executor& executor);
 
 }  // namespace quorate::server

@@ -40,7 +40,8 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
   threads_.push_back({std::move(name), clock, CpuNs(clock)});
 }
 
-// Listeners of one port know each other: all are there before the first runs, and until the last has ended.
+// The listeners of one port refer to each other. So all workers are created before the first one starts, and Stop
+// destroys none until the last one has stopped.
 void Reactors::Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;

@@ -1,7 +1,7 @@
-// Reactors: the threads that serve the client port, home and its edges: their beginning and end, what they have counted
-// together, and how busy each is.
+// Reactors manages the event loops that serve the etcd port: the main thread and the worker threads. It starts and
+// stops the workers, sums the metrics of all threads, and measures the CPU utilization of each.
 //
-// Made by Node. Thread rule: home's thread, whose executor does not run again after Stop.
+// Runs on the main thread. The main thread's executor must not run again after Stop.
 #pragma once
 
 #include <cstddef>
@@ -25,24 +25,26 @@ class SpaceRegistry;
 
 class Reactors final : public ThreadCounters {
  public:
-  // `port`: null when there is none for clients.
+  // `port` is null if the node has no client port. Start then creates no workers.
   Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port);
   ~Reactors() override;
 
-  // Before the port accepts. `at_home` is what it answers with.
+  // Starts the worker threads. Call it before the port accepts connections. The workers forward plain HTTP requests to
+  // `main_http` on the main thread.
   void Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
              const frontend::etcd::Options& options);
-  // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
+  // Calls `on_stall` on another thread in each interval in which an event loop is stalled. Call it after Start.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
   std::uint64_t stalled_ns() const override;
   std::vector<env::Executor*> WorkerExecutors() const;
-  void Stop();  // while the group is there, and no space is lent
-  // The group may have changed (worker/main_thread_hub.h).
+  // Stops and joins the workers. Requires that the system group still exists and that no space is offloaded.
+  void Stop();
+  // Publishes the system group's current ClusterView to the workers (worker/main_thread_hub.h).
   void Publish() {
     if (!workers_.empty()) hub_.Publish();
   }
-  bool HasEventBacklog();           // any edge (worker/watch_feed.h)
-  void Poll(std::uint64_t now_ns);  // several times a second
+  bool HasEventBacklog();           // True if any worker lags behind on watch events (worker/watch_feed.h).
+  void Poll(std::uint64_t now_ns);  // Call several times per second.
 
   void CollectMetrics(std::function<void()> done) override;
   bool has_port() const override { return port_ != nullptr; }
@@ -57,9 +59,9 @@ class Reactors final : public ThreadCounters {
   worker::MainThreadHub hub_;
   net::Listener* const port_;
   std::vector<std::unique_ptr<WorkerThread>> workers_;
-  std::vector<Thread> threads_;  // home, then the edges
+  std::vector<Thread> threads_;  // The main thread, then the workers.
   std::uint64_t last_sample_ns_ = 0;
-  std::uint64_t saturated_seconds_ = 0;  // in a row, in which one was at its limit
+  std::uint64_t saturated_seconds_ = 0;  // Consecutive seconds in which some thread was saturated.
   std::unique_ptr<StallMonitor> stalls_;
 };
 

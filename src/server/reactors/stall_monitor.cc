@@ -10,7 +10,7 @@
 namespace quorate::server {
 namespace {
 
-// A loop that used less of an interval is idle, and is not woken for a probe.
+// A loop that used less than 1/50 of an interval counts as idle, and is not woken for a probe.
 constexpr std::uint64_t kWorkingShareOfInterval = 50;
 // The probe takes three turns of the loop, like a heartbeat: its timer fires, the core runs, and the socket is written.
 constexpr int kProbeTurns = 3;

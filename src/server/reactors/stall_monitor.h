@@ -41,7 +41,7 @@ class StallMonitor {
     Loop loop;
     std::uint64_t cpu_ns;
     std::shared_ptr<std::atomic<bool>> probe_pending;
-    std::uint64_t stalled_ns = 0;  // since the waiting probe was posted
+    std::uint64_t stalled_ns = 0;  // Accumulated since the pending probe was posted.
   };
 
   std::vector<LoopState> loops_;

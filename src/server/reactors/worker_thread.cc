@@ -19,7 +19,7 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, worker::F
 WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port,
                            net::HttpService& main_http, SpaceRegistry& registry, const frontend::etcd::Options& options)
     : main_http_(main_http),
-      // The frontend outlives the listener, and cancels its own watches when it ends.
+      // The listener is destroyed before the frontend, so this hook must not use it after Stop.
       backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool paused) { reactor_.HoldReading(paused); }}),
@@ -41,7 +41,7 @@ std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
 
 void WorkerThread::Stop() {
   backend_.bridge().PostToWorker([this] {
-    executor_.Post([this] {  // behind the flush that the last answers have asked for
+    executor_.Post([this] {  // Runs after the flush that the last responses scheduled.
       listener_.Close();
       serving_ = false;
       executor_.Stop();

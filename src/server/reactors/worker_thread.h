@@ -1,9 +1,8 @@
-// Edge: a thread that serves some of the client port's connections: sockets, TLS, HTTP, gRPC and a frontend of its own,
-// over an worker::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
-// Busy spaces are lent to it (spaces/offload/space_scheduler.h).
+// WorkerThread serves a share of the etcd port's connections on its own thread. It handles sockets, TLS, HTTP and gRPC,
+// and runs its own etcd frontend over a worker::WorkerBackend. It forwards plain HTTP requests about the node (/health,
+// /metrics, /version) to the main thread. Busy spaces are offloaded to it (spaces/offload/space_scheduler.h).
 //
-// Made by Reactors. Thread rule: its methods are called on home's thread, which touches nothing else of it between
-// Start and Stop.
+// Call the public methods on the main thread. Between Start and Stop, all other state belongs to the worker thread.
 #pragma once
 
 #include <functional>
@@ -23,16 +22,17 @@ namespace quorate::server {
 
 class WorkerThread final : private net::HttpService {
  public:
-  // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
+  // `port` accepts the connections and passes some of them to this worker. `main_http` answers the forwarded HTTP
+  // requests. Workers are numbered from 1.
   WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http,
                SpaceRegistry& registry, const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
-  // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
+  // Flushes the responses that the main thread has already produced, closes all connections, and joins the thread.
   void Stop();
   env::Executor& executor() { return executor_; }
   bool HasEventBacklog() { return backend_.HasEventBacklog(); }
-  // `done` is called on home's thread.
+  // Reads the listener's metrics on the worker thread, and calls `done` with them on the main thread.
   void CollectMetrics(std::function<void(const net::ServerMetrics&)> done);
 
  private:

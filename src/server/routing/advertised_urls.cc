@@ -9,7 +9,7 @@ namespace quorate::server {
 
 bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
   std::set<std::string> urls;
-  std::string advertised_host;  // to its clients, and in its certificate
+  std::string advertised_host;  // The host name that clients use and that the certificate covers.
   for (const std::string& url : config_.advertise_etcd) {
     const Result<HostPort> at = ParseAddress(url);
     if (!at.ok() || url.starts_with(env::kSocketFileScheme)) continue;

@@ -1,8 +1,10 @@
-// Signs: the URLs at which each node leads to a space, for that one's member list. Clients take their endpoints from
-// there, so it is better to name none than one that leads to default.
+// AdvertisedUrls records the URLs at which each node serves each space, for the space's member list. Clients take their
+// endpoints from that list, so listing no URL is better than listing one that leads to `default`.
 //
-// Owned by Entrances. Thread rule: the home thread. A sign is "URL=SPACE", or for a domain a URL with * for the space.
-// A node shows only those of ports that it has opened; one that was not heard since this one's start has none.
+// An entry is either "URL=SPACE" for a space's own port, or a URL with * in place of the space name for --space-domain.
+// A node advertises only ports that it has opened. A peer has no entries until it has sent them to this process.
+//
+// Runs on the main thread.
 #pragma once
 
 #include <map>
@@ -18,9 +20,11 @@ class AdvertisedUrls {
  public:
   explicit AdvertisedUrls(const ServeConfig& config) : config_(config) {}
 
-  bool UpdateLocal(const std::vector<SpaceAddress>& open);  // whether that has changed own()
+  // Recomputes this node's entries from its open ports. Returns true if local() changed.
+  bool UpdateLocal(const std::vector<SpaceAddress>& open);
   const std::vector<std::string>& local() { return by_node_[config_.self]; }
   void SetForNode(ReplicaId node, std::vector<std::string> urls) { by_node_[node] = std::move(urls); }
+  // Returns the URLs of the space's own ports on `node`, or the domain URLs if there is no such port.
   std::vector<std::string> UrlsOf(const std::string& space, ReplicaId node) const;
 
  private:

@@ -5,13 +5,13 @@
 namespace quorate::server {
 namespace {
 
-// A message is this, an id, and what is named here (spaces/forwarding/wire_codec.h).
+// A message consists of its type, an id, and the fields listed here, encoded by spaces/forwarding/wire_codec.h.
 enum class RelayMessage : std::uint8_t {
   kOpen = 1,            // SpacePort::Wire, the client's address, its certificate's subject
-  kStream = 2,          // Pipe::Word, data
+  kStream = 2,          // RelayedStream::MessageType, data
   kDnsQuery = 3,        // a datagram, its sender's address
   kDnsReply = 4,        // a datagram
-  kAdvertisedUrls = 5,  // Signs::own
+  kAdvertisedUrls = 5,  // AdvertisedUrls::local()
 };
 
 constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
@@ -120,9 +120,9 @@ void ConnectionRelay::OnNodeLost(ReplicaId node) {
 void ConnectionRelay::OnSilent(ReplicaId node) {
   for (auto at = streams_.lower_bound({node, 0}); at != streams_.end() && at->first.first == node;) {
     const auto [stream_id, stream] = *at++;
-    mux_.Send(
-        node, stream.first,
-        Encode(RelayMessage::kStream, stream_id.second, RelayedStream::MessageType::kClose));  // for when it is back
+    mux_.Send(node, stream.first,
+              // Sent in case it returns.
+              Encode(RelayMessage::kStream, stream_id.second, RelayedStream::MessageType::kClose));
     DeliverToStream(stream_id, RelayedStream::MessageType::kClose, {});
   }
 }
@@ -133,7 +133,7 @@ void ConnectionRelay::Poll() {
          pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
     pending_queries_.erase(pending_queries_.begin());
   }
-  if (context.table().all().empty()) return;  // an older build may be among them
+  if (context.table().all().empty()) return;  // Without spaces, a peer may run a build that lacks this channel.
   for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !announced_to_.insert(peer.node).second) continue;
     mux_.Send(peer.node, coord::kSystemGroup,

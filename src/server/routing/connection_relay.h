@@ -1,8 +1,8 @@
-// Relay: brings connections and datagrams to the resident of their space, here or on a node that has a copy. They
-// travel over the members' links, so the client's address and certificate go along, and that node needs no such port.
-// Nodes also tell each other here at which URLs they lead to spaces.
+// ConnectionRelay delivers the ZooKeeper, Consul and DNS traffic of a space's ports to that space's SpaceServices, on
+// this node or on a node that has a replica. Relayed traffic uses the peer links and carries the client's address and
+// certificate subject, so the other node does not need to open the port. Nodes also exchange their AdvertisedUrls here.
 //
-// Owned by Entrances. Thread rule: the home thread. A lost or silent link ends what is relayed over it.
+// Runs on the main thread. If a peer link is lost or falls silent, all connections relayed over it are closed.
 #pragma once
 
 #include <functional>
@@ -23,7 +23,7 @@ namespace quorate::server {
 
 class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
  public:
-  struct Dependencies {  // all outlive it
+  struct Dependencies {  // Everything referenced here must outlive the relay.
     spaces::SpaceContext& context;
     spaces::SpaceBackends& backends;
     net::Reactor& reactor;
@@ -36,14 +36,17 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   explicit ConnectionRelay(const Dependencies& deps) : deps_(deps) {}
   ~ConnectionRelay() override;
 
+  // Takes over a client connection. Closes it if the space is unknown or no node can serve it now.
   void Accept(const std::string& space, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> client);
-  void ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from,
-                       Reply reply);  // of DNS
+  // Answers a DNS datagram locally or through another node. If that fails or times out, `reply` is never called.
+  void ForwardDnsQuery(const std::string& space, std::string_view query, const net::IpAddress& from, Reply reply);
+  // Drops overdue DNS queries, and sends the local URLs to the peers that do not have them yet.
   void Poll();
   void ReannounceUrls() { announced_to_.clear(); }
 
  private:
-  using StreamId = std::pair<ReplicaId, std::uint64_t>;  // of a pipe: even where it was opened, odd at its other end
+  // The peer and a number. The number is even on the node that opened the stream, and one higher on the other node.
+  using StreamId = std::pair<ReplicaId, std::uint64_t>;
   struct PendingQuery {
     std::uint64_t sent_ns = 0;
     Reply reply;
@@ -62,7 +65,7 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   std::set<std::shared_ptr<SplicedConnection>> connections_;
   std::map<StreamId, std::pair<GroupId, RelayedStream*>> streams_;
   std::map<std::uint64_t, PendingQuery> pending_queries_;
-  std::set<ReplicaId> announced_to_;  // this node's signs
+  std::set<ReplicaId> announced_to_;  // The peers that have been sent this node's current URLs.
   std::uint64_t last_id_ = 0;
 };
 

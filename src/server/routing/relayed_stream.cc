@@ -49,7 +49,7 @@ bool RelayedStream::EndWrites() {
 void RelayedStream::Close() {
   open_.reset();
   if (!broken()) send_(MessageType::kClose, {});
-  OnMessage(MessageType::kClose, {});  // who waits may own this, and is let go from the loop
+  OnMessage(MessageType::kClose, {});  // A waiter may own this stream, so waiters are released by a posted task.
 }
 
 void RelayedStream::NotifyWaiters() {

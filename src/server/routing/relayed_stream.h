@@ -1,7 +1,7 @@
-// Pipe: a stream whose other end is on another node.
+// RelayedStream is a net::Stream whose other end is on another node. ConnectionRelay carries its messages.
 //
-// Made by Relay, which carries what it says. Thread rule: the home thread.
-// Invariant: at most kWindowBytes are written and not yet read at the other end.
+// The stream has flow control: at most kWindowBytes are written but not yet read at the other end. Runs on the main
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -17,14 +17,15 @@ namespace quorate::server {
 
 class RelayedStream final : public net::Stream {
  public:
-  enum class MessageType : std::uint8_t { kData = 1, kAck = 2, kEnd = 3, kClose = 4 };  // on the wire
+  enum class MessageType : std::uint8_t { kData = 1, kAck = 2, kEnd = 3, kClose = 4 };  // Wire format.
   using SendFn = std::function<void(MessageType, std::string_view data)>;
 
   RelayedStream(env::Executor& executor, std::string peer, SendFn send)
       : executor_(executor), peer_(std::move(peer)), send_(std::move(send)) {}
   ~RelayedStream() override { Close(); }
 
-  void OnMessage(MessageType type, std::string_view data);  // after kClose it says nothing more
+  // Handles a message from the other end. After kClose, the stream sends no further message.
+  void OnMessage(MessageType type, std::string_view data);
   bool broken() const { return !send_; }
 
   net::IoResult Read(std::span<char> into) override;
@@ -36,7 +37,7 @@ class RelayedStream final : public net::Stream {
   std::string peer() const override { return peer_; }
 
  private:
-  static constexpr std::size_t kAckBytes = 32 << 10;  // that one kTaken stands for
+  static constexpr std::size_t kAckBytes = 32 << 10;  // Each kAck acknowledges this many bytes.
   static constexpr std::size_t kWindowBytes = 4 * kAckBytes;
 
   void NotifyWaiters();

@@ -83,7 +83,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
     }
   }
 
-  // They enter their nodes into the catalogue and run its checks, whether a client comes here or not.
+  // A Consul service registers its node in the catalog and runs health checks, so it must run even without clients.
   void StartConsulServices() {
     for (const GroupId group : consul_spaces_) services_.GetOrStartConsul(group);
   }

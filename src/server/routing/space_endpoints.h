@@ -1,7 +1,7 @@
-// Entrances: all by which a node's clients reach its spaces, wired; but for the Doors, of which each reactor has its
-// own.
+// SpaceEndpoints owns and connects the node-wide parts that lead clients to spaces: SpaceRegistry, SpacePorts,
+// ConnectionRelay, SpaceServices and AdvertisedUrls. It does not own the SpaceRouters, because each thread has its own.
 //
-// Made by Node. Thread rule: the home thread. It is destroyed after all Doors, and before the fleet.
+// Runs on the main thread. Destroy it after all SpaceRouters and before the SpaceManager.
 #pragma once
 
 #include <memory>
@@ -22,7 +22,7 @@ class SpaceEndpoints {
     spaces::SpaceManager& manager;
     spaces::SpaceBackends& backends;
     net::Reactor& reactor;
-    net::Listener& listener;  // of etcd's port
+    net::Listener& listener;  // The listener of the etcd port.
     std::shared_ptr<env::TlsContext> tls;
   };
 
@@ -30,8 +30,10 @@ class SpaceEndpoints {
   virtual ~SpaceEndpoints() = default;
 
   virtual SpaceRegistry& registry() = 0;
-  virtual Status Open() = 0;  // once the listener accepts, and the node's own ports are taken
-  virtual void Tick() = 0;    // with the chores
+  // Opens the spaces' ports. Call it once the listener accepts and the node's own ports are bound.
+  virtual Status Open() = 0;
+  virtual void Tick() = 0;  // Call about every 100 ms.
+  // Returns one message for each port that cannot be opened.
   virtual std::vector<std::string> Problems() const = 0;
   virtual std::string Metrics() const = 0;
 };

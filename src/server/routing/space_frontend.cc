@@ -27,7 +27,7 @@ Status DeletedWhileInFlight() {
 
 }  // namespace
 
-// A call's handler, around that of the frontend.
+// Wraps the frontend's handler of one RPC. Buffers the RPC's messages until the frontend exists.
 class SpaceFrontend::TrackedCall final : public net::CallHandler {
  public:
   TrackedCall(SpaceFrontend& owner, net::ServerCall& call)
@@ -88,7 +88,8 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
 
  private:
   static constexpr std::size_t kBufferedBytesMax = 64 << 20;
-  static inline thread_local std::size_t buffered_bytes = 0;  // by all rooms of a reactor: anybody can name more
+  // The limit is per thread, not per space, because any client can create more frontends by naming more spaces.
+  static inline thread_local std::size_t buffered_bytes = 0;
 
   struct BufferedCall {
     std::string path;
@@ -101,10 +102,10 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
 
   SpaceFrontend* owner_;
   std::size_t slot_;
-  net::ServerCall* call_;  // null once it is over
+  net::ServerCall* call_;  // Null once the call has ended.
   std::unique_ptr<BufferedCall> buffered_;
   std::unique_ptr<net::CallHandler> inner_;
-  bool may_write_ = false;  // false until the call has reached the frontend
+  bool may_write_ = false;  // False until the call has reached the frontend.
 };
 
 SpaceFrontend::~SpaceFrontend() {
@@ -152,7 +153,8 @@ std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net
   return tracked->Open(path) ? std::move(tracked) : nullptr;
 }
 
-// A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
+// Asks the connection to move to the thread that runs the space. A connection with an open stream cannot move, so every
+// 16th call also reports its thread, which lets the space move to the client instead.
 void SpaceFrontend::PreferSpaceThread(net::ServerCall& call) {
   constexpr std::uint64_t kReportEveryCalls = 16;
   worker::MainThreadHub& hub = *handle_->access.hub;

@@ -1,7 +1,8 @@
-// Room: one space on one reactor: its etcd frontend, and the calls that are open in it. Those that come before the
-// lobby has answered wait here.
+// SpaceFrontend holds the etcd frontend of one space on one thread, and tracks its open RPCs. Requests that arrive
+// before SpaceRegistry has resolved the space's name are queued here.
 //
-// Owned by Doors. Thread rule: that reactor's thread. It has no thread and no timer.
+// Not thread-safe: it runs on the thread of its SpaceRouter. It has no timer, and relies on the router's periodic
+// sweep.
 #pragma once
 
 #include <functional>
@@ -17,15 +18,16 @@ namespace quorate::server {
 
 class SpaceFrontend {
  public:
-  // Of the reactor; at home null and 0.
+  // `window` and `reactor` are the worker's send window and number. On the main thread they are null and 0.
   SpaceFrontend(worker::SendWindow* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
   ~SpaceFrontend();
 
-  // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
+  // Creates the frontend and replays the queued requests. `wiring` is that of the `default` frontend, but with this
+  // space's name. A null `handle` means that the space is `default`.
   void Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceRegistry::Handle> handle);
-  // Ends all calls that cannot have written with `why`. The other calls go on, so that they get their real outcome.
+  // Fails all calls that cannot have written with `error`. The other calls go on, so that they get their real outcome.
   void CancelCalls(const Status& error);
-  // Call this at each sweep after Clear. After a few sweeps, the remaining calls end with an unknown outcome.
+  // Call this at each sweep after CancelCalls. After a few sweeps, the remaining calls end with an unknown outcome.
   void EndOverdueCalls();
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);
@@ -33,8 +35,11 @@ class SpaceFrontend {
 
   bool initialized() const { return frontend_ != nullptr; }
   bool deleted() const { return handle_ != nullptr && handle_->deleted; }
-  int UpdateIdleSweeps();  // for how many calls of this in a row nobody was in it
-  bool TryShutDown();      // false: not yet
+  // Call this once per sweep. Returns the number of consecutive sweeps without any request.
+  int UpdateIdleSweeps();
+  // Destroys the frontend. Returns false if the worker backend is still busy, in which case the caller tries again
+  // later.
+  bool TryShutDown();
 
  private:
   class TrackedCall;
@@ -52,7 +57,7 @@ class SpaceFrontend {
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<TrackedCall*> open_calls_;
   std::vector<QueuedHttpRequest> queued_http_requests_;
-  std::size_t http_in_flight_ = 0;  // that the frontend has yet to answer
+  std::size_t http_in_flight_ = 0;  // HTTP requests that the frontend has not answered yet.
   std::uint64_t call_count_ = 0;
   int idle_sweeps_ = 0;
   int sweeps_since_cancel_ = 0;

@@ -30,7 +30,7 @@ Status SpacePorts::OpenConfiguredPorts() {
   return Status::Ok();
 }
 
-// No less safe than the node's own port for such clients.
+// The port uses TLS if the node's own port for this protocol does. Without a host, it binds the hosts of the etcd port.
 std::vector<ClientAddress> SpacePorts::AddressesOf(const coord::SpacePort& port) const {
   const bool tls = UsesTls(config_, port);
   std::vector<ClientAddress> addresses;

@@ -1,7 +1,8 @@
-// Ports: the addresses of this node that lead to one space each: those of its flags, and those of the fleet's table,
-// which come and go.
+// SpacePorts opens and closes the ports of this node that are dedicated to one space each. Ports from the flags stay
+// open. Ports from the space table follow the changes of that table. If a port from the table cannot be opened, it is
+// reported in Problems and retried.
 //
-// Owned by Entrances. Thread rule: the home thread. One of the table that cannot be had is reported and tried again.
+// Runs on the main thread.
 #pragma once
 
 #include <map>
@@ -17,22 +18,25 @@ namespace quorate::server {
 
 class SpacePorts {
  public:
-  // `listener` accepts, and is closed before this goes; `tls` is its own.
+  // The ports are added to `listener`, which must be closed before this object is destroyed. `tls` is the listener's
+  // TLS context.
   SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener,
              std::shared_ptr<env::TlsContext> tls, ConnectionRelay& relay)
       : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), relay_(relay) {}
 
+  // Opens the ports from the flags, and returns the first error.
   Status OpenConfiguredPorts();
+  // Opens and closes ports to match the serving spaces in `table`.
   void Reconcile(const coord::SpaceTable& table);
-  bool RetryFailedPorts();  // whether one more is open
+  bool RetryFailedPorts();  // Returns true if it opened a port.
   std::vector<SpaceAddress> open_addresses() const;
   std::vector<std::string> Problems() const;
 
  private:
   struct Port {
     SpaceAddress target;
-    GroupId group = {};                                     // 0: it is of the flags
-    std::shared_ptr<net::ListenAddress> address = nullptr;  // null: it is not open
+    GroupId group = {};                                     // Zero for a port from the flags.
+    std::shared_ptr<net::ListenAddress> address = nullptr;  // Null while the port is not open.
     std::unique_ptr<consul::DnsUdpServer> datagrams = nullptr;
     std::string problem = {};
   };
@@ -46,7 +50,7 @@ class SpacePorts {
   net::Listener& listener_;
   const std::shared_ptr<env::TlsContext> tls_;
   ConnectionRelay& relay_;
-  std::map<std::string, Port> ports_;  // by what the log calls them
+  std::map<std::string, Port> ports_;  // Keyed by the description that the log uses.
 };
 
 }  // namespace quorate::server

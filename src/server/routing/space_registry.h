@@ -1,6 +1,8 @@
-// Lobby: where all doors of a node turn a name into a space, and what they share of it.
+// SpaceRegistry resolves a space name to a Handle, which gives access to the space's backend. All threads of a node
+// share one Handle per space.
 //
-// Owned by Entrances. Thread rule: the home thread; any reads a Lease, whose last holder is this.
+// Runs on the main thread. Any thread may hold a Handle and read its `group`, `access` and `deleted` fields. The
+// registry keeps the last reference, so a Handle is destroyed on the main thread.
 #pragma once
 
 #include <atomic>
@@ -35,12 +37,13 @@ class SpaceRegistry {
   SpaceRegistry(spaces::SpaceContext& context, spaces::SpaceBackends& backends, std::vector<std::string> domains)
       : context_(context), backends_(backends), domains_(std::move(domains)) {}
 
-  // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
-  // default.
+  // Calls `done` with the space's Handle once a replica has been chosen to serve it, or the attempt to reach one has
+  // failed. If the space is already being served, `done` runs before Resolve returns. `name` must not be `default`.
   void Resolve(const std::string& name, std::function<void(ResolveResult)> done);
-  void Sweep();  // at the table, and at who is still needed
+  // Marks the handles of deleted spaces, and drops unused handles that were last resolved more than 5 s ago.
+  void Sweep();
   std::size_t size() const { return handles_.size(); }
-  const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
+  const std::vector<std::string>& domains() const { return domains_; }  // From --space-domain. Any thread.
 
  private:
   spaces::SpaceContext& context_;

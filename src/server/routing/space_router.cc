@@ -15,10 +15,11 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kSweepIntervalNs = 500'000'000;
-constexpr int kIdleSweepsMax = 20;  // meanwhile a frontend cleans up behind clients that have left their locks
+// An idle frontend stays for this many sweeps, so that it can clean up the locks of clients that have disconnected.
+constexpr int kIdleSweepsMax = 20;
 constexpr std::size_t kSpaceNameMax = 63;
 
-// A call that has a handler is counted under its path.
+// Metrics count each call that gets a handler under its path, so an unknown path must not get a handler.
 bool IsKnownMethod(std::string_view path) {
   static const std::vector<std::string>& all = *new std::vector(frontend::etcd::EtcdFrontend::Methods());
   return std::binary_search(all.begin(), all.end(), path);
@@ -104,7 +105,7 @@ Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
 Result<SpaceFrontend*> SpaceRouter::GetOrCreateFrontend(const std::string& name) {
   if (const auto found = frontends_.find(name); found != frontends_.end()) {
     if (!found->second->deleted()) return found->second.get();
-    Close(found);  // the name may be another space's by now
+    Close(found);  // The name may belong to a new space by now.
   }
   if (name.empty() || name.size() > kSpaceNameMax) return coord::errors::NoSuchSpace(name);
   if (frontends_.size() >= 2 * coord::kSpacesMax) return coord::errors::TooManyRequests();
@@ -116,7 +117,7 @@ Result<SpaceFrontend*> SpaceRouter::GetOrCreateFrontend(const std::string& name)
     resolve_calls_->Start(std::string(name), on_resolved,
                           [this](auto& call) { registry_.Resolve(call.request, call.ReplyCallback()); });
   } else {
-    registry_.Resolve(name, on_resolved);  // which refuses only behind a barrier
+    registry_.Resolve(name, on_resolved);  // Fails only asynchronously, after a read barrier, so `space` stays valid.
   }
   ScheduleSweep();
   return space;
@@ -132,7 +133,8 @@ void SpaceRouter::OnResolved(const std::string& name, SpaceRegistry::ResolveResu
 }
 
 SpaceRouter::FrontendMap::iterator SpaceRouter::Close(FrontendMap::iterator space) {
-  closed_.emplace_back(std::move(space->second))->CancelCalls(coord::errors::SpaceDeleted());  // else nobody is in it
+  // If the space is merely idle, there are no calls to cancel.
+  closed_.emplace_back(std::move(space->second))->CancelCalls(coord::errors::SpaceDeleted());
   return frontends_.erase(space);
 }
 

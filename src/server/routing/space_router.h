@@ -1,9 +1,11 @@
-// Doors: one reactor's side of etcd's port. It finds out which space a call is for, and gives it to that one's room;
-// a call that chooses none goes straight to default's frontend.
+// SpaceRouter determines the space of each request on the etcd port, and passes the request to that space's
+// SpaceFrontend. A request can select a space by its port, by its TLS server name, or by `quorate-space` metadata. A
+// request that selects no space goes directly to the frontend of `default`.
 //
-// Made by Node for home and by each Edge. Thread rule: that reactor's thread. Its timer runs while there are rooms.
-// Invariant: address, server name and metadata never disagree in a call that is served, and what has chosen a space
-// that is not there is refused.
+// A request is refused if these three sources disagree, or if the selected space does not exist.
+//
+// Not thread-safe: the main thread and each worker thread have their own router. A SpaceFrontend is created on first
+// use and destroyed after about 10 s without requests. The sweep timer runs only while there are such frontends.
 #pragma once
 
 #include <list>
@@ -24,8 +26,7 @@ class SpaceFrontend;
 
 class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
-  // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
-  // `reactor` is 0.
+  // `wiring` is the wiring of `default_frontend`. On the main thread, `crossing` is null and `reactor` is 0.
   SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry,
               worker::ThreadBridge* crossing, std::size_t reactor);
   ~SpaceRouter() override;
@@ -34,7 +35,7 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   bool HasService(std::string_view service) const override { return default_frontend_.HasService(service); }
   std::optional<bool> MayHaveRun(const Status& failed) const override { return default_frontend_.MayHaveRun(failed); }
-  // Only what OpenHttp has left, which is default's.
+  // Receives only the requests that OpenHttp declined, all of which are for `default`.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     default_frontend_.Handle(request, std::move(done));
   }
@@ -45,8 +46,8 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  private:
   using FrontendMap = std::map<std::string, std::unique_ptr<SpaceFrontend>>;
 
-  Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance,
-                               const std::optional<std::string>& requested);  // null: plain_
+  // Returns null if the request is for default_frontend_.
+  Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested);
   Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
   void OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved);
   FrontendMap::iterator Close(FrontendMap::iterator space);
@@ -59,8 +60,8 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   worker::SendWindow* const window_;
   const std::size_t reactor_;
   std::optional<worker::PendingCalls<std::string, SpaceRegistry::ResolveResult>> resolve_calls_;
-  frontend::etcd::Passwords passwords_;  // whose thread all rooms use
-  frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
+  frontend::etcd::Passwords passwords_;  // All spaces share this hashing thread.
+  frontend::etcd::Gateway gateway_;      // Shared by all spaces. It routes its calls through Open.
   FrontendMap frontends_;
   std::list<std::unique_ptr<SpaceFrontend>> closed_;
   env::TimerId timer_ = 0;

@@ -8,7 +8,7 @@
 namespace quorate::server {
 namespace {
 
-// Addresses and the ensemble are default's, and so is who may do anything there.
+// Removes the settings that apply only to `default`: listen addresses, the ensemble, super users and tokens.
 ServeConfig ConfigForSpaces(ServeConfig config) {
   zookeeper::Settings zookeeper_settings = config.zookeeper ? *config.zookeeper : *zookeeper::ReadSettings({}, {});
   zookeeper_settings.listen.clear();
@@ -54,7 +54,7 @@ void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::u
   if (services == nullptr) return;
   if (protocol == coord::SpacePort::Wire::kConsul) return GetOrStartConsul(group)->Serve(std::move(stream));
   if (protocol == coord::SpacePort::Wire::kDns) return GetOrStartConsul(group)->ServeDns(std::move(stream));
-  if (services->zookeeper == nullptr) {  // without addresses it cannot fail
+  if (services->zookeeper == nullptr) {  // Open cannot fail, because there is no address to bind.
     services->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend,
                                                   reactor_, context_.node.executor, context_.node.clock,
                                                   context_.random, connections_max_, [this] { return LinkedNodes(); }});
@@ -79,7 +79,7 @@ void SpaceServices::OnRouteChanged(GroupId group) {
   if (services_.contains(group) && !IsServedLocally(group)) services_.erase(group);
 }
 
-// Consul's stays: it runs checks.
+// An idle Consul service stays, because it runs health checks.
 void SpaceServices::Sweep() {
   for (auto at = services_.begin(); at != services_.end();) {
     Services& services = at->second;

@@ -1,9 +1,12 @@
-// Residents: ZooKeeper's and Consul's services over the copies of this node. They read a copy's state directly, so they
-// are where it is, and have no sockets of their own.
+// SpaceServices runs the ZooKeeper, Consul and DNS services of the spaces that have a replica on this node. These
+// services read the replica's state directly, so they must run beside it. They own no sockets: ConnectionRelay passes
+// connections to them.
 //
-// Owned by Entrances. Thread rule: the home thread.
-// Invariant: a service lives only while its space's backend asks the copy here: a barrier that another copy had passed
-// would say nothing of this one. Its clients lose their connections when it ends, and keep their sessions.
+// A service exists only while the space's backend uses the local replica, because a read barrier on another replica
+// would prove nothing about the local state. When a service stops, its clients lose their connections but keep their
+// sessions.
+//
+// Runs on the main thread.
 #pragma once
 
 #include <map>
@@ -23,16 +26,17 @@ class SpaceServices {
   SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends,
                 net::Reactor& reactor, std::size_t connections_max);
 
-  // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
+  // Passes `stream` to the space's service for `protocol`, starting the service if needed. Closes the stream if the
+  // local replica does not serve the space. `subject` is the subject of the client's certificate.
   void Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
              const std::string& subject);
-  consul::Port* GetOrStartConsul(GroupId group);  // null: it is not served from here
-  void OnRouteChanged(GroupId group);             // its route may have changed
-  void Sweep();                                   // at the table, and at who is still needed
+  consul::Port* GetOrStartConsul(GroupId group);  // Returns null unless the local replica serves the space.
+  void OnRouteChanged(GroupId group);             // Stops the services if the route has left this node.
+  void Sweep();                                   // Stops the services that are unused or no longer local.
 
  private:
   struct Services {
-    std::shared_ptr<const void> main_thread_pin;  // the copy is not lent
+    std::shared_ptr<const void> main_thread_pin;  // Keeps the replica on the main thread.
     std::shared_ptr<coord::Backend> backend;
     std::unique_ptr<zookeeper::Port> zookeeper = nullptr;
     std::unique_ptr<consul::Port> consul = nullptr;
@@ -43,7 +47,7 @@ class SpaceServices {
   std::set<ReplicaId> LinkedNodes() const;
   std::vector<coord::MemberInfo> ReplicaNodes(GroupId group) const;
 
-  const ServeConfig config_;  // without what is default's alone
+  const ServeConfig config_;  // Without the settings that apply only to `default`.
   spaces::SpaceManager& manager_;
   spaces::SpaceContext& context_ = manager_.context();
   spaces::SpaceBackends& backends_;

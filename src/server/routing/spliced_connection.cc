@@ -8,7 +8,8 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;  // for a beginning, and with who does not take its end
+// Limits the handshake and routing. It also limits how long a client may stay after the remote end has closed.
+constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;
 
 }  // namespace
 

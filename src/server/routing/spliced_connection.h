@@ -1,7 +1,8 @@
-// Splice: a client's connection to ZooKeeper's, Consul's or DNS's port of a space, until it is given to a service here;
-// or, joined to a pipe, for all its life. TLS ends here, since the client has dialled this node's name.
+// SplicedConnection holds a client connection to a space's ZooKeeper, Consul or DNS port. After the TLS handshake, the
+// connection is either released to a local service, or spliced to a RelayedStream for the rest of its life. TLS
+// terminates here, because the client has connected to this node's name.
 //
-// Owned by Relay. Thread rule: the home thread. Each way holds one read, and reads no more until that is written.
+// Each direction buffers one read, and reads no more until that data is written. Runs on the main thread.
 #pragma once
 
 #include <array>
@@ -23,12 +24,16 @@ class SplicedConnection final : public std::enable_shared_from_this<SplicedConne
   SplicedConnection(net::Reactor& reactor, std::unique_ptr<net::Stream> client, Callback on_done)
       : reactor_(reactor), client_(std::move(client)), on_done_(std::move(on_done)) {}
 
-  void AwaitHandshake(Callback on_handshake);  // when TLS has shaken hands; without, from inside
+  // Calls `on_handshake` when the TLS handshake is complete. Without TLS, the callback runs before this method returns.
+  void AwaitHandshake(Callback on_handshake);
   bool open() const { return client_ != nullptr; }
   std::string peer() const { return client_->peer(); }
-  std::string subject() const;  // of its certificate, as Java writes it; empty: it has shown none
+  // Returns the subject of the client's certificate in Java's format, or an empty string if there is no certificate.
+  std::string subject() const;
 
+  // Calls `on_done` and returns the client's stream, which stays open.
   std::unique_ptr<net::Stream> Release();
+  // Starts to copy data between the client and `remote` in both directions.
   void SpliceTo(std::unique_ptr<RelayedStream> remote);
   void Close();
 

@@ -1,6 +1,7 @@
-// PartStream: a group's state on this node, pinned, as one part of a file of spaces (backup/restore/space_file.h).
+// BackupPartStream pins the local state of one group and reads it out in chunks, as one part of a backup file
+// (backup/restore/space_file.h). A part consists of a snapshot, optional log entries, and a footer.
 //
-// Made by Pins and DeletedSpaces. Thread rule: the home thread; `done` is not called once this is destroyed.
+// Runs on the main thread. No callback runs after the stream is destroyed.
 #pragma once
 
 #include <functional>
@@ -17,12 +18,13 @@ class BackupPartStream {
   using Chunk = coord::SnapshotDownload::Piece;
   using ChunkCallback = std::function<void(Result<Chunk>)>;
 
-  // With `log`, the entries that it has behind the state follow, up to the first hole: any of them may have been
-  // acknowledged. REQUIRES part.space then.
+  // If `log` is set, the log entries after the snapshot follow it, up to the first gap, because any of them may have
+  // been acknowledged to a client. In that case `part.space` must be set.
   static Result<std::unique_ptr<BackupPartStream>> Open(host::GroupHost& host, SpaceFilePart part, wal::Log* log);
 
-  void Next(ChunkCallback done);                       // one call at a time, none after the last piece
-  LogIndex last_index() const { return last_index_; }  // of what it has given
+  // Reads the next chunk. Only one call may be in flight, and none may follow the last chunk.
+  void Next(ChunkCallback done);
+  LogIndex last_index() const { return last_index_; }  // The highest log index that the output covers so far.
 
  private:
   BackupPartStream() = default;

@@ -70,7 +70,7 @@ void BackupPins::Read(const v1::ReadPartRequest& request, BackupPartStream::Chun
     const BackupPartStream::ChunkCallback reader = std::exchange(pinned.reader, nullptr);
     if (chunk.ok() && !chunk->last) {
       pinned.offset += chunk->bytes.size();
-    } else {  // it must not go while it is calling
+    } else {  // The stream is running this callback, so a posted task destroys it.
       manager_.context().node.executor.Post([finished = std::make_shared<PinnedPart>(std::move(pinned))] {});
       parts.erase(group);
     }

@@ -1,7 +1,8 @@
-// Pins: the states that this node holds for backups under way.
+// BackupPins holds the snapshots that this node has pinned for backups in progress. A snapshot is released when it has
+// been read to the end, when its replica stops, or when its backup has not been renewed for a minute. Until then, the
+// replica stays on the main thread.
 //
-// Owned by Backups. Thread rule: the home thread. A state is let go when it was read, when its copy ends, or when
-// nothing was heard of its backup for a minute. Until then its copy is not lent.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -21,8 +22,11 @@ class BackupPins final : private spaces::ReplicaSetObserver {
   BackupPins(const BackupPins&) = delete;
   BackupPins& operator=(const BackupPins&) = delete;
 
-  // Behind a read barrier, unless it is with its log.
+  // Pins the state of the part's space after a read barrier. A part with `with_log` skips the barrier, so it needs no
+  // quorum. Every failure is reported as kAborted.
   void Pin(const v1::BackupPart& part, spaces::Done done);
+  // Reads the next chunk of a pinned part. Fails with kAborted if the part is no longer pinned, if another read is in
+  // flight, or if the offset is not where the previous read ended.
   void Read(const v1::ReadPartRequest& request, BackupPartStream::ChunkCallback done);
   void Renew(std::uint64_t pin);
   void Unpin(std::uint64_t pin) { backups_.erase(pin); }

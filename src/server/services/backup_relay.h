@@ -1,6 +1,6 @@
-// BackupRelay: puts a question about backups to any node, this one too. So a client needs to reach only one.
+// BackupRelay sends backup requests to any node, including this one, so that a client needs to reach only one node.
 //
-// Owned by Backups. Thread rule: the home thread. Invariant: while this lives, each question is answered once.
+// Runs on the main thread. While the relay exists, each request gets exactly one reply.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,8 @@ namespace quorate::server {
 
 class BackupRelay final : private spaces::ChannelListener {
  public:
-  // On the wire, before a number (varint) and the message (byte string). An answer has a status code between them.
+  // A frame consists of the type, a request id (varint) and the message (byte string). A reply has a status code before
+  // the message.
   enum class MessageType : std::uint8_t { kReply = 1, kPin = 2, kRenew = 3, kRead = 4, kListDeleted = 5, kUnpin = 6 };
   using ReplyFn = std::function<void(Result<std::string>)>;
   using Handler = std::function<void(MessageType, const std::string& request, const ReplyFn&)>;
@@ -25,6 +26,8 @@ class BackupRelay final : private spaces::ChannelListener {
   BackupRelay(const BackupRelay&) = delete;
   BackupRelay& operator=(const BackupRelay&) = delete;
 
+  // Runs the handler of `node` and passes its result to `reply`. If the node is unreachable, loses its link, or does
+  // not answer within 30 s, a later Tick fails the request with kAborted.
   void SendRequest(ReplicaId node, MessageType type, const std::string& request, ReplyFn reply);
   void Tick();
 
@@ -41,7 +44,8 @@ class BackupRelay final : private spaces::ChannelListener {
 
   spaces::SpaceContext& context_;
   const Handler handler_;
-  std::map<std::uint64_t, PendingRequest> pending_;  // by a number that is drawn: an answer may be for the life before
+  // Keyed by request id. The ids are random, because a late reply may be meant for an earlier incarnation of this node.
+  std::map<std::uint64_t, PendingRequest> pending_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

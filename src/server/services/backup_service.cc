@@ -20,14 +20,14 @@ constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
 // The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // the lowest two bits of a pin
+constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // Stored in the lowest two bits of a pin id.
 constexpr std::uint64_t kPinRenewIntervalNs = 5'000'000'000;
 
 Status MalformedCall() {
   return Status::InvalidArgument("quorate: the request is malformed");
 }
 
-// To be called `count` times; then `done` is told the first failure.
+// Returns a callback that must be called `count` times. The last call runs `done` with the first failure, if any.
 spaces::Done AfterAll(std::size_t count, spaces::Done done) {
   return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
           done = std::move(done)](const Status& status) {
@@ -40,7 +40,8 @@ spaces::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
   return [reply = std::move(reply)](const Status& status) { status.ok() ? reply(std::string()) : reply(status); };
 }
 
-// Of the copies that vote, the one on this node, else the leader's.
+// Chooses the replica to back up. In order of priority, it prefers a serving replica, one that is not being moved away,
+// the local one, and the leader.
 ReplicaId BestSource(const coord::Space& space, ReplicaId self, const spaces::Reports& reports) {
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
@@ -95,7 +96,7 @@ class BackupServiceImpl final : public BackupService {
         });
   }
 
-  // ---- the node that is asked
+  // ---- On the node that the client called
 
   void Pin(const Context& context, const v1::PinRequest& request, const ReplyFn& reply) {
     // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
@@ -164,7 +165,8 @@ class BackupServiceImpl final : public BackupService {
     return parts;
   }
 
-  // Also one space alone: a transaction that was answered may not have written there yet.
+  // Closes the transaction gate, pins all parts, and opens the gate again. Even a single space needs the gate, because
+  // a cross-space transaction that was already acknowledged may not have written to the space yet.
   void PinTogether(const v1::BackupParts& parts, std::uint64_t wait_until_ns, std::uint64_t closed_ms,
                    const spaces::Done& done) {
     if (parts.parts(0).with_log()) return PinEach(parts, done);
@@ -201,7 +203,7 @@ class BackupServiceImpl final : public BackupService {
     return request.SerializeAsString();
   }
 
-  // Builds without spaces are sent nothing.
+  // Below kSpacesLevel, a peer may run a build without this protocol, so only this node is returned.
   spaces::Nodes ReachableNodes() const {
     spaces::Nodes nodes = manager_.repairer().nodes();
     const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
@@ -263,7 +265,7 @@ class BackupServiceImpl final : public BackupService {
     });
   }
 
-  // ---- the node that has it
+  // ---- On the node that holds the data
 
   void HandleRelayedRequest(MessageType type, const std::string& encoded, const ReplyFn& reply) {
     v1::ReadPartRequest request;
@@ -302,7 +304,7 @@ class BackupServiceImpl final : public BackupService {
   DeletedSpaces deleted_{manager_};
   spaces::SpaceRestorer restorer_{manager_};
   BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
-  std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // when all nodes were told that a backup goes on
+  std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // For each pin, when kRenew was last broadcast.
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
-// Backups: quorate.v1.Backups, over the fleet. The frontend has judged who asks.
+// BackupService implements quorate.v1.Backups: it pins and reads backups, lists deleted spaces, and restores spaces.
+// The frontend has already authorized each request.
 //
-// Owned by FleetNode. Thread rule: the home thread. It is destroyed before all that it was given.
+// Runs on the main thread. The arguments of Make must outlive the service.
 #pragma once
 
 #include <functional>
@@ -18,9 +19,11 @@ class BackupService {
                                              spaces::TransactionManager& transactions);
   virtual ~BackupService() = default;
 
-  virtual void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) = 0;  // FleetOptions::keep_last
-  virtual void Tick() = 0;                                                          // with the fleet's
-  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;  // a client has read such a file to its end
+  // Saves the replica of a deleted space to a local file (deleted_spaces.h).
+  virtual void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) = 0;
+  virtual void Tick() = 0;  // Call about every 100 ms.
+  // `callback` runs whenever a client has read a backup of all spaces to its end.
+  virtual void SetFullBackupCallback(std::function<void()> callback) = 0;
 };
 
 }  // namespace quorate::server

@@ -1,4 +1,4 @@
-// The messages of transactions across spaces, from txn's values and into them. For AcrossService. Plain functions.
+// Converts between the protobuf messages of cross-space transactions and the types in namespace txn. Any thread.
 #pragma once
 
 #include <cstddef>
@@ -17,11 +17,12 @@ struct NamedGroup {
   GroupId group;
 };
 
-// All but who asks. Keys and values are moved out of `wire`.
+// Validates and converts one part, except for its credential. Moves the keys and values out of `wire`.
 Result<txn::Part> ParsePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max);
-// A part's responses that would take it beyond `bytes_max` (0: none) are left out: it has happened, and must be told.
+// Serializes a RunResponse. The transaction has already happened, so its outcome must reach the client: responses that
+// would exceed `bytes_max` in total are left out and marked `responses_lost`. Zero means no limit.
 std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<NamedGroup>& spaces,
                             std::uint64_t bytes_max);
-v1::HeldPart HeldPartToProto(const txn::PreparedPart& part);  // but for the member's name
+v1::HeldPart HeldPartToProto(const txn::PreparedPart& part);  // The caller fills in the coordinator's name.
 
 }  // namespace quorate::server

@@ -18,11 +18,11 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // then the caller had better ask another member
+constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // After this, the client should try another member.
 constexpr std::uint64_t kSizeEstimateTimeoutNs = 1'000'000'000;
 constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 
-// One call, until its answer.
+// The state of one RPC, until it is answered.
 struct CrossSpaceRpc {
   coord::RequestContext context;
   NamedGroup own_space;
@@ -30,10 +30,10 @@ struct CrossSpaceRpc {
   std::string certificate;
   std::uint64_t reserved_bytes = 0;
   std::function<void(Result<std::string>)> reply;
-  std::vector<NamedGroup> spaces = {};  // that it names
+  std::vector<NamedGroup> spaces = {};  // The spaces that the request names.
   std::size_t resolved_count = 0;
   google::protobuf::RepeatedPtrField<v1::Part> parts = {};
-  txn::Transaction transaction = {};  // that is made of them
+  txn::Transaction transaction = {};  // Built from `parts`.
 };
 
 Result<txn::LedgerEntryId> ParseRecordName(const CrossSpaceRpc& call, const std::string& id, std::uint32_t attempt) {
@@ -136,7 +136,7 @@ class CrossSpaceService::Impl {
                        });
   }
 
-  // Gives each of the call's spaces its group, or fails the call.
+  // Resolves the call's space names to groups, one at a time, and then runs `next`. On an error, it fails the call.
   void Resolve(const Call& call, std::function<void()> next) {
     if (call->spaces.empty() || call->spaces.size() > txn::kPartsMax) {
       return call->reply(

@@ -1,9 +1,9 @@
-// AcrossService: the methods of quorate.v1.Transactions that reach several spaces, over spaces::Transactions.
+// CrossSpaceService implements the methods of quorate.v1.Transactions that involve several spaces, on top of
+// spaces::TransactionManager. The frontends forward these calls to it (frontend/etcd/transactions/cross_space_calls.h).
 //
-// Owned by FleetNode; asked by frontends (frontend/etcd/transactions/cross_space_calls.h). Thread rule: the home
-// thread. Invariants:
-//  1. A token is shown to one space: a part's to that part's, the call's to the call's.
-//  2. Who asks at a port of a space learns nothing of another, not even whether there is one.
+// Runs on the main thread. Invariants:
+// 1. A token is presented to only one space: a part's token to the part's space, the call's token to the call's space.
+// 2. A client that is bound to one space learns nothing about other spaces, not even whether they exist.
 #pragma once
 
 #include <memory>
@@ -26,7 +26,7 @@ namespace quorate::server {
 
 class CrossSpaceService {
  public:
-  // `ports`: what the frontends are made with, for their limits and their kind of tokens.
+  // `frontend_options` supplies the request limits and the token type.
   CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
                     spaces::TransactionManager& transactions, const frontend::etcd::Options& frontend_options);
   ~CrossSpaceService();

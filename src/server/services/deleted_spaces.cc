@@ -54,7 +54,7 @@ void RemoveLater(env::Disk& disk, const std::string& path) {
                     });
 }
 
-// Synced now and then: the log's next segment waits for the same thread.
+// Syncs every 8 MiB to keep each sync short, because the same background thread allocates the log's next segment.
 Status AppendChunk(env::Disk& disk, const v1::BackupPart& part, std::uint64_t offset,
                    const BackupPartStream::Chunk& chunk) {
   constexpr std::uint64_t kSyncBytes = 8 << 20;

@@ -1,8 +1,10 @@
-// DeletedSpaces: the files that deleted spaces leave on this node for a day:
-// deleted/NAME.MILLISECONDS.GROUP.INDEX.snap.
+// DeletedSpaces saves the local replica of each deleted space to a file, and removes the file after a day. The files
+// are named deleted/NAME.MILLISECONDS.GROUP.INDEX.snap.
 //
-// Owned by Backups. Thread rule: the home thread; files are written and removed in the disk's background.
-// Invariants: a file under such a name is whole and durable; files of other names are left alone.
+// A file with such a name is always complete and durable. Unfinished files (*.part) are removed at startup, and all
+// other files are left alone.
+//
+// Runs on the main thread. Files are written and removed on the disk's background thread.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +24,8 @@ class DeletedSpaces final : private spaces::ReplicaSetObserver {
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
-  void Save(spaces::Replica& replica, spaces::Done done);  // FleetOptions::keep_last
+  // Writes the replica's file, and calls `done` when the file is durable or the write has failed.
+  void Save(spaces::Replica& replica, spaces::Done done);
   v1::BackupParts List() const;
   Result<BackupPartStream::Chunk> Read(const v1::ReadPartRequest& request) const;
   void Tick();
@@ -42,7 +45,8 @@ class DeletedSpaces final : private spaces::ReplicaSetObserver {
 
   spaces::SpaceManager& manager_;
   env::Disk& disk_;
-  std::map<GroupId, coord::Space> closing_;  // a follower saves its copy when the row has left the table
+  // The rows of spaces that are being deleted. A follower saves its replica only after the row has left the table.
+  std::map<GroupId, coord::Space> closing_;
   std::map<GroupId, PendingSave> pending_saves_;
   std::uint64_t prune_at_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

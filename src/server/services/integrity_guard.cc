@@ -49,7 +49,7 @@ void IntegrityGuard::OnOutvoted(GroupId group, const spaces::HashComparison& com
   VerifyReplica(group);
 }
 
-// A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
+// Startup does not read large values, so only a full scan shows whether the replica fails its own checksums.
 void IntegrityGuard::VerifyReplica(GroupId group) {
   auto& host = group == coord::kSystemGroup ? context_.system_group : manager_.replicas().Find(group)->host();
   VerifyRows(host.machine().OpenSnapshot(), 0, {});

@@ -7,7 +7,7 @@
 // leader's state. That happens automatically only if the replica also fails its own checksums. Otherwise nothing
 // proves which side is right, and an operator decides.
 //
-// Owned by FleetNode. Runs on the main thread.
+// Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -28,7 +28,7 @@ class IntegrityGuard {
   // node must then start again: that closes all client ports and verifies the keyspace.
   IntegrityGuard(spaces::SpaceManager& manager, std::function<void(const Status& marked)> restart);
 
-  // Quarantines the replicas that have a marker. REQUIRES that the replicas are open and serve nobody yet.
+  // Quarantines the replicas that have a marker. Requires that the replicas are open and serve no client yet.
   void RestoreQuarantines();
   void Tick() { auditor_.Tick(); }
 
@@ -47,7 +47,7 @@ class IntegrityGuard {
   spaces::SpaceContext& context_ = manager_.context();
   const std::function<void(const Status&)> restart_;
   Keyspace keyspace_{context_.node.disk};
-  std::map<GroupId, std::string> reasons_;  // Of the quarantines. A group stays in here after its replica has ended.
+  std::map<GroupId, std::string> reasons_;  // Why each group was quarantined. An entry outlives its replica.
   spaces::ReplicaAuditor auditor_;
 };
 

@@ -4,7 +4,7 @@
 // nobody runs `quorate dtx recover --space`, the branches of a client that dies stay prepared. The scanner visits a few
 // local replicas each second, so its cost does not grow with the number of spaces.
 //
-// Owned by FleetNode. Runs on the main thread.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>

@@ -9,11 +9,11 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kVoteBytesMax = 32 << 20;  // both branches
+constexpr std::uint64_t kVoteBytesMax = 32 << 20;  // The cap on one part's estimate, for both branches together.
 constexpr std::size_t kUncheckedScansMax = 4;      // No space refuses so few ranges.
 
-// All that a part answers with, as whole records: of keys alone a space tells no size. Ranges that the part only visits
-// are added as counts, which weigh nothing.
+// Collects all ranges that a part may return, as the request for a size query. It asks for values too, because a space
+// reports no size for a keys-only range. Ranges that the part only visits are added as counts, which have no size.
 struct RangeCollector {
   void AddScan(const std::string& key, const std::string& end) {
     if (!end.empty()) request.success.emplace_back(coord::RangeRequest{.key = key, .end = end, .count_only = true});
@@ -44,7 +44,7 @@ struct RangeCollector {
 
   coord::TxnRequest request = {};
   std::size_t returned_ranges = 0;
-  std::uint64_t written_bytes = 0;  // each range may find that, too
+  std::uint64_t written_bytes = 0;  // Each returned range may also contain the part's own writes.
 };
 
 std::uint64_t StoredBytesIn(const Result<coord::Answer>& answer) {
@@ -59,7 +59,7 @@ struct SizeEstimate {
   }
 
   std::function<void(Result<std::uint64_t>)> done;
-  std::size_t pending = 1;  // the loop over the parts
+  std::size_t pending = 1;  // Starts at 1 for the loop that sends the queries.
   std::uint64_t bytes = 0;
   Status refusal = {};
 };

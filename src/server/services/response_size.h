@@ -1,7 +1,7 @@
-// What the parts of a transaction will answer, told before anything is read: as with a plain request, a large answer is
-// made only when its connection has room for it.
+// Estimates the response size of a cross-space transaction before it runs. As for an ordinary request, a large response
+// is built only after its connection has reserved buffer space for it.
 //
-// For AcrossService. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +13,11 @@
 
 namespace quorate::server {
 
-// About how many bytes, rather more; of a space that does not tell in time, none. `parts` are not looked at any more
-// once `done` is called, which is from inside unless a part reads at another node. Fails if a space refuses to visit
-// all the ranges of its part in one request, as it would for a plain transaction.
+// Calls `done` with an estimate that errs on the high side. Stored data counts as zero for a space that does not answer
+// by the deadline. Fails if a space refuses to visit all the ranges of its part in one request, as it would for an
+// ordinary transaction.
+//
+// `done` may run before this function returns. `parts` is not accessed once `done` has been called.
 void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
                            std::function<void(Result<std::uint64_t>)> done);
 

@@ -89,7 +89,7 @@ void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& r
 }
 
 void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
-  coord::Space requested;  // with none of the ports that the space has already
+  coord::Space requested;  // Holds only the ports in this request, not the space's current ones.
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
   if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok())
     return reply(ports_free);
@@ -116,7 +116,7 @@ void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply)
 }
 
 void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply) {
-  // Without a read barrier: if that failed, the client would be told that nothing has changed.
+  // Skip the read barrier. If it failed, the client would wrongly conclude that nothing has changed.
   const spaces::Done list = [this, reply](const Status& status) {
     v1::ListSpacesRequest local;
     local.set_serializable(true);

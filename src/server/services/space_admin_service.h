@@ -1,6 +1,7 @@
-// Service: quorate.v1.Spaces, over the fleet. The frontend has judged who asks, and passes the messages on as they are.
+// SpaceAdminService implements quorate.v1.Spaces: it creates, updates, moves, deletes and lists spaces. The frontend
+// authorizes each request and forwards it in serialized form.
 //
-// Owned by FleetNode. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -23,7 +24,7 @@ class SpaceAdminService {
  public:
   SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager);
 
-  // What `asked` says of a new space, with this member's defaults for the rest.
+  // Builds the table row for a new space. The protocol and the quota default to this node's settings.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
 
  private:

@@ -1,4 +1,4 @@
-// See overview.h.
+// Implements CheckSpaces, which space_overview.h declares.
 #include <algorithm>
 #include <utility>
 
@@ -21,9 +21,9 @@ struct SpaceProblem {
   bool (*matches)(const v1::SpaceInfo&);
   const char* description;
   const char* remedy;
-  const char* command;  // the name follows
+  const char* command;  // The space's name is appended.
 };
-// A space is told under the first that it has.
+// A space is reported only under the first problem that matches.
 constexpr SpaceProblem kSpaceProblems[] = {
     {health::Severity::kNote, [](const v1::SpaceInfo& space) { return space.state() == "deleting"; }, "not yet deleted",
      "It waits for its nodes, its transactions, or room for its snapshot", "quorate space describe "},

@@ -67,7 +67,7 @@ const char* RoleOfReplica(const spaces::ReplicaReport* report, const spaces::Nod
   return report->is_serving ? "follower" : "arriving";
 }
 
-// The keeper lets only so many move at once.
+// A needed move may not have started yet, because ReplicaRepairer limits the number of concurrent moves.
 bool HasPendingMove(coord::Space space, spaces::Nodes nodes) {
   return spaces::FixPlacement(space, nodes);
 }

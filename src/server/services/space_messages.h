@@ -1,4 +1,4 @@
-// The messages of quorate.v1.Spaces, from the fleet's values and into them. Plain functions, any thread.
+// Converts between the protobuf messages of quorate.v1.Spaces and the internal types. Any thread.
 #pragma once
 
 #include "base/result.h"
@@ -9,7 +9,7 @@
 
 namespace quorate::server {
 
-// Changes what `asked` gives. Name and protocol are not among that.
+// Copies the settings that `request` specifies into `space`. Never changes the name or the protocol.
 Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 
 v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& nodes, const spaces::Reports& reports);

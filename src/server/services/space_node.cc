@@ -7,7 +7,7 @@
 namespace quorate::server {
 namespace {
 
-// Of --memory, for all spaces together.
+// All spaces together get 1/4 of --memory for their caches and 1/8 for their backlogs.
 constexpr std::uint64_t kSpacesCacheShare = 4;
 constexpr std::uint64_t kSpacesBacklogShare = 8;
 

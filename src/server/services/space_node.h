@@ -1,6 +1,7 @@
-// FleetNode: the spaces of one node, wired: the fleet, and the services over it.
+// SpaceNode owns and connects a node's support for spaces: the SpaceManager, the spaces' backends, cross-space
+// transactions, and the services built on them.
 //
-// Made by Node once group 1 runs. Thread rule: the home thread.
+// Runs on the main thread. Create it after the system group has started.
 #pragma once
 
 #include "node/config/config.h"
@@ -17,7 +18,7 @@ namespace quorate::server {
 
 class SpaceNode {
  public:
-  struct Dependencies {  // all outlive it
+  struct Dependencies {  // Everything referenced here must outlive the SpaceNode.
     const ServeConfig& config;
     host::NodeServices node;
     store::Store& store;
@@ -26,10 +27,10 @@ class SpaceNode {
     bool has_reactors = false;
     std::function<void(const Status&)> restart;  // See IntegrityGuard.
   };
-  // `like`: what group 1 was started with.
+  // The options of the spaces are derived from `system_options`, the options of the system group.
   SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);
 
-  Status Open();  // the copies that the log names; blocks
+  Status Open();  // Opens the replicas that the log lists, and restores their quarantines. Blocks.
   spaces::SpaceManager& manager() { return manager_; }
   spaces::SpaceBackends& backends() { return backends_; }
   spaces::TransactionManager& transactions() { return transactions_; }

@@ -82,7 +82,7 @@ std::string SpaceOverview::Metrics(bool by_name) const {
 const health::Findings& SpaceOverview::Findings() {
   const spaces::SpaceContext& context = manager_.context();
   if (context.now_ns() < last_refresh_ns_ + kRefreshIntervalNs) return findings_;
-  if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
+  if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // Too old to show.
   last_refresh_ns_ = context.now_ns();
   manager_.status_collector().Collect({}, [this, &context](const spaces::Reports& reports) {
     findings_ = CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports),

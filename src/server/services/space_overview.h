@@ -1,8 +1,7 @@
-// Overview: the spaces as a node shows them: in its metrics, and in the verdict of its status page. CheckSpaces judges
-// them for that and for `quorate doctor`.
+// SpaceOverview summarizes the spaces for this node's metrics and status page. The number of metric series and of
+// findings is bounded, however many spaces there are.
 //
-// Owned by FleetNode. Thread rule: the home thread; CheckSpaces is pure. Invariant: however many spaces there are, the
-// number of series and of findings is bounded.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +18,18 @@ class ListSpacesResponse;
 
 namespace quorate::server {
 
+// Diagnoses the spaces in `list` for the status page and `quorate doctor`, with one finding per kind of problem. Any
+// thread.
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms);
 
 class SpaceOverview {
  public:
   explicit SpaceOverview(spaces::SpaceManager& manager) : manager_(manager) {}
 
-  // Of this node's copies. `by_name`: the busiest have series of their own.
+  // Renders the metrics of the spaces and their local replicas. If `by_name` is set, the 20 busiest spaces get their
+  // own series. All others are summed under the label "_others".
   std::string Metrics(bool by_name) const;
-  // As of the last census; asking has the next one taken.
+  // Returns the findings of the last status collection, and starts a new collection at most every 2 s.
   const health::Findings& Findings();
 
  private:

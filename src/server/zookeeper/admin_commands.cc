@@ -12,14 +12,14 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-// The values of Fields are JSON in this file.
+// In this file, the values of Fields are already encoded as JSON.
 std::string Json(std::string_view text) {
   std::string out;
   frontend::json::AppendString(text, &out);
   return out;
 }
 
-// Java has no unsigned numbers, and the id of a session may be negative there.
+// Prints integers as signed, as Java does. A session id may therefore be negative.
 std::string Json(std::integral auto value) {
   if (std::is_same_v<decltype(value), bool>) return value ? "true" : "false";
   return std::to_string(static_cast<std::int64_t>(value));
@@ -212,7 +212,7 @@ bool SetTraceMask(ServerInfo& info, std::string_view query) {
 struct AdminCommand {
   std::array<std::string_view, 3> names;
   Fields (*run)(ServerInfo&);
-  bool always_available = false;  // also when it does not serve
+  bool always_available = false;  // Also runs while the server is not serving clients.
 };
 constexpr auto kAdminCommands = std::to_array<AdminCommand>({
     {{"configuration", "conf", "config"}, ConfigurationFields},

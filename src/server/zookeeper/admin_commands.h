@@ -1,6 +1,5 @@
-// The commands of ZooKeeper's AdminServer, as JSON with its names and its layout: probes search the text.
-//
-// Called by HttpPorts. Thread rule: that of Facts.
+// Implements the commands of ZooKeeper's AdminServer. The JSON has the same names and the same whitespace as
+// ZooKeeper's, because health probes often search the raw text. The functions run on the main thread.
 #pragma once
 
 #include <string>
@@ -11,7 +10,8 @@
 
 namespace quorate::server::zookeeper {
 
-// Any name is answered; "error" says what is wrong.
+// Runs the command `name` with the URL query string `query`, and returns its JSON response. Failures, including an
+// unknown name, are reported in the field "error".
 std::string RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query);
 std::vector<std::string_view> AdminCommandNames();
 

@@ -50,7 +50,7 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     if (request.method != "GET" && request.method != "HEAD") return done({.status = 405, .body = "use GET\n"});
-    // Some commands list all znodes or all watches.
+    // Pace the requests, because some commands list all ephemeral znodes or all watches.
     pacer_.Run([this, alive = std::weak_ptr(alive_), target = request.target, done = std::move(done)] {
       if (alive.expired()) return;
       const std::string_view path = std::string_view(target).substr(0, target.find('?'));

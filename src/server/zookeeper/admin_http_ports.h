@@ -1,7 +1,5 @@
-// HttpPorts: the two ports on which a ZooKeeper speaks HTTP: AdminServer's, and that of its Prometheus provider. As
-// there, they ask nobody who they are; they show no znode's data.
-//
-// Owned by Port. Thread rule: the home reactor's thread.
+// AdminHttpPorts serves ZooKeeper's two HTTP ports: the AdminServer and the Prometheus metrics provider. As in
+// ZooKeeper, they require no authentication. They never return the data of a znode. It runs on the main thread.
 #pragma once
 
 #include <memory>
@@ -17,7 +15,9 @@ class AdminHttpPorts {
   AdminHttpPorts(const Port::Context& context, ServerInfo& info);
   ~AdminHttpPorts();
 
-  Status Open();  // those that the settings ask for; it may be tried again
+  // Opens the configured ports. Fails if an explicitly configured port cannot be bound, but only warns for a default
+  // port. May be called again after a failure.
+  Status Open();
 
  private:
   class Endpoint;

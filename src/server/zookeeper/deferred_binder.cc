@@ -9,7 +9,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::uint64_t kBindRetryNs = 50'000'000;
-constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // no import ends below it
+constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // An import ends at or above this revision.
 
 }  // namespace
 

@@ -1,7 +1,6 @@
-// Opening: when the addresses of ZooKeeper's port are bound. At once; or, with awaitImport, when an import has ended
-// and the server that had the address has let go of it (docs/guide/from-zookeeper.md).
-//
-// Owned by Port. Thread rule: the home reactor's thread.
+// DeferredBinder decides when the ZooKeeper ports are bound. Normally that happens immediately. With awaitImport, it
+// waits until an import has finished, and then retries until the old ZooKeeper server has released the address
+// (docs/guide/from-zookeeper.md). It runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -20,7 +19,8 @@ class DeferredBinder {
   DeferredBinder& operator=(const DeferredBinder&) = delete;
   ~DeferredBinder();
 
-  // Calls `bind` now and returns what it says; with awaitImport in due time, until it succeeds.
+  // Without awaitImport, calls `bind` and returns its result. With awaitImport, returns OK, and calls `bind` after the
+  // import until it succeeds.
   Status Add(std::function<Status()> bind);
 
  private:
@@ -37,7 +37,7 @@ class DeferredBinder {
   const coord::ZnodeFeed& feed_;
   env::Executor& executor_;
   std::vector<PendingBind> unbound_;
-  env::TimerId timer_ = {};  // set while any is unbound
+  env::TimerId timer_ = {};  // Armed while unbound_ is not empty.
 };
 
 }  // namespace quorate::server::zookeeper

@@ -52,11 +52,12 @@ EnsembleView::Servers EnsembleView::CurrentServers(const ServerLines& preferred)
     env::HostPort peer = PeerAddressOf(member);
     if (peer.port > settings_.peer_port_offset) peer.port -= static_cast<std::uint16_t>(settings_.peer_port_offset);
     if (line.client.host == line.quorum.host && !IsAnyHost(line.client.host)) line.client.host = peer.host;
-    if (line.election_port == peer.port) line.election_port = 0;  // or Java's clients refuse the line
+    if (line.election_port == peer.port) line.election_port = 0;  // Java clients reject a line with equal ports.
     servers.lines[id] = {peer, line.election_port, member.learner, line.client};
     servers.members[id] = member.id;
   };
-  // A member is known by its address; else by its name; else it gets a free number, once it has started.
+  // Match each member to a line by its address, or else by its name. Any other member gets the lowest free id, once it
+  // has started.
   for (const ServerLines& lines : {preferred, ReadPublished().lines, settings_.servers}) {
     for (const coord::MemberInfo& member : members) {
       for (const auto& [id, line] : lines) {
@@ -120,7 +121,7 @@ void EnsembleView::Tick() {
       machine.feature_level() < coord::kZnodesLevel)
     return;
   if (machine.znodes().tree().importing()) {
-    rewrite_after_ns_ = 0;  // the old ensemble's addresses are not to stand for long
+    rewrite_after_ns_ = 0;  // Replace the old ensemble's addresses right after the import.
     return;
   }
   std::optional<coord::CommandBody> update = NextUpdate();
@@ -148,7 +149,8 @@ std::optional<coord::CommandBody> EnsembleView::NextUpdate() {
   return coord::SetZnodeConfig{FormatServerLines(published.lines), published.mzxid};
 }
 
-// Its id follows from its line, so one that was removed does not come back by a file that still names it.
+// Returns the command that adds an observer from zoo.cfg that is not a member yet. The member id is derived from the
+// server line, so a stale file cannot bring back an observer that was removed.
 std::optional<coord::AddMember> EnsembleView::FindMissingObserver(const Servers& servers) const {
   const std::vector<coord::MemberInfo> members = context_.host.machine().members();
   const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
@@ -166,7 +168,8 @@ std::optional<coord::AddMember> EnsembleView::FindMissingObserver(const Servers&
   return std::nullopt;
 }
 
-// Whether it was wrong.
+// Corrects this member's client address in `lines` if the member does not listen there. Returns true if it changed the
+// address.
 bool EnsembleView::FixOwnClientAddress(const Servers& servers, ServerLines* lines) const {
   const std::optional<ServerId> id = servers.IdOf(context_.config.self);
   if (!id || !lines->contains(*id)) return false;

@@ -1,11 +1,11 @@
-// Roster: the cluster's members as ZooKeeper's servers. It keeps /zookeeper/config true, and enters the observer that
-// zoo.cfg names.
-//
-// Owned by Port. Thread rule: the home reactor's thread.
+// EnsembleView presents the cluster's members as ZooKeeper servers. On the leader, it also keeps /zookeeper/config in
+// sync with the member table, and adds the observers that zoo.cfg lists as learners. It runs on the main thread.
 //
 // Invariants:
-//  1. The member table says who belongs. The znode only adds what that has no place for: numbers and further ports.
-//  2. Clients follow the client addresses in the znode. So none is guessed, and a member corrects its own.
+// 1. The member table defines the membership. The znode only adds what the table cannot store: server ids, election
+//    ports and client addresses.
+// 2. Clients connect to the client addresses in the znode. So an address is never guessed, and each member corrects its
+//    own.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +24,13 @@ class EnsembleView {
  public:
   struct Servers {
     ServerLines lines;
-    std::map<ServerId, ReplicaId> members;  // of each line
+    std::map<ServerId, ReplicaId> members;  // The member for each line.
 
     std::optional<ServerId> IdOf(ReplicaId member) const;
   };
+  // The content of /zookeeper/config.
   struct PublishedConfig {
-    std::string text;  // without the version
+    std::string text;  // Without the version line.
     ServerLines lines;
     Revision version = 0, mzxid = 0;
   };
@@ -37,14 +38,16 @@ class EnsembleView {
   explicit EnsembleView(const Port::Context& context);
   ~EnsembleView() { context_.executor.Cancel(timer_); }
 
-  // The members now, by these lines where one fits, else by the znode's, else by the file's.
+  // Returns a server line for each current member. The details come from a matching line in `preferred`, or else in the
+  // znode, or else in zoo.cfg.
   Servers CurrentServers(const ServerLines& preferred = {}) const;
   PublishedConfig ReadPublished() const;
   ServerId OwnId() const;
   bool IsStandalone() const;
   std::uint64_t LeaderUptimeNs() const;
 
-  // With the server's own rights. `done` is not called when this is gone; a refusal is a Status too.
+  // Proposes a command with the server's own permissions. If the state machine rejects the command, `done` gets that
+  // error as its status. `done` is not called after this object is destroyed.
   void Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done);
 
  private:
@@ -56,8 +59,8 @@ class EnsembleView {
   const Port::Context& context_;
   const EnsembleSettings& settings_;
   env::TimerId timer_ = 0;
-  std::uint64_t last_non_leader_ns_ = 0;  // when it last did not lead
-  std::uint64_t rewrite_after_ns_ = 0;    // till then a difference may be a reconfig that is under way
+  std::uint64_t last_non_leader_ns_ = 0;  // The last time that this member was not the leader.
+  std::uint64_t rewrite_after_ns_ = 0;    // Until then, a mismatch may be due to a reconfig in flight.
   std::uint64_t next_poll_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

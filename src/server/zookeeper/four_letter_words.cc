@@ -10,7 +10,7 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-// A client may watch any bytes. They are not to forge lines, or to reach a terminal.
+// A client may watch a path with arbitrary bytes. Mask them, so that they cannot forge lines or control a terminal.
 std::string SanitizePath(std::string_view path) {
   std::string text(path);
   if (coord::IsValidPath(path)) return text;
@@ -23,7 +23,7 @@ void PrintSession(const ServerInfo::Client& client, std::ostream& out) {
   const frontend::zookeeper::ConnectionStats& traffic = client.traffic;
   out << ",sid=0x" << ToHex(client.session) << ",lop=" << client.last_operation << ",est=" << client.established_ms
       << ",to=" << client.timeout_ms;
-  if (traffic.xid >= 0 || client.last_operation != "NA") {  // the handshake counts as 0
+  if (traffic.xid >= 0 || client.last_operation != "NA") {  // The handshake counts as xid 0.
     out << ",lcxid=0x" << ToHex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
   }
   out << ",lzxid=0x" << ToHex(static_cast<std::uint64_t>(traffic.zxid))
@@ -52,7 +52,7 @@ void PrintServer(const ServerInfo& info, bool with_clients, std::ostream& out) {
       << WholeMs(traffic.latency_ns.max) << "\nReceived: " << traffic.received << "\nSent: " << traffic.sent
       << "\nConnections: " << load.connections << "\nOutstanding: " << load.outstanding << "\nZxid: 0x"
       << ToHex(info.zxid()) << "\nMode: " << info.State() << "\nNode count: " << info.ZnodeCount() << '\n';
-  if (info.State() == "leader") out << "Proposal sizes last/min/max: -1/-1/-1\n";  // none was measured
+  if (info.State() == "leader") out << "Proposal sizes last/min/max: -1/-1/-1\n";  // Not measured.
 }
 
 void PrintPaths(const PathsBySession& sessions, std::string_view id_suffix, std::ostream& out) {
@@ -62,7 +62,7 @@ void PrintPaths(const PathsBySession& sessions, std::string_view id_suffix, std:
   }
 }
 
-// The sessions as a follower lists them.
+// Lists the sessions in the format of a ZooKeeper follower.
 void PrintDump(ServerInfo& info, std::ostream& out) {
   const std::vector<ServerInfo::Client> clients = info.Clients();
   std::map<std::uint64_t, std::uint64_t> timeouts;
@@ -132,7 +132,7 @@ void RunResetServerStats(ServerInfo& info, std::ostream& out) {
 struct FourLetterWord {
   std::string_view name;
   void (*print)(ServerInfo&, std::ostream&);
-  bool always_available = false;  // also when it does not serve
+  bool always_available = false;  // Also runs while the server is not serving clients.
 };
 constexpr auto kFourLetterWords = std::to_array<FourLetterWord>({
     {"conf", [](ServerInfo& info, std::ostream& out) { out << ConfigurationText(info); }},
@@ -142,7 +142,7 @@ constexpr auto kFourLetterWords = std::to_array<FourLetterWord>({
     {"dump", PrintDump},
     {"envi", PrintEnvironment, true},
     {"gtmk", [](ServerInfo& info, std::ostream& out) { out << info.trace_mask(); }, true},
-    {"hash", [](ServerInfo&, std::ostream&) {}},  // as with digest.enabled=false
+    {"hash", [](ServerInfo&, std::ostream&) {}},  // Empty, as with digest.enabled=false.
     {"isro", PrintReadWriteMode, true},
     {"mntr", PrintMonitor},
     {"ruok", [](ServerInfo&, std::ostream& out) { out << "imok"; }, true},

@@ -1,6 +1,5 @@
-// The four-letter words, to the blank as ZooKeeper 3.8 prints them: collectors read them by position and by pattern.
-//
-// Behind Hooks::answer_word. Thread rule: that of Facts.
+// Implements ZooKeeper's four-letter words. The output has exactly the layout of ZooKeeper 3.8, because monitoring
+// tools parse it by position and by pattern. The functions run on the main thread.
 #pragma once
 
 #include <optional>
@@ -11,8 +10,8 @@
 
 namespace quorate::server::zookeeper {
 
-// Nothing: `sent` begins with none.
+// Returns the response, or nullopt if `input` does not start with a known word.
 std::optional<std::string> HandleFourLetterWord(ServerInfo& info, std::string_view input);
-std::string ConfigurationText(const ServerInfo& info);  // that of `conf`; it has no secrets
+std::string ConfigurationText(const ServerInfo& info);  // The output of `conf`. It contains no secrets.
 
 }  // namespace quorate::server::zookeeper

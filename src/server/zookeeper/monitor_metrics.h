@@ -1,7 +1,6 @@
-// The figures of `mntr` and of ZooKeeper's Prometheus provider, under its names. Only those that have a true value
-// here: what belongs to the JVM or to ZooKeeper's own queues is left out.
-//
-// Thread rule: that of Facts.
+// Provides the metrics of `mntr` and of ZooKeeper's Prometheus provider, under ZooKeeper's names. Metrics that have no
+// meaning here, such as those of the JVM and of ZooKeeper's internal queues, are omitted. The functions run on the main
+// thread.
 #pragma once
 
 #include <string>

@@ -1,6 +1,7 @@
-// Port: ZooKeeper's client port of one member: its addresses, its service, and what that asks of the server.
+// Port serves the ZooKeeper protocol for one group on this node. It owns the listening sockets, the protocol service
+// and the admin endpoints, and connects the service to the rest of the server.
 //
-// Made by Node. Thread rule: the home reactor's thread, whatever --reactors says.
+// It runs on the main thread, even if there are worker threads.
 #pragma once
 
 #include <cstddef>
@@ -24,24 +25,26 @@ class Port {
   struct Context {
     const ServeConfig& config;
     host::GroupHost& host;
-    coord::Backend& backend;  // the host's, as the meters see it
+    coord::Backend& backend;  // The backend for client requests.
     net::Reactor& reactor;
     env::Executor& executor;
     const env::Clock& clock;
     env::Random& random;
-    std::size_t descriptors = 0;  // for connections
+    std::size_t descriptors = 0;  // The file descriptors available for connections.
     std::function<std::set<ReplicaId>()> connected_peers;
   };
 
-  // REQUIRES config.zookeeper. It serves until it is destroyed.
+  // Starts serving, until the Port is destroyed. REQUIRES: config.zookeeper is set.
   static Result<std::unique_ptr<Port>> Open(const Context& context);
   virtual ~Port() = default;
 
-  // A connection that was accepted elsewhere. `subject`: of the certificate that it has shown there, if any.
+  // Serves a connection that was accepted elsewhere. `subject` is the subject of the client's certificate, or empty if
+  // the client presented none.
   virtual void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) = 0;
   virtual std::size_t connections() const = 0;
-  virtual std::string Metrics() const = 0;                        // in Prometheus's format, under ZooKeeper's names
-  virtual void RecordJoinRequest(const env::HostPort& peer) = 0;  // somebody there asks to become a member
+  virtual std::string Metrics() const = 0;  // In Prometheus format, under ZooKeeper's names.
+  // Records that the node at `peer` has asked to join. See ReconfigHandler::RecordJoinRequest().
+  virtual void RecordJoinRequest(const env::HostPort& peer) = 0;
 };
 
 }  // namespace quorate::server::zookeeper

@@ -17,7 +17,7 @@ constexpr std::size_t kJoinersMax = 64;
 constexpr std::uint64_t kStepTimeoutNs = 20 * kNsPerSecond;
 constexpr std::uint64_t kStepRetryNs = 100'000'000;
 
-// Nothing: it cannot be read.
+// Returns nullopt if the list is invalid. If `joiners` is set, the prefix "server." is optional.
 std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) {
   Properties properties;
   for (const std::string_view part : SplitList(list)) {
@@ -49,7 +49,7 @@ std::optional<ServerLines> ApplyRequest(ServerLines lines, const ReconfigHandler
   return lines;
 }
 
-// Why ZooKeeper could do it and this cluster cannot; empty: it can.
+// Returns the reason if the change is valid in ZooKeeper but not supported here. Otherwise returns an empty string.
 std::string_view FindUnsupportedChange(const ServerLines& from, const ServerLines& to) {
   if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most 32 observers";
   for (const auto& [id, line] : to) {
@@ -99,7 +99,7 @@ void ReconfigHandler::Begin(const Request& request, const Done& done) {
                     });
 }
 
-// In ZooKeeper's order. Sets from_ and to_.
+// Runs the checks in the same order as ZooKeeper. Sets old_servers_ and new_servers_.
 ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
                                                 const EnsembleView::PublishedConfig& published) {
   if (ensemble_.IsStandalone()) return Code::kUnimplemented;
@@ -136,7 +136,8 @@ bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
   return joiner != joiners_.end() && joiner->second >= context_.clock.MonotonicNs();
 }
 
-// What the guards would say half way.
+// Predicts whether the membership safety checks will accept every addition and promotion, so that a request fails at
+// the start rather than partway.
 bool ReconfigHandler::CanGrow() const {
   std::size_t added = 0, unreachable_new = 0, unreachable_old = 0;
   for (const auto& [id, line] : new_servers_) {
@@ -149,7 +150,7 @@ bool ReconfigHandler::CanGrow() const {
   return added == 0 || (unreachable_old == 0 && unreachable_new <= 1);
 }
 
-// The one that Roster would give it, unless that was used.
+// Returns the id that EnsembleView would derive from the line, or a random id if that one is or was in use.
 ReplicaId ReconfigHandler::NewMemberId(ServerId id, const ServerLine& line) const {
   const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
   ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
@@ -180,7 +181,7 @@ void ReconfigHandler::PlanSteps() {
   }
 }
 
-// By the table, since an attempt whose outcome was lost may have been executed.
+// Consults the member table, because a proposal with an unknown outcome may have been applied.
 bool ReconfigHandler::IsApplied(const Step& step) const {
   const bool removes = std::holds_alternative<coord::RemoveMember>(step.command);
   for (const coord::MemberInfo& member : context_.host.machine().members()) {
@@ -198,7 +199,7 @@ void ReconfigHandler::RunNextStep() {
   ensemble_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
     if (outcome.ok()) deadline_ns_ = now_ns + kStepTimeoutNs;
-    if (now_ns < deadline_ns_) {  // the guards wait for who was added last
+    if (now_ns < deadline_ns_) {  // A safety check may pass on retry, once a new member has started.
       timer_ = context_.executor.After(outcome.ok() ? 0 : kStepRetryNs, [this] { RunNextStep(); });
       return;
     }
@@ -207,7 +208,8 @@ void ReconfigHandler::RunNextStep() {
   });
 }
 
-// After slow steps the leader has put back what was true then.
+// Writes the resulting configuration to the znode if it differs. If the steps were slow, the leader has meanwhile
+// overwritten the znode with an intermediate membership.
 void ReconfigHandler::Finish(std::optional<Code> code) {
   new_servers_.merge(old_servers_.lines);
   const std::string text = FormatServerLines(ensemble_.CurrentServers(new_servers_).lines);

@@ -1,9 +1,9 @@
-// Reconfig: ZooKeeper's `reconfig`, carried out on the member table by the member that was asked.
+// ReconfigHandler implements ZooKeeper's `reconfig` on top of the member table. It runs on the main thread of the
+// member that received the request.
 //
-// Owned by Port. Thread rule: the home reactor's thread.
-//
-// It first writes /zookeeper/config, if that is still what it read: of two at once, one goes on. Then it changes one
-// member at a time, under the guards of `quorate member`. If it ends half way, Roster makes the znode true again.
+// It first writes the new configuration to /zookeeper/config, on the condition that the znode is unchanged. Of two
+// concurrent requests, only one therefore proceeds. It then changes one member at a time, subject to the same safety
+// checks as `quorate member`. If it stops partway, EnsembleView rewrites the znode to match the member table.
 #pragma once
 
 #include <cstdint>
@@ -28,12 +28,14 @@ class ReconfigHandler {
   ReconfigHandler(const Port::Context& context, EnsembleView& ensemble);
   ~ReconfigHandler() { context_.executor.Cancel(timer_); }
 
-  void Run(Request request, Done done);  // Hooks::reconfigure
-  // Somebody asks to be let in. It counts for the quorum of a new configuration.
+  // Implements Hooks::reconfigure. Calls `done` with the result code, or with nullopt if the outcome is unknown.
+  void Run(Request request, Done done);
+  // Records that the node at `peer` has asked to join. For a short time, that node counts as reachable when the quorum
+  // of a new configuration is checked.
   void RecordJoinRequest(const env::HostPort& peer);
 
  private:
-  // In this order, which the guards ask for: the cluster grows only while all its voters are there.
+  // Steps run in this order, because the safety checks let the cluster grow only while all of its voters are reachable.
   enum class Phase : std::uint8_t { kRemoveInactive, kPromote, kAdd, kAddUnreachable, kRemoveVoter, kRemoveSelf };
   struct Step {
     Phase phase = Phase::kRemoveInactive;
@@ -54,8 +56,8 @@ class ReconfigHandler {
   const Port::Context& context_;
   const EnsembleSettings& settings_;
   EnsembleView& ensemble_;
-  std::map<std::string, std::uint64_t> joiners_;  // until when each counts
-  // Of the one that is under way:
+  std::map<std::string, std::uint64_t> joiners_;  // Maps a peer address to the expiry of its join request.
+  // The state of the request in flight.
   Done done_;
   EnsembleView::Servers old_servers_;
   ServerLines new_servers_;

@@ -56,7 +56,7 @@ std::string_view NameOfOperation(Op op) {
   return "NA";
 }
 
-// Collectors insist on a date. A build has none inside, so it is that of the program's file.
+// Monitoring tools require a build date. The binary embeds none, so use the modification time of the executable.
 std::string FullVersion() {
   struct stat program {};
   ::stat("/proc/self/exe", &program);
@@ -136,7 +136,8 @@ ServerLine ServerInfo::OwnLine() const {
   return line;
 }
 
-// ZooKeeper counts its root twice, as "" and as "/". The built-in ones are there for whoever looks.
+// ZooKeeper counts its root twice, as "" and as "/". The built-in znodes always count, because clients can always see
+// them.
 std::uint64_t ServerInfo::ZnodeCount() const {
   constexpr std::uint64_t kBuiltIn = 4;
   return std::max(tree().size(), kBuiltIn) + 1;

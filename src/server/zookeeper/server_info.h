@@ -1,7 +1,5 @@
-// Facts: this member in ZooKeeper's terms. Four-letter words, AdminServer's commands and metrics are three ways to
-// print them.
-//
-// Owned by Port. Thread rule: the home reactor's thread. Nothing here waits, or asks another member.
+// ServerInfo describes this member in ZooKeeper's terms. It is the data source for the four-letter words, the
+// AdminServer commands and the metrics. It runs on the main thread, and uses only local state.
 #pragma once
 
 #include <cstdint>
@@ -26,25 +24,26 @@ using PathsBySession = std::map<std::uint64_t, std::vector<std::string_view>>;
 inline std::uint64_t WholeMs(std::uint64_t ns) {
   return ns / 1'000'000;
 }
-std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // as Java prints it: "0.0", "1.25"
-std::string ToHex(std::uint64_t number);                            // without 0x
+std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // Formatted as in Java: "0.0", "1.25".
+std::string ToHex(std::uint64_t number);                            // Without the prefix "0x".
 
 class ServerInfo {
  public:
   struct Client {
     std::string peer;
-    int interest_ops = 0;  // Java's bits: 1 reads, 4 waits to write
+    int interest_ops = 0;  // Java's SelectionKey bits: 1 is read, 4 is write.
     std::uint64_t queued = 0, session = 0, timeout_ms = 0;
     frontend::zookeeper::ConnectionStats traffic;
     std::string_view last_operation;
-    std::uint64_t established_ms = 0;  // since 1970
+    std::uint64_t established_ms = 0;  // Unix time.
     std::uint64_t average_ms = 0;
   };
   struct Load {
     std::uint64_t connections = 0, outstanding = 0, watching_connections = 0;
   };
+  // `connected` counts all connected members. The other fields include only those that have caught up.
   struct Followers {
-    std::uint64_t connected = 0, voting = 0, not_yet_voting = 0;  // the last two, and the observers, have caught up
+    std::uint64_t connected = 0, voting = 0, not_yet_voting = 0;
     std::vector<ServerId> observers;
   };
   struct Directory {
@@ -69,16 +68,16 @@ class ServerInfo {
   const Fields& environment() const { return environment_; }
   const Directory& data_dir() const { return data_dir_; }
   const Directory& log_dir() const { return log_dir_; }
-  std::int64_t& trace_mask() { return trace_mask_; }  // kept for who asks; nothing is traced
+  std::int64_t& trace_mask() { return trace_mask_; }  // Only stored and echoed. Nothing is traced.
 
   std::string_view State() const;  // "leader", "follower", "observer", "standalone", "read-only"
-  ServerLine OwnLine() const;      // with the port that it really has
+  ServerLine OwnLine() const;      // Has the actual peer address, including any peerPortOffset.
   std::uint64_t ZnodeCount() const;
   Load CountLoad() const;
-  Followers CountFollowers() const;  // of a leader
+  Followers CountFollowers() const;  // Meaningful only on the leader.
   std::vector<Client> Clients() const;
   PathsBySession Ephemerals() const;
-  // As ZooKeeper, these two leave out watches of children.
+  // As in ZooKeeper, these two omit child watches.
   PathsBySession WatchesBySession() const;
   std::map<std::string_view, std::vector<std::uint64_t>> WatchesByPath() const;
 
@@ -93,7 +92,7 @@ class ServerInfo {
   const std::string version_;
   const Fields environment_;
   const Directory data_dir_, log_dir_;
-  std::int64_t trace_mask_ = 306;  // ZooKeeper's
+  std::int64_t trace_mask_ = 306;  // ZooKeeper's default.
 };
 
 }  // namespace quorate::server::zookeeper

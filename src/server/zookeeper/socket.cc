@@ -8,9 +8,10 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::size_t kSendChunkBytes = 256 << 10;
-constexpr char kTlsHandshake = 0x16;  // no length of a frame begins so, and no four-letter word
+constexpr char kTlsHandshake = 0x16;  // No valid frame or four-letter word starts with this byte.
 
-// A stream whose first byte was read to find that it is TLS's. That is read again before anybody waits.
+// Replays the first byte of a stream, which was consumed to detect TLS. WaitReadable() ignores that byte, so the caller
+// must read before it waits.
 class RewoundStream final : public net::Stream {
  public:
   explicit RewoundStream(std::unique_ptr<net::Stream> inner) : inner_(std::move(inner)) {}

@@ -1,7 +1,8 @@
-// Socket: moves the bytes between one stream and its zookeeper::Connection.
+// Socket moves bytes between a network stream and its frontend::zookeeper::Connection. It runs on the main thread, and
+// stays alive until the connection is dropped.
 //
-// Made by Port. Thread rule: the reactor's thread. It lives until its connection is dropped. A closed one first sends
-// what is left and then reads to the end: closing with unread input would reset the stream, and lose the last answers.
+// When the connection closes, the socket sends the remaining output, and then reads until the end of the stream.
+// Closing with unread input would reset the stream, and the client could lose the last responses.
 #pragma once
 
 #include <memory>
@@ -15,11 +16,13 @@ namespace quorate::server::zookeeper {
 class Socket final : public net::StreamEvents, public net::Flushable, public std::enable_shared_from_this<Socket> {
  public:
   Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream) : reactor_(reactor), stream_(std::move(stream)) {}
-  // One of them or none, before Serve. A client's certificate becomes its id of scheme x509.
+  // Call at most one of these two, before Serve(). OfferTls() accepts both TLS and plaintext, and decides by the first
+  // byte. The subject of a client certificate becomes the client's id in the scheme x509.
   void RequireTls(env::TlsContext& context);
   void OfferTls(std::shared_ptr<env::TlsContext> context) { optional_tls_ = std::move(context); }
   void Serve(frontend::zookeeper::Service& service);
-  void SetSubject(const std::string& subject);  // after Serve, where TLS ends elsewhere
+  // Sets the x509 id of a client whose TLS was terminated elsewhere. Call this after Serve().
+  void SetSubject(const std::string& subject);
 
  private:
   void OnReadable() override;
@@ -32,9 +35,9 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> stream_;
-  std::shared_ptr<env::TlsContext> optional_tls_;                // until the first byte has come
-  const net::TlsStream* unidentified_tls_ = nullptr;             // stream_, until its certificate is taken
-  std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
+  std::shared_ptr<env::TlsContext> optional_tls_;                // Set until the first byte arrives.
+  const net::TlsStream* unidentified_tls_ = nullptr;             // Points to stream_ until its certificate is read.
+  std::shared_ptr<frontend::zookeeper::Connection> connection_;  // Owns this socket in turn. Null once dropped.
   bool awaits_readable_ = false, awaits_writable_ = false;
   bool input_ended_ = false, output_ended_ = false;
 };

@@ -11,7 +11,7 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-// RFC 2253 has words for these. Others, a mail address too, are written as numbers.
+// RFC 2253 has keywords for these attributes. All others, including the email address, are written as numeric OIDs.
 constexpr std::array kAttributesWithKeywords{NID_commonName,       NID_localityName,           NID_stateOrProvinceName,
                                              NID_organizationName, NID_organizationalUnitName, NID_countryName,
                                              NID_streetAddress,    NID_domainComponent,        NID_userId};
@@ -55,7 +55,7 @@ std::string FormatAttribute(const X509_NAME_ENTRY* entry) {
 
 }  // namespace
 
-// The last part first; the attributes within one part stay in their order.
+// The relative distinguished names are printed in reverse order. The attributes within each one keep their order.
 std::string FormatJavaSubject(const X509* certificate) {
   const X509_NAME* const subject = X509_get_subject_name(certificate);
   std::string text;

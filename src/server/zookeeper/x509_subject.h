@@ -1,7 +1,6 @@
-// The id of scheme x509: a certificate's subject, letter for letter as Java's X500Principal.getName() gives it. ACLs
-// that were made under ZooKeeper hold these, and are compared as text.
-//
-// Asked by Socket. Thread rule: pure.
+// Formats a certificate's subject exactly as Java's X500Principal.getName() does. The result is the client's id in the
+// scheme x509. It must match exactly, because ACLs that were created in ZooKeeper contain such ids, and ids are
+// compared as text.
 #pragma once
 
 #include <string>

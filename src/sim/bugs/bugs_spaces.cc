@@ -1,3 +1,5 @@
+// Lists the seeded bugs in replica placement and request forwarding, with the checkers that are expected to catch each
+// bug.
 #include <utility>
 #include <vector>
 

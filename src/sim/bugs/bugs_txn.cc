@@ -1,3 +1,4 @@
+// Lists the seeded bugs in cross-space transactions, with the checkers that are expected to catch each bug.
 #include "sim/bugs/bugs.h"
 
 #ifdef QUORATE_BUGS

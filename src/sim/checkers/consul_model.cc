@@ -128,7 +128,7 @@ bool ConsulModel::Run(Verb verb, const real::Session& session) {
 }
 
 bool ConsulModel::Run(Verb verb, real::Check check) {
-  check.service_name.clear();  // it follows from the id, whatever was sent
+  check.service_name.clear();  // The name is derived from the service id, whatever the client sent.
   const bool orphan =
       !check.service_id.empty() && !state_.services.contains(real::NodeScopedKey(check.node, check.service_id));
   return !orphan && Write(verb, state_.checks, check);

@@ -1,8 +1,8 @@
-// ConsulModel: what coord/consul must do with keys, sessions, nodes, services and checks, written the simplest way. It
-// keeps no indexes of queries: after each command it asks every question anew, and a question's index is the last
-// revision that changed its answer.
+// ConsulModel is a simple reference implementation of Consul's keys, sessions, nodes, services and checks, against
+// which the simulator compares coord/consul. The model re-evaluates every query after each command, so a query's index
+// is the last revision that changed its result.
 //
-// Owned by Model. It knows the operations that Clients and the ports make. Thread rule: one thread.
+// It supports only the operations that the simulated Consul clients cause. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -20,24 +20,29 @@ struct ModelQuery {
   enum class Kind : std::uint8_t { kKey, kPrefix, kService, kSessions } kind;
   std::string name;
 
-  std::string target() const;  // ends where a parameter may follow
+  std::string target() const;  // The path after /v1/, ending in "?" or "&" so that a parameter can follow.
 };
+// Returns the fixed set of queries that the model tracks.
 const std::vector<ModelQuery>& ModelQueries();
 
-// An answer is told as the words of its records.
+// Formats one record as text. A query's result is the concatenation of its formatted records.
 std::string FormatRecord(const std::string& label, Index modify_index);
 std::string FormatRecord(const coord::consul::Entry& entry);
+// Summarizes a command's outcome as success or failure.
 std::string Digest(const coord::ConsulChanged& changed);
 
 class ConsulModel {
  public:
-  using ResultHistory = std::map<Index, std::string>;  // from that index on
+  using ResultHistory = std::map<Index, std::string>;  // Each result holds from its index until the next one.
 
   ConsulModel();
+  // Applies all operations of `change` at `index`. If one fails, the state is left unchanged.
   coord::ConsulChanged Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns);
 
+  // Returns the index of the last command that changed the state.
   Index changed_at() const { return state_.changed_at; }
   const ResultHistory& ResultsOf(const ModelQuery& query) const { return results_.at(query.target()); }
+  // Returns the index that `query` reports at `revision`.
   Index IndexAt(const ModelQuery& query, Index revision) const;
   bool HasSession(const std::string& id) const { return state_.sessions.contains(id); }
   bool HasSessions() const { return !state_.sessions.empty(); }
@@ -54,7 +59,7 @@ class ConsulModel {
     Index changed_at = 0;
   };
 
-  // False: it fails.
+  // These return false if the operation fails.
   bool Run(const coord::consul::Operation& operation);
   bool Run(Verb verb, coord::consul::Entry entry);
   bool Run(Verb verb, const coord::consul::Session& session);
@@ -69,7 +74,7 @@ class ConsulModel {
 
   State state_;
   std::map<std::string, ResultHistory> results_;
-  Index index_ = 0;  // of the command that runs
+  Index index_ = 0;  // The index of the command being applied.
   std::uint64_t now_ns_ = 0;
 };
 

@@ -96,7 +96,7 @@ void LockModel::AfterCommand() {
   for (const auto& [id, ticket] : tickets_) {
     if (ticket.token == 0) waiters.insert({ticket.lock, id});
   }
-  std::string last_granted_lock;  // the lock that was last
+  std::string last_granted_lock;  // Shared waiters of one lock are granted at the same revision.
   for (const auto& [lock, id] : waiters) {
     Ticket& waiter = tickets_.at(id);
     if (!IsGrantable(waiter)) continue;
@@ -179,7 +179,7 @@ bool LockModel::MayWrite(const coord::Envelope& envelope, std::vector<coord::Fen
     if (holder != nullptr && holder->mode != LockMode::kShared) held.insert(holder->lock);
   }
   return envelope.force || std::all_of(guards_.begin(), guards_.end(), [&](const auto& guard) {
-           const std::string& first = std::max(key, guard.second);  // that may be in both
+           const std::string& first = std::max(key, guard.second);  // The lowest key that could be in both ranges.
            const bool in_range = end.empty() ? first == key : first < end || end == std::string(1, '\0');
            return !in_range || !first.starts_with(guard.second) || held.contains(guard.first);
          });

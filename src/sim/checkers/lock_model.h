@@ -1,6 +1,5 @@
-// LockModel: what locks and guards must do, written the simplest way: one list of tickets, searched for each question.
-//
-// A part of Model, which has the sessions and keys. Thread rule: one thread.
+// LockModel is a simple reference implementation of locks and guards. It keeps all tickets in one map and scans the map
+// for every operation. It is part of Model, which holds the sessions and keys. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -29,15 +28,21 @@ class LockModel {
   Result<coord::LocksChanged> Run(const coord::RemoveGuard& remove);
   Result<coord::LocksChanged> Run(const coord::ExpireLockWaits&);
   Result<coord::LocksChanged> Run(const coord::ResolveDeadlock& end);
-  // After each command: tickets end with their sessions, and what is free is granted.
+  // Removes the tickets of ended sessions and grants the locks that became free. Call it after each command.
   void AfterCommand();
 
-  static std::optional<coord::Fence> FenceOf(const coord::Compare& compare);  // clients here ask "mod revision equals"
+  // Returns the fence that `compare` expresses, if it is on a fence key. Assumes the form "mod revision equals token",
+  // the only one that simulated clients use.
+  static std::optional<coord::Fence> FenceOf(const coord::Compare& compare);
   std::vector<coord::Fence> FencesOf(std::int64_t session) const;
+  // Returns the granted ticket that matches `fence`, or null.
   const coord::Ticket* HolderOf(const coord::Fence& fence) const;
+  // Returns whether a write to `key`, or to [key, end), is allowed. Every fence in `envelope` must be held. Unless the
+  // write is forced, each guard on the range also needs a non-shared hold of its lock, shown by a fence in `envelope`
+  // or `fences`.
   bool MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> fences, const std::string& key,
                 const std::string& end) const;
-  Revision TokenOf(coord::TicketId ticket) const;  // also when it has ended; 0: it was not granted
+  Revision TokenOf(coord::TicketId ticket) const;  // Also works for ended tickets. Zero if never granted.
   bool WasBroken(coord::TicketId ticket) const { return broken_.contains(ticket); }
 
  private:
@@ -49,8 +54,8 @@ class LockModel {
 
   Model& model_;
   std::map<coord::TicketId, coord::Ticket> tickets_;
-  std::set<std::pair<std::int64_t, std::uint64_t>> calls_;  // session, number
-  std::set<std::pair<std::string, std::string>> guards_;    // lock, prefix
+  std::set<std::pair<std::int64_t, std::uint64_t>> calls_;  // (session, call number)
+  std::set<std::pair<std::string, std::string>> guards_;    // (lock, prefix)
   std::map<coord::TicketId, Revision> tokens_;
   std::set<coord::TicketId> broken_;
 };

@@ -80,7 +80,8 @@ class DependencyGraph {
     if (from != to) edges_[from].push_back({to, kind});
   }
 
-  // What has happened and is in no read comes behind all that is.
+  // Adds the ww, wr and rw edges. If a transaction took effect but no read shows its append, that append is ordered
+  // after all observed appends to the list.
   void LinkByLists() {
     std::set<std::size_t> happened(answered_.begin(), answered_.end());
     for (const auto& [name, list] : lists_) {
@@ -104,7 +105,8 @@ class DependencyGraph {
     }
   }
 
-  // Through a chain of further nodes, one for each answer, so that the edges are not of all pairs.
+  // Adds the rt edges. They pass through a chain of extra nodes, one per response, to avoid an edge for every pair of
+  // transactions.
   void LinkByTime() {
     const auto answered_at = [this](std::size_t number) { return history_[number].answered_ns; };
     std::ranges::stable_sort(answered_, {}, answered_at);
@@ -128,7 +130,8 @@ class DependencyGraph {
     return graph;
   }
 
-  // Takes away what nothing leads to. Each that is left has one before it that is left, so a walk back comes round.
+  // Describes one cycle, or returns an empty string. Repeatedly removes nodes that have no incoming edge. Every
+  // remaining node then has a remaining predecessor, so a backward walk must reach a cycle.
   std::string FindCycle(const Graph& graph) const {
     std::vector<std::size_t> incoming(graph.size()), removable;
     for (const auto& edges : graph) {

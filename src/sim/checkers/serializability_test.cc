@@ -1,3 +1,4 @@
+// Tests FindAnomaly on hand-written histories, and against a brute-force search on random ones.
 #include "sim/checkers/serializability.h"
 
 #include <gtest/gtest.h>
@@ -43,7 +44,7 @@ TEST(Serializability, DetectsDependencyCycles) {
 }
 
 TEST(Serializability, DetectsRealTimeCycles) {
-  for (const std::uint64_t called : {2, 3}) {  // at the first one's answer, and after
+  for (const std::uint64_t called : {2, 3}) {  // At the first transaction's response, and after it.
     const auto if_after = [called](const char* name) { return called == 3 ? name : ""; };
     EXPECT_EQ(AnomalyOf({{OnX({1}), {}, 1, 2}, {OnX({2}), {}, called, 4}, {{}, OnX({2, 1})}}), if_after("G0-realtime"));
     EXPECT_EQ(AnomalyOf({{{}, OnX({1}), 1, 2}, {OnX({1}), {}, called, 4}}), if_after("G1c-realtime"));

@@ -1,10 +1,12 @@
-// SpaceMonitors: a Monitor for each space that there ever was, so that every checker runs for each; and the checker
-// `placement`:
-//  - a copy that has ended never begins again, and a new one begins empty;
-//  - no copy is dropped while it votes, and a space never has fewer voters than it ever asked for;
-//  - no generation falls, in the table or in a charter, and none is used for two placements.
+// SpaceMonitors keeps a Monitor for every space that has existed in a run, so that all checkers run on each space. It
+// also implements the `placement` checker:
+// - A dropped replica never starts again under the same id.
+// - No replica of a serving space is dropped while it is a voter, and a voter is never replaced by a replica that has
+//   no state yet.
+// - A space never has fewer voters than its initial number or the lowest count it has requested.
+// - Generations never decrease, in the space table or in a desired config, and two placements never share a generation.
 //
-// Owned by group 1's Monitor, to which all report. Thread rule: one thread.
+// The system group's Monitor owns this object and receives all violations. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -20,19 +22,19 @@ namespace quorate::sim {
 class SpaceMonitors {
  public:
   struct MonitoredSpace {
-    coord::Space row;  // the newest
+    coord::Space row;  // The latest row in the space table.
     std::unique_ptr<Monitor> monitor;
-    bool listed = true;  // in the table
+    bool listed = true;  // False once the space is removed from the table.
     std::size_t min_replicas = 0;
     std::uint64_t config_generation = 0;
     std::set<ReplicaId> dropped = {}, loaded = {};
-    std::vector<ReplicaId> voters = {};  // as of the last entry
+    std::vector<ReplicaId> voters = {};  // As of the last applied entry.
     bool serving() const { return listed && row.phase == coord::Space::Phase::kServing; }
   };
 
   SpaceMonitors(TraceHash& trace, Monitor& system_group) : trace_(trace), system_group_(system_group) {}
 
-  // Where there is one, it sees what all groups apply, and sim/model sees the system group only.
+  // If set, this runs for every entry that any replica applies, and Model checks only the system group.
   std::function<void(GroupId, ReplicaId replica, const consensus::Entry&, const coord::Machine&,
                      const coord::CommandOutcome&)>
       on_applied;
@@ -42,12 +44,12 @@ class SpaceMonitors {
     return group == coord::kSystemGroup ? system_group_ : *spaces_.at(group).monitor;
   }
 
-  void OnFirstApplied(GroupId group, const coord::Machine& machine);  // an entry, by any member
-  bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);      // false: it is group 1's
+  void OnFirstApplied(GroupId group, const coord::Machine& machine);  // Called when the first replica applies an entry.
+  // Passes a space's consensus message to that space's Monitor. Returns false if the frame belongs to the system group.
+  bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);
   void OnReplicaStarted(GroupId group, ReplicaId replica);
-  void OnReplicaLoaded(GroupId group, ReplicaId replica) {
-    spaces_.at(group).loaded.insert(replica);
-  }  // it has a state
+  // Records that the replica has state.
+  void OnReplicaLoaded(GroupId group, ReplicaId replica) { spaces_.at(group).loaded.insert(replica); }
   void OnReplicaDropped(GroupId group, ReplicaId replica);
 
  private:

@@ -22,7 +22,7 @@ bool NeedsQuota(const coord::ZnodeOp& op) {
 
 }  // namespace
 
-// The root is as ZooKeeper shows it when it is new.
+// The root starts with the children and Stat that a new ZooKeeper server shows.
 ZnodeModel::ZnodeModel(Model& model) : model_(model) {
   Node root;
   root.children = {"zookeeper"};
@@ -56,7 +56,7 @@ std::vector<Event> ZnodeModel::EventsIn(Revision after, Revision until) const {
   return events;
 }
 
-// ---- the commands
+// ---- Commands
 
 Result<coord::ZnodesWritten> ZnodeModel::Run(const coord::WriteZnodes& write) {
   Write& record = writes_.at(model_.envelope_.session).emplace_back();
@@ -122,7 +122,7 @@ void ZnodeModel::RemoveEphemeralsIfEnded(SessionId session) {
   Commit();
 }
 
-// ---- the operations
+// ---- Operations
 
 coord::ZnodeCode ZnodeModel::Perform(const coord::ZnodeOp& op, coord::ZnodeResult* result) {
   using Type = coord::ZnodeOp::Type;
@@ -205,7 +205,7 @@ void ZnodeModel::Commit() {
   if (events_.contains(next_zxid())) ++model_.revision_;
 }
 
-// Whatever has changed has an event.
+// Every change has an event, so the events name all znodes to revert.
 void ZnodeModel::Undo() {
   for (const auto& [type, path] : EventsIn(model_.revision(), next_zxid())) versions_[path].erase(next_zxid());
   events_.erase(next_zxid());

@@ -1,7 +1,8 @@
-// ZnodeModel: what znodes must do, written the simplest way: every version of every znode with its whole Stat, every
-// event, every write of every session. It shares no code with coord/znode, and knows neither ACLs nor quotas.
+// ZnodeModel is a simple reference implementation of ZooKeeper's data tree. It keeps every version of every znode with
+// its full Stat, every event, and every write of every session, so that checkers can look up any past state. It shares
+// no logic with coord/znode, and does not model ACLs or ZooKeeper's quotas.
 //
-// Owned by Model, whose revisions, time and sessions it uses; read by the clients' checkers. Thread rule: one thread.
+// It is part of Model, and uses Model's revisions, time and sessions. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -42,14 +43,15 @@ class ZnodeModel {
   Result<coord::ZnodeSessionAttached> Run(const coord::OpenZnodeSession& open);
   Result<coord::ZnodeSessionAttached> Run(const coord::AttachZnodeSession& attach);
   Result<coord::ZnodesChanged> Run(const coord::ReapZnodes& reap);
-  // Nobody in the simulator proposes these.
+  // The simulator never proposes these commands.
   static Result<coord::ZnodesChanged> Run(const coord::SetZnodeConfig&) { return Status::Internal(""); }
   static Result<coord::ZnodesChanged> Run(const coord::ImportZnodes&) { return Status::Internal(""); }
-  // After each command: the ephemerals go of the sessions that it has ended.
+  // Removes the ephemeral znodes of the sessions that `body` ended. Call it after each command.
   void AfterCommand(const coord::CommandBody& body);
 
-  const Node* At(const std::string& path, Revision zxid) const;  // null: there was none
+  const Node* At(const std::string& path, Revision zxid) const;  // Null if the znode did not exist at `zxid`.
   std::vector<std::string> EphemeralsOf(SessionId session, Revision zxid) const;
+  // Returns the events with a zxid in (after, until], in order.
   std::vector<Event> EventsIn(Revision after, Revision until) const;
   bool WasOpened(SessionId session) const { return writes_.contains(session); }
   const std::vector<Write>& WritesOf(SessionId session) const { return writes_.at(session); }
@@ -61,7 +63,7 @@ class ZnodeModel {
   void SetData(Node* node, const std::string& data) const;
   void UpdateParent(const std::string& path, bool added);
   void RemoveEphemeralsIfEnded(SessionId session);
-  // What the open command does stands under the next zxid.
+  // The zxid under which the current command records its changes.
   Revision next_zxid() const { return model_.revision() + 1; }
   Node& MutableNode(const std::string& path);
   void Commit();

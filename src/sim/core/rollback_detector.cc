@@ -24,7 +24,7 @@ bool RollbackDetector::MayLink(ReplicaId a, ReplicaId b) {
   return a_accepts && b_accepts;
 }
 
-// Both live, so a call from a life before the known one is not late.
+// Both members are running, so an older incarnation cannot be a delayed connection attempt. It must be a rollback.
 bool RollbackDetector::Accepts(ReplicaId observer, ReplicaId peer) {
   if (CheckIncarnation(members_[observer].tracker.Get(peer), members_[peer].info) == env::PeerVerdict::kAccepted)
     return true;

@@ -1,8 +1,8 @@
-// Lives: what simulated members remember of each other's lives (env/incarnation_tracker.h), as TcpTransport keeps it
-// for real ones. So a member that was set back is refused.
+// RollbackDetector makes the simulated network reject a member that restarted with an older data directory. It keeps an
+// env::IncarnationTracker for each member, as TcpTransport does in a real node.
 //
-// Owned by Cluster, in runs where members may be set back; told by Network what passes. Thread rule: one thread. What a
-// member has noted outlives its crash, what it was told since does not.
+// A member's persisted knowledge of its peers survives a crash; anything it learned since then is lost. Not
+// thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -16,25 +16,27 @@ namespace quorate::sim {
 
 class RollbackDetector {
  public:
-  // `refused`: a running member was told that it was set back. `welcomed`: another one has a link with it. Called from
-  // the network's tasks.
+  // `on_rejected` runs when a peer finds that a member was rolled back. `on_accepted` runs when a peer has linked with
+  // a member. Both run synchronously, inside the method that causes them.
   RollbackDetector(std::function<void(ReplicaId)> on_rejected, std::function<void(ReplicaId)> on_accepted)
       : on_rejected_(std::move(on_rejected)), on_accepted_(std::move(on_accepted)) {}
 
-  // A process of the member begins; `position` until End.
+  // Records the start of a member's process. `position` returns the member's durable log position, and must stay
+  // callable until OnStop.
   void OnStart(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position);
   void OnStop(ReplicaId member);
 
-  // Whether the two, both running, have nothing against each other.
+  // Returns whether two running members accept each other's incarnation. Marks a rejected member as rolled back.
   bool MayLink(ReplicaId a, ReplicaId b);
   void OnLinked(ReplicaId observer, ReplicaId peer);
-  // Its core says that `peer` has lost what was durable.
+  // Records that `observer` has found that `peer` lost durable state.
   void MarkRolledBack(ReplicaId observer, ReplicaId peer);
+  // Returns the member's durable log position, or zero if it is not running.
   std::uint64_t PositionOf(ReplicaId member) const;
   void OnPosition(ReplicaId observer, ReplicaId peer, std::uint64_t position);
-  // What all have been told is noted.
+  // Makes every running member persist what it knows about its peers.
   void PersistAll();
-  // `at` has noted, for good, that the member is further than `position`.
+  // Returns whether `observer` has persisted a log position for `member` that is greater than `position`.
   bool HasRecordedBeyond(ReplicaId observer, ReplicaId member, std::uint64_t position) const;
 
  private:
@@ -42,7 +44,7 @@ class RollbackDetector {
     env::KnownPeers persisted;
     env::IncarnationTracker tracker;
     env::IncarnationInfo info;
-    std::function<std::uint64_t()> position;  // empty: it does not run
+    std::function<std::uint64_t()> position;  // Empty while the member is not running.
   };
 
   bool Accepts(ReplicaId observer, ReplicaId peer);

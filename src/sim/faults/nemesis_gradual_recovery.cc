@@ -1,5 +1,5 @@
-// Recovery by halves: room on a disk, links and the speed of flushing that come back in steps. What goes on when a
-// part of them is back must also go on when the rest is.
+// Faults that heal in steps: disk space, network links and flush speed return gradually. These faults check that work
+// that resumes after a partial recovery also completes after the full recovery.
 #include "sim/faults/nemesis.h"
 
 namespace quorate::sim {
@@ -23,7 +23,7 @@ void Nemesis::RefillDisk() {
   After(delay_ns + random_.Below(kSecond), [victim] { victim->UnlimitDisk(); });
 }
 
-// A member that nobody hears, and that hears nobody; then one direction after the other is good again.
+// Isolates a member in both directions, then restores each direction of each link at a different time.
 void Nemesis::MendLinks() {
   const Member* victim = Victim();
   if (victim == nullptr) return;

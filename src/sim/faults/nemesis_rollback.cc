@@ -1,5 +1,5 @@
-// A member that is set back: the disks that it had some seconds ago come back at a crash, as those of a virtual machine
-// do. It has forgotten votes, promises and acknowledgements; what the others remember has to keep it out.
+// The rollback fault crashes a member and restores the disks it had some seconds earlier, like a virtual machine that
+// is reverted to a snapshot. The member has lost votes, promises and acknowledgements, so its peers must reject it.
 #include <algorithm>
 #include <utility>
 
@@ -23,7 +23,8 @@ void Nemesis::SetBack() {
   });
 }
 
-// Each of the others has noted since then that it was further. So whoever of them crashes, those who live remember.
+// Waits until every other member has persisted a position for the victim beyond the image's. The rollback is then
+// detectable whichever of them crashes.
 void Nemesis::SetBackWhenKnown(Member& victim, std::shared_ptr<const Member::Image> image, std::uint64_t until_ns) {
   if (stopped_ || cluster_.scheduler().now() > until_ns || victim.standing() != Standing::kMember) return;
   const std::vector<Member*> members = Present();

@@ -9,15 +9,15 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::int64_t kFirstLockSession = std::int64_t{1} << 44;  // far from those of other workloads
+constexpr std::int64_t kFirstLockSession = std::int64_t{1} << 44;  // Far from the session ids of other workloads.
 constexpr std::uint64_t kLockCount = 3;
 constexpr std::uint32_t kSemaphorePermits = 2;
 constexpr std::size_t kClaimsKept = 4;
 constexpr std::uint64_t kLockTtlMs = 2'000;
-constexpr std::uint64_t kSafeNs = kLockTtlMs * kMillisecond * 94 / 100;  // a leader's clock may be a twentieth fast
+constexpr std::uint64_t kSafeNs = kLockTtlMs * kMillisecond * 94 / 100;  // A leader's clock may run 5% fast.
 
 std::string GuardedPrefix(const std::string& lock) {
-  return "G/" + lock + "/";  // below the keys of all other workloads
+  return "G/" + lock + "/";  // Sorts before the keys of all other workloads.
 }
 
 }  // namespace
@@ -94,7 +94,8 @@ void LockClients::Acquire(Client& client) {
   SendAcquire(client.claims.back());
 }
 
-// Who awaits stays until it is told: at the end of a run no member may have one left (Machine::accounts).
+// The AwaitTicket request is never cancelled. If a member fails to answer it, Machine::accounts shows the leftover
+// listener at the end of the run.
 void LockClients::SendAcquire(const std::shared_ptr<Claim>& claim) {
   Propose({{}, claim->request}, [this, claim](Member& member, const coord::CommandOutcome& outcome) {
     if (!outcome.status.ok()) return OnTicketState(*claim, {outcome.status, {}});
@@ -122,7 +123,7 @@ void LockClients::Release(Claim& claim) {
   coord::TicketRef name{claim.request.lock, claim.request.session, claim.ticket,
                         claim.ticket == 0 ? claim.request.call : 0};
   if (name.ticket != 0 && random_.Chance(50)) {
-    ++name.session;  // somebody else tries to
+    ++name.session;  // Try to release the ticket from another session.
   } else {
     claim.ended = true;
   }

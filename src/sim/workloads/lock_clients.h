@@ -1,9 +1,9 @@
-// LockClients: clients that take a few locks in any order and mode, write below their guards by every door, fall asleep
-// past their TTL and go on with their old tokens, repeat old requests, and lose their members.
+// LockClients simulates clients that acquire a few locks in random order and modes, and write to guarded keys with
+// puts, deletes and transactions. The clients also pause past their TTL and continue with stale tokens, and resend old
+// requests.
 //
-// The model judges each of their commands. What they check themselves, as `locks`, is what they are told: the right
-// token, no news that a member keeps to itself, and never a grant while a holder whom it excludes counts on its TTL in
-// true time. Used by sim/run. Thread rule: one thread.
+// Model checks every command. In addition, the `locks` checker verifies what the clients are told: a ticket has the
+// right token, and no lock is granted while a conflicting holder is still within its TTL in real time. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -27,18 +27,18 @@ class LockClients {
   void Stop() { stopped_ = true; }
 
  private:
-  // One acquire, as its client sees it.
+  // One acquire request, as seen by its client.
   struct Claim {
     coord::AcquireLock request;
     coord::TicketId ticket = 0;
     Revision token = 0;
-    std::uint64_t safe_until_ns = 0;  // by the last renewal that was answered
-    bool ended = false;               // given up, or told to have ended
+    std::uint64_t safe_until_ns = 0;  // The client may rely on the lock until then, given its last successful renewal.
+    bool ended = false;               // The client released the claim or learned that it ended.
   };
   struct Client {
-    std::int64_t lease = 0;  // 0: has none
+    std::int64_t lease = 0;  // Zero if the client has no lease.
     std::uint64_t calls = 0;
-    std::vector<std::shared_ptr<Claim>> claims;  // the last few
+    std::vector<std::shared_ptr<Claim>> claims;  // The most recent claims.
   };
   using ResponseCallback = std::function<void(Member& member, const coord::CommandOutcome& outcome)>;
 
@@ -54,7 +54,7 @@ class LockClients {
   void RunAdminCommand();
   void OnTicketState(Claim& claim, const coord::TicketState& state);
   void CheckExclusion(const Claim& claim);
-  // To any member; what has no outcome is not answered.
+  // Proposes `command` on a random member. `on_response` runs only if the proposal returns an outcome.
   void Propose(const coord::Command& command, const ResponseCallback& on_response = {});
 
   const Span count_;

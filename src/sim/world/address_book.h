@@ -1,8 +1,7 @@
-// PeerBook: whom a simulated member that follows the member table dials and lets in, and what its data directory says
-// of the others: what server/node does with the same members::PeerTable.
+// AddressBook decides which peers a simulated member dials and accepts, based on the member table, and keeps the member
+// list of its data directory up to date. It drives members::PeerTable as a real node does.
 //
-// Owned by Member, for one of its lives, in runs whose members the table rules (Scenario::by_table). Thread rule: one
-// thread.
+// There is one AddressBook per incarnation, in runs that set Scenario::by_table. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -15,19 +14,20 @@
 
 namespace quorate::sim {
 
-// Where a member is reached, in the table and on the simulated network.
+// Returns the member's peer URL after `moves` address changes, as used in the member table and on the simulated
+// network.
 std::string SimAddress(ReplicaId member, std::uint64_t moves);
 
 class AddressBook {
  public:
-  // `told`: the members as the data directory has them; kept up to date in place.
+  // `stored_members` is the member list in the data directory. It is updated in place and must outlive this object.
   AddressBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor,
               Network& network);
 
   void OnApplied() { peers_.OnApplied(); }
-  void Tick();  // about every 100 ms
+  void Tick();  // Call about every 100 ms.
 
-  // Who the members are now, for a newcomer that asks; empty: this one cannot say.
+  // Returns the member list for a joining node, or an empty list if this member is not caught up.
   members::MemberList CurrentMembers() const;
 
  private:

@@ -1,7 +1,5 @@
-// LaggingReactor: another thread of a simulated member. What is posted to it runs in order, and later than it would at
-// home: mostly a little, now and then as long as a scheduler keeps a thread waiting.
-//
-// Owned by FleetLife. Thread rule: one thread.
+// LaggingReactor simulates a worker thread of a member. Posted tasks run in order on the member's main executor, after
+// a random delay. The delay is usually short, but occasionally as long as an OS scheduling stall. Not thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -80,7 +80,7 @@ class ObservedMachine final : public replica::StateMachine {
   std::uint64_t StateHash() const override { return machine_.StateHash(); }
 
  private:
-  // It has a lane for each node, and shows the entries of group 1.
+  // Returns null for a space, because the trace has one lane per node and shows only the system group's entries.
   Recorder* TraceRecorder() const { return monitor_.of_a_space() ? nullptr : scheduler_.recorder(); }
 
   ReplicaId member_;

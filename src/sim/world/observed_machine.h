@@ -1,7 +1,6 @@
-// ObserveMachine: stands between a group and its machine, and shows the monitor every entry that is executed, before
-// and after, and every snapshot that was loaded.
-//
-// For Member and its copies of spaces. Thread rule: one thread.
+// ObserveMachine wraps a state machine so that the Monitor sees each entry before and after it is applied, and each
+// snapshot that is loaded. The wrapper also reports entries that are applied unprepared or that read from disk. It is
+// not thread-safe.
 #pragma once
 
 #include <memory>

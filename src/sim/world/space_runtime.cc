@@ -26,14 +26,14 @@ spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& s
                                                       const StorageOptions& storage) {
   constexpr std::uint64_t kBacklogBatches = 4;
   spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
-  options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
+  options.host.group.core.alpha = 16;  // Each Paxos membership change fills this many slots.
   options.machine.buffer.batch_bytes = storage.machine.buffer.batch_bytes;
   options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
   options.backlog_bytes = kBacklogBatches * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_workers = context_.reactors != 0;
-  options.offload = {
-      .node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};  // clients are few here
+  // The thresholds are low because simulated clients produce little load.
+  options.offload = {.node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};
   options.observe = [this](const spaces::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = context_.monitor.spaces().MonitorFor(spec.group);
     const store::MemoryStorage& rows = context_.storages[spec.group];
@@ -86,7 +86,8 @@ coord::Backend& SpaceRuntime::backend(GroupId space) {
 }
 
 bool SpaceRuntime::installing() {
-  if (context_.node.log.groups().size() > manager_.replicas().all().size()) return true;  // one that ends may be
+  // A replica that is being dropped is still in the log, and may be installing a snapshot.
+  if (context_.node.log.groups().size() > manager_.replicas().all().size()) return true;
   return std::ranges::any_of(manager_.replicas().all(), [](const auto& entry) {
     return entry.second->HostUnchecked().group().status().installing;
   });

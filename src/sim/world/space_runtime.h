@@ -1,6 +1,5 @@
-// FleetLife: the spaces of one life of a member: all of fleet/ that the server runs, under the eyes of the monitors.
-//
-// Owned by Member. Thread rule: one thread.
+// SpaceRuntime runs the server's real spaces/ code for one incarnation of a simulated member, and connects each replica
+// to its space's Monitor. Not thread-safe.
 #pragma once
 
 #include <list>
@@ -25,20 +24,21 @@ class SpaceRuntime final : private spaces::ReplicaSetObserver {
     env::Random& random;
     Monitor& monitor;
     const Scheduler& scheduler;
-    std::uint64_t reactors = 0;
+    std::uint64_t reactors = 0;  // The number of simulated worker threads.
   };
-  // `like`: what group 1 was started with.
+  // The options of the spaces are derived from `system_options`, those of the system group.
   SpaceRuntime(const Context& context, const host::HostOptions& system_options, const StorageOptions& storage,
                store::MemoryEngineHooks hooks);
   ~SpaceRuntime() override { backends_.SetWorkers({}); }
 
-  // `whole`: nothing on the member's disks was damaged.
+  // Opens the stored replicas. If `disks_intact` is set, also checks that no replica has released log entries that it
+  // needs for recovery.
   Status Open(bool disks_intact);
   spaces::SpaceManager& manager() { return manager_; }
   spaces::SpaceBackends& backends() { return backends_; }
   spaces::TransactionManager& transactions() { return transactions_; }
   coord::Backend& backend(GroupId space);
-  bool installing();  // any copy
+  bool installing();  // True if any replica is installing a snapshot.
   void CheckInvariants();
 
  private:
@@ -55,7 +55,7 @@ class SpaceRuntime final : private spaces::ReplicaSetObserver {
   spaces::TransactionManager transactions_{manager_, backends_};
   struct BackendEntry {
     std::shared_ptr<coord::Backend> direct;
-    std::unique_ptr<coord::Backend> via_worker;  // null: it is asked in place
+    std::unique_ptr<coord::Backend> via_worker;  // Null if requests go straight to `direct`.
   };
   std::map<GroupId, BackendEntry> backend_entries_;
   bool open_ = false;

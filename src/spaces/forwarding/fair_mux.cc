@@ -1,5 +1,5 @@
-// A frame: how many bytes of pieces are confirmed (varint), then pieces: lane (varint), whether it ends its message,
-// bytes.
+// A frame starts with the number of chunk bytes that it acknowledges (varint). Zero or more chunks follow. Each
+// consists of a group id (varint), a flag that marks the last chunk of a message, and the payload.
 #include "spaces/forwarding/fair_mux.h"
 
 #include <algorithm>

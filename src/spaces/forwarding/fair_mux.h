@@ -1,10 +1,13 @@
-// Lanes: messages of any size to other nodes, over one channel, with a lane for each space. Lanes take turns, piece by
-// piece, so a large answer of one space holds up no other, nor the consensus that shares the link.
+// FairMux sends messages of any size to other nodes over one PeerRouter channel. It keeps a queue for each space and
+// sends chunks from the queues round-robin. A large reply of one space therefore delays neither the other spaces nor
+// the consensus traffic on the same link.
 //
-// Owned by Backends, and by the server's relay. Thread rule: the home thread; nothing is called from inside Send.
+// Runs on the main thread. Send never invokes a callback.
+//
 // Invariants:
-//  1. A lane's messages arrive in order and at most once; all of them, unless both ends are told OnLost.
-//  2. At most kWindowBytes and one piece are with a link's transport. What waits here is its senders' to bound.
+//  1. The messages of one space arrive in order and at most once. None is lost unless both ends get OnNodeLost.
+//  2. A link has at most kWindowBytes plus one chunk unacknowledged. Send does not limit the queues, so senders must
+//     check HasCapacity or IsCongested.
 #pragma once
 
 #include <cstdint>
@@ -28,31 +31,31 @@ class FairMux final : private ChannelListener {
    public:
     virtual ~Receiver() = default;
     virtual void OnMessage(ReplicaId node, GroupId group, const Bytes& message) = 0;
-    virtual void OnNodeLost(ReplicaId node) = 0;  // the link has gone, or is another one
+    virtual void OnNodeLost(ReplicaId node) = 0;  // The link went down or was replaced.
     virtual void OnSilent(ReplicaId) {}
-    virtual void OnDrained(GroupId) {}
+    virtual void OnDrained(GroupId) {}  // A queue of this space has become empty.
   };
 
   FairMux(PeerRouter& router, Channel channel, env::Executor& executor, Receiver& receiver);
   ~FairMux() override;
 
-  void Send(ReplicaId node, GroupId group, std::string message);   // dropped when there is no link
-  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;  // bytes
+  void Send(ReplicaId node, GroupId group, std::string message);  // Drops the message if there is no link.
+  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;
   bool IsCongested(ReplicaId node, GroupId group) const {
     return QueuedBytes(node, group) >= kWindowBytes || !HasCapacity(node, group);
   }
-  bool HasCapacity(ReplicaId node, GroupId group) const;  // by its share of what may wait for all
+  bool HasCapacity(ReplicaId node, GroupId group) const;  // Whether the queue is within its share of the pool.
 
  private:
   struct Queue {
     explicit Queue(QuotaPool& pool) : quota(pool) {}
     QuotaShare quota;
     std::list<std::string> messages;
-    std::size_t sent_bytes = 0;  // of the first
+    std::size_t sent_bytes = 0;  // Of the first message.
   };
   struct Link {
-    std::map<GroupId, Queue> queues;  // none is empty
-    GroupId last_served;              // whose turn it was
+    std::map<GroupId, Queue> queues;  // No queue is empty.
+    GroupId last_served;              // The round-robin position.
     std::uint64_t unacked_bytes = 0, bytes_to_ack = 0;
     std::map<GroupId, std::string> partial_messages;
   };

@@ -1,3 +1,4 @@
+// Tests the framing and fairness of FairMux, and how QuotaShare divides a pool.
 #include "spaces/forwarding/fair_mux.h"
 
 #include <gtest/gtest.h>
@@ -8,7 +9,7 @@
 namespace quorate::spaces::forwarding {
 namespace {
 
-// A node whose link leads back to itself.
+// The fixture's link is a loopback: DeliverFrames hands the sent frames back to the same FairMux.
 struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, FairMux::Receiver {
   static constexpr ReplicaId kPeer{2};
 

@@ -8,7 +8,8 @@
 namespace quorate::spaces::forwarding {
 namespace {
 
-constexpr std::uint64_t kReplyGraceNs = 500'000'000;  // the desk's own word on a call that is late says more
+// How long to wait past the deadline, because the server's own error is more specific than a local timeout.
+constexpr std::uint64_t kReplyGraceNs = 500'000'000;
 
 }  // namespace
 
@@ -66,7 +67,7 @@ void ForwardedCalls::OnMessage(ReplicaId from, MessageType type, std::uint64_t i
   if (found == pending_.end() || found->second.target != from) return;
   PendingCall& call = found->second;
   if (type == MessageType::kLockWaitAccepted && call.is_lock_wait)
-    call.context.who = coord::ServerIdentity();  // rights are judged once
+    call.context.who = coord::ServerIdentity();  // A resent wait is not authorized again.
   if (type == MessageType::kNotHere) {
     if (!call.fixed_node && !route_.deleted()) return Send(id, call);
     Fail(id, call.fixed_node ? SnapshotInterruptedError() : coord::errors::SpaceDeleted());
@@ -92,7 +93,7 @@ void ForwardedCalls::OnRouteChanged() {
   }
 }
 
-// The others went on with the route.
+// Calls without side effects have already moved to the new route, so this fails only the calls with side effects.
 void ForwardedCalls::OnNodeLost(ReplicaId node) {
   for (const std::uint64_t id : Select([node](const PendingCall& call) { return call.target == node; })) {
     Fail(id, coord::errors::LeaderLost());
@@ -104,7 +105,7 @@ void ForwardedCalls::Tick() {
   if (now_ns < next_deadline_ns_) return;
   next_deadline_ns_ = UINT64_MAX;
   const auto expired = [&](PendingCall& call) {
-    // Reading takes as long as there is to read.
+    // A large read may take arbitrarily long, so it times out only if the client has set a deadline.
     const bool is_read = call.type == MessageType::kRead || call.type == MessageType::kSnapshotChunk;
     if (now_ns >= call.deadline_ns && call.target && is_read && call.context.deadline_ns == 0)
       call.deadline_ns = DefaultDeadline();

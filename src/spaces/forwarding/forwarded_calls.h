@@ -1,8 +1,7 @@
-// Calls: what a space's backend has passed on to a desk, or will when it has a route, until the answer comes.
+// ForwardedCalls tracks the calls that a SpaceBackend has sent to a ForwardingServer until they are answered. If the
+// space has no route, calls wait here for one. See space_backend.h for the retry rules.
 //
-// Owned by SpaceBackend. Thread rule: the space's strand; nobody is told from inside Add.
-// Invariant: what has an effect is sent again only after "not here". When its node is lost it may have happened; when
-// it never had a route it certainly has not.
+// Runs on the space's strand. A call with side effects is sent again only after a kNotHere reply.
 #pragma once
 
 #include <cstdint>
@@ -16,34 +15,36 @@ namespace quorate::spaces::forwarding {
 
 class ForwardedCalls {
  public:
-  // With an ok status, `in` has what was asked for.
+  // If `status` is ok, `in` is positioned at the body of the reply.
   using Callback = std::function<void(const Status& status, WireCodec& in, ReplicaId from)>;
   struct Call {
     MessageType type = MessageType::kBarrier;
     coord::RequestContext context;
     std::string body;
     Callback callback;
-    bool is_lock_wait = false;  // for a ticket: however long that takes
-    ReplicaId fixed_node = {};  // whatever the route is
+    bool is_lock_wait = false;  // The call waits for a lock ticket and has no deadline.
+    ReplicaId fixed_node = {};  // If set, the call goes to this node regardless of the route.
   };
 
   ForwardedCalls(SpaceChannel& channel, SpaceRoute& route, QuotaShare& request_quota, QuotaShare& watch_quota)
       : channel_(channel), route_(route), request_quota_(request_quota), watch_quota_(watch_quota) {}
 
+  // Sends or queues the call and returns its id. Returns kNoId if the call is rejected. The callback never runs before
+  // Add returns.
   std::uint64_t Add(Call call);
-  // Tells `why`, and returns the node that has the call, if one does.
+  // Completes the call with `reason`. Returns the node that the call was sent to, or 0 if there is none.
   ReplicaId Fail(std::uint64_t id, const Status& reason);
   void OnMessage(ReplicaId from, MessageType type, std::uint64_t id, WireCodec& in);
   void OnRouteChanged();
   void OnNodeLost(ReplicaId node);
   void Tick();
-  void DropAll();  // all, and nobody is told
+  void DropAll();  // Discards all calls without running their callbacks.
   bool empty() const { return pending_.empty(); }
 
  private:
   struct PendingCall : Call {
     std::uint64_t deadline_ns = 0;
-    ReplicaId target = {};  // 0: it waits for a route
+    ReplicaId target = {};  // 0 while the call waits for a route.
     bool has_effect() const {
       return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kSnapshotChunk;
     }
@@ -62,7 +63,7 @@ class ForwardedCalls {
   QuotaShare& request_quota_;
   QuotaShare& watch_quota_;
   std::map<std::uint64_t, PendingCall> pending_;
-  std::uint64_t next_deadline_ns_ = UINT64_MAX;  // none is due before
+  std::uint64_t next_deadline_ns_ = UINT64_MAX;  // No call expires before this time.
 };
 
 }  // namespace quorate::spaces::forwarding

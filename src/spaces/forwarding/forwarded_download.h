@@ -1,6 +1,7 @@
-// Download: a snapshot that is read from a desk, piece by piece. It stays with the copy that gave the first.
+// ForwardedDownload reads a snapshot from a ForwardingServer, one chunk at a time. All chunks come from the replica
+// that served the first chunk; if that replica becomes unavailable, the download fails.
 //
-// Made by SpaceBackend, which it holds. Thread rule: the home thread.
+// Runs on the main thread. It keeps its SpaceBackend alive.
 #pragma once
 
 #include <memory>
@@ -45,7 +46,7 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   SpaceRoute& route_;
   ForwardedCalls& calls_;
   const std::uint64_t id_;
-  std::optional<coord::SnapshotFormat> format_;  // until it is opened
+  std::optional<coord::SnapshotFormat> format_;  // Sent with the first request only, which opens the snapshot.
   ReplicaId node_;
   std::uint64_t call_ = kNoId;
   std::uint64_t estimate_bytes_ = 0;

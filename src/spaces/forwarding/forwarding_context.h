@@ -1,6 +1,7 @@
-// Commons: what the backends and desks of all spaces have of their node, and the bounds that they share (share.h).
+// ForwardingContext holds the dependencies and node-wide quotas that the backends and forwarding servers of all spaces
+// share.
 //
-// Owned by Backends. Thread rule: the home thread; pools and ids are for all.
+// Belongs to the main thread. The quota pools and `last_id` may be used from any thread.
 #pragma once
 
 #include <atomic>
@@ -23,8 +24,8 @@ namespace quorate::spaces::forwarding {
 class ForwardingServer;
 
 inline constexpr std::uint64_t kTickNs = 100'000'000;
-inline constexpr std::uint64_t kRequestOverheadBytes =
-    2048;  // what one weighs besides its own: so their number is bounded too
+// Charged for each request in addition to its size, so that a byte quota also limits the number of requests.
+inline constexpr std::uint64_t kRequestOverheadBytes = 2048;
 
 struct ForwardingContext {
   SpaceContext& space_context;
@@ -32,11 +33,12 @@ struct ForwardingContext {
   FairMux::Receiver& receiver;
   FairMux mux{space_context.router, Channel::kForwarding, space_context.node.executor, receiver};
 
-  QuotaPool request_pool{.size = 256 << 20,
-                         .guaranteed = 8 * kRequestOverheadBytes};  // by this node's clients; more is refused
-  // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
+  // Bytes of pending requests from this node's clients. Requests over the limit are rejected.
+  QuotaPool request_pool{.size = 256 << 20, .guaranteed = 8 * kRequestOverheadBytes};
+  // Bytes of pending proposals at this node's replicas, which may all replicate over the same link. Proposals over the
+  // limit are queued, and their servers are listed in `quota_waiters`.
   QuotaPool proposal_pool{.size = 32 << 20, .guaranteed = 2 * kRequestOverheadBytes};
-  QuotaPool watch_pool{.size = 1 << 20, .guaranteed = 16};  // and waits for tickets
+  QuotaPool watch_pool{.size = 1 << 20, .guaranteed = 16};  // Counts watches and lock waits.
   std::list<std::shared_ptr<ForwardingServer*>> quota_waiters = {};
   bool grant_scheduled = false;
 

@@ -10,7 +10,7 @@ namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kCallTimeoutMaxNs = 3'600'000'000'000;
-constexpr std::uint64_t kResponseIncluded = 0;  // in the place of the size of an answer that was not made
+constexpr std::uint64_t kResponseIncluded = 0;  // Sent instead of the size of an oversized response.
 
 }  // namespace
 
@@ -36,7 +36,7 @@ void ForwardingServer::Call::Reply(const Result<coord::Answer>& result) const {
   result.ok() ? Reply(Status(), Encode(kResponseIncluded, *result)) : Reply(result.status());
 }
 
-// ---- guests
+// ---- subscribers
 
 void ForwardingServer::OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in) {
   if (type >= MessageType::kPropose) {
@@ -56,7 +56,7 @@ void ForwardingServer::OnMessage(ReplicaId node, MessageType type, std::uint64_t
   }
   if (type == MessageType::kCancel) downloads_.erase({node, id});
   const auto subscriber = subscribers_.find(node);
-  if (subscriber == subscribers_.end()) return;  // and was told so
+  if (subscriber == subscribers_.end()) return;  // The node has already been sent kNotHere.
   if (type == MessageType::kWatch) subscriber->second.AddWatch(id, in);
   if (type == MessageType::kWatchAck) subscriber->second.OnWatchAck(id, in);
   if (type == MessageType::kCancel) subscriber->second.Cancel(id);
@@ -124,9 +124,9 @@ void ForwardingServer::Tick() {
     return expired;
   });
   if (waiting_for_quota_ && !channel_.strand().offloaded())
-    ScheduleQuotaGrant();  // spaces that are lent do not say when they have made room
+    ScheduleQuotaGrant();  // Offloaded spaces release quota without scheduling a grant.
   if (!HasRemoteSubscribers()) return;
-  OnDrained();  // a busy lane may have room without ever being empty
+  OnDrained();  // A busy queue can regain capacity without ever becoming empty.
   const coord::ClusterView current = view();
   if (current.leader != broadcast_view_.leader || current.applied != broadcast_view_.applied) BroadcastView(current);
 }
@@ -183,7 +183,7 @@ Done ForwardingServer::IfServing(const Call& call, std::function<void()> on_succ
   };
 }
 
-// What the asker has seen was decided, so a barrier brings the copy at least so far.
+// The index that the sender has seen is committed, so a read barrier brings this replica at least that far.
 void ForwardingServer::CatchUp(const Call& call, bool barrier, Done done) {
   if (!barrier && view().applied >= call.min_index) return done({});
   backend().ReadBarrier(call.context, std::move(done));
@@ -217,7 +217,7 @@ void ForwardingServer::ReadNow(const Call& call, coord::Query query) {
   });
 }
 
-// A copy that is behind would take a ticket of which it has not heard for one that has ended.
+// The replica catches up first. Otherwise it could mistake a ticket that it has not applied yet for an ended ticket.
 void ForwardingServer::AwaitLockTicket(const Call& call, coord::AwaitTicket query) {
   if (!subscribers_.at(call.node).RegisterWait(call.id, query.ticket)) return;
   CatchUp(call, false, [this, call, query = std::move(query)](const Status& status) {
@@ -247,7 +247,7 @@ void ForwardingServer::SendNextChunk(const Call& call, WireCodec& in) {
   download.file->Next([&download](const Result<coord::SnapshotDownload::Piece>& chunk) {
     if (!chunk.ok()) return download.pending_call->Reply(chunk.status());
     download.pending_call->Reply({}, Encode(download.file->size_estimate_bytes(), chunk->bytes, chunk->last));
-    if (!chunk->last) download.pending_call.reset();  // behind the last there is none to ask for
+    if (!chunk->last) download.pending_call.reset();  // Requests after the last chunk are rejected.
   });
 }
 
@@ -292,7 +292,7 @@ void ForwardingServer::WaitForProposalQuota() {
   });
 }
 
-// One proposal each, round and round, until nobody has room.
+// Lets the waiting servers submit one proposal each, round-robin, until none of them can acquire quota.
 void ForwardingServer::GrantQuota(ForwardingContext& context) {
   context.grant_scheduled = false;
   for (std::size_t consecutive_blocked = 0; consecutive_blocked < context.quota_waiters.size();) {

@@ -1,10 +1,13 @@
-// Desk: where one space's copy on this node answers what is passed on to it (wire.h), by other nodes and by this one.
+// ForwardingServer serves forwarded requests from the local replica of one space. The requests come from other nodes
+// and from this node's own SpaceBackend. See space_backend.h for the design and wire_codec.h for the messages.
 //
-// Owned by SpaceBackend. Thread rule: the space's strand.
+// Runs on the space's strand.
+//
 // Invariants:
-//  1. A call is answered once, and only over the link that it came by. "Not here" means that it had no effect.
-//  2. Nothing is read from a state older than what its asker has seen.
-//  3. Proposals reach the copy in the order in which they came, and within the space's share.
+//  1. Each call gets at most one reply, on the link it arrived on. A kNotHere reply guarantees that the call had no
+//     effect, so the sender may retry it elsewhere.
+//  2. A read waits until the replica has applied the highest index that the sender has seen.
+//  3. Proposals reach the replica in arrival order, and stay within the space's share of the proposal quota.
 #pragma once
 
 #include <cstdint>
@@ -28,19 +31,21 @@ class ForwardingServer {
   void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in);
   void OnNodeLost(ReplicaId node);
   void OnDrained();
-  void SetReplica(Replica* replica);  // null: it ends
+  void SetReplica(Replica* replica);  // Null when the replica stops. Disconnects all subscribers.
   void OnApplied();
   void Tick();
-  void UpdateWatchProgress();  // as Guest's
+  void UpdateWatchProgress();  // See RemoteSubscriber::UpdateWatchProgress.
 
   Replica* replica() const { return replica_; }
   bool is_serving() const { return replica_ != nullptr && replica_->is_serving(); }
-  coord::ClusterView view() const;  // of a copy that has ended, its last
+  coord::ClusterView view() const;  // If the replica has stopped, returns its last view.
   bool idle() const;
-  bool waiting_for_quota() const { return waiting_for_quota_; }  // proposals wait for room, which is handed out at home
+  // Whether queued proposals wait for quota. Quota is granted on the main thread only.
+  bool waiting_for_quota() const { return waiting_for_quota_; }
   std::size_t held_count() const;
 
-  // For who proposes to the copy without a message. False: it has to wait, here.
+  // Reserves quota for a proposal that is submitted directly to the local replica. If this returns false, the proposal
+  // must be sent to this server, which queues it.
   bool TryAcquireQuota(std::uint64_t bytes);
   void ReleaseQuota(std::uint64_t bytes);
 
@@ -65,7 +70,8 @@ class ForwardingServer {
   };
 
   void OnCall(const Call& call, MessageType type, WireCodec& in);
-  // `then` runs while the copy is there.
+  // Returns a callback that runs `on_success` if its status is ok and the replica still serves. Otherwise the callback
+  // replies to the call with kNotHere or with the error.
   Done IfServing(const Call& call, std::function<void()> on_success);
   void CatchUp(const Call& call, bool barrier, Done done);
   void Propose(const Call& call, WireCodec& in);
@@ -95,9 +101,10 @@ class ForwardingServer {
   std::list<Proposal> queued_proposals_;
   bool waiting_for_quota_ = false;
   std::map<ReplicaId, RemoteSubscriber> subscribers_;
-  std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;  // they go on when their node has left
-  const std::shared_ptr<ForwardingServer*> self_ =
-      std::make_shared<ForwardingServer*>(this);  // held by what is under way
+  // Keyed by node and download id. A download continues after its node has unsubscribed.
+  std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;
+  // Held by each call in flight. The destructor sets the pointer to null.
+  const std::shared_ptr<ForwardingServer*> self_ = std::make_shared<ForwardingServer*>(this);
 };
 
 Status MalformedMessageError();

@@ -1,7 +1,8 @@
-// KeptBackend: a space's backend for who asks it in place, on the home thread. Each call recalls the space, which
-// stays until the answer is given; after a watch or a download, for as long as this is there.
+// PinningBackend wraps a space's backend for callers that use it directly on the main thread. Each call reclaims the
+// space from its worker thread and pins it until the callback has run. A watch or a snapshot download pins the space
+// for the lifetime of this object.
 //
-// Made by Backends::Find. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <functional>

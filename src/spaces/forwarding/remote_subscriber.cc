@@ -12,7 +12,7 @@ StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, 
   StartedWatch started{{}, std::max(seen_revision, replica.host().machine().revision())};
   if (request.start_revision == 0) request.start_revision = started.revision + 1;
   started.handle =
-      replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
+      replica.host().backend().Watch(context, std::move(request), sink,  // Runs the callback synchronously.
                                      [&started](const Result<Revision>& result) { started.status = result.status(); });
   return started;
 }
@@ -91,7 +91,7 @@ void RemoteSubscriber::UpdateWatchProgress() {
     Send(Encode(MessageType::kWatchProgress, kNoId, machine().revision(), unsynced));
 }
 
-// ---- tickets
+// ---- lock waits
 
 bool RemoteSubscriber::RegisterWait(std::uint64_t id, coord::TicketId ticket) {
   return waits_.try_emplace(id, coord::CancelAwaitTicket{ticket, 0}).second;

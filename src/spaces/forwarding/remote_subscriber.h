@@ -1,8 +1,10 @@
-// Guest: what a copy holds for one node that passes its clients on to it: their watches and their waits for tickets.
+// RemoteSubscriber holds the watches and lock waits that one node has forwarded to the local replica of a space.
 //
-// Owned by Desk, and gone before the copy. Thread rule: the space's strand.
-// Invariant: nothing is taken from the hub for a watch that has kWatchWindowBytes under way, nor for any while the lane
-// is full. Those keep their position there.
+// It applies backpressure: a watch receives no events while it has kWatchWindowBytes unacknowledged, or while the
+// space's queue to that node is congested. The watch keeps its position in the replica's watch hub, so it misses
+// nothing.
+//
+// Runs on the space's strand. It must be destroyed before the replica.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +25,8 @@ struct StartedWatch {
   Revision revision = 0;
   coord::WatchHandle handle = 0;
 };
-// One that names no start begins behind `seen`, also where the copy has not come so far.
+// Starts a watch on `replica`. A watch without a start revision starts after the replica's revision or after
+// `seen_revision`, whichever is higher.
 StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request,
                         Revision seen_revision, coord::WatchSink* sink);
 
@@ -38,11 +41,14 @@ class RemoteSubscriber {
   void AddWatch(std::uint64_t id, WireCodec& in);
   void OnWatchAck(std::uint64_t id, WireCodec& in);
   void OnDrained();
+  // Returns the replica's revision if all of these watches have been sent every event up to it, and nullopt otherwise.
   std::optional<Revision> Progress(const std::vector<std::uint64_t>& ids) const;
-  void UpdateWatchProgress();  // tells how far the watches are, those without events too
+  // Reports the current revision to the node, so that watches without events advance too.
+  void UpdateWatchProgress();
 
-  // A wait is expected first, so that it can be dropped while the copy catches up. `done` is not called then.
-  bool RegisterWait(std::uint64_t id, coord::TicketId ticket);  // false: it is already
+  // Registers a lock wait ahead of AwaitLockTicket, so that the wait can be cancelled while the replica catches up. The
+  // `done` callback of a cancelled wait never runs. Returns false if `id` is already registered.
+  bool RegisterWait(std::uint64_t id, coord::TicketId ticket);
   void AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
                        std::function<void(Result<coord::Answer>)> done);
   void Cancel(std::uint64_t id);

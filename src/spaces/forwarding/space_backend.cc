@@ -19,7 +19,7 @@ bool IsOneOf(const Variant& value) {
   return (std::holds_alternative<Each>(value) || ...);
 }
 
-// Null: it is a space's own matter.
+// Returns the error text for a command that applies only to the whole cluster, and null for any other command.
 const char* UnsupportedCommandError(const coord::CommandBody& body) {
   if (IsOneOf<coord::AddMember, coord::RemoveMember, coord::UpdateMember, coord::PromoteMember, coord::ReplaceMember>(
           body)) {
@@ -35,7 +35,8 @@ std::uint64_t CostOf(const coord::Command& command) {
          (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
 }
 
-// Answers to proposals and reads begin with the size of one that was too large to be made, or with 0.
+// A reply to a proposal or read starts with 0 if the response follows. Otherwise it starts with the estimated size of
+// the response, and the request was not executed because that size is too large.
 std::uint64_t DecodeOversizeBytes(const Status& status, WireCodec& in) {
   std::uint64_t bytes = 0;
   if (status.ok()) in(bytes);
@@ -110,7 +111,8 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
               }});
 }
 
-// It has answered what it was asked before the route left it.
+// The local replica can answer a request after the route has moved away from it. Recording its view keeps later reads
+// from seeing an older state.
 void SpaceBackend::RecordFormerReplicaView() {
   if (route_.local_replica() == nullptr) route_.RecordView(context_.space_context.self, server_.view());
 }
@@ -217,7 +219,7 @@ void SpaceBackend::CancelLockWait(const coord::CancelAwaitTicket& stop) {
   if (target) route_.Send(target, Encode(MessageType::kCancel, wait.mapped()));
 }
 
-// All nodes, since each serves the space; clients pass over learners.
+// Lists every node, because every node serves the space. None is marked as a learner, because clients skip learners.
 std::vector<coord::MemberInfo> SpaceBackend::Members() const {
   std::vector<coord::MemberInfo> nodes = context_.space_context.system_group.backend().members();
   const coord::Space* row = context_.space_context.table().Find(group_);
@@ -250,7 +252,7 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coor
   return {std::make_unique<ForwardedDownload>(NewReference(), route_, calls_, ++context_.last_id, format)};
 }
 
-// ---- what happens
+// ---- lifetime and events
 
 std::shared_ptr<coord::Backend> SpaceBackend::NewReference() {
   if (strand().IsOnCallingThread()) last_used_tick_ = ticks_;
@@ -285,8 +287,8 @@ void SpaceBackend::OnSilent(ReplicaId node) {
   calls_.OnNodeLost(node);
 }
 
-// Calls that waited go first, or what is asked by who hears of its watch would overtake them. Those of a deleted space
-// are told last: who is told may cancel watches.
+// Queued calls are sent first. Otherwise a request issued from a watch callback could overtake them. If the space is
+// deleted, the calls are failed last, because their callbacks may cancel watches.
 void SpaceBackend::OnRouteChanged() {
   if (!route_.deleted()) calls_.OnRouteChanged();
   watches_.OnRouteChanged();
@@ -330,8 +332,8 @@ bool SpaceBackend::Tick() {
   route_.Tick();
   server_.Tick();
   calls_.Tick();
-  watches_
-      .ResumePaused();  // a sink that was full by what others on its connection hold is not told when they have let go
+  // A sink is not notified when other streams on its connection release their buffers, so poll.
+  watches_.ResumePaused();
   if (++ticks_ % kProgressTicks == 0 && server_.replica() != nullptr) {
     const Revision revision = server_.replica()->host().machine().revision();
     if (std::exchange(progress_revision_, revision) != revision) UpdateWatchProgress();

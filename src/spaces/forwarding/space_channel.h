@@ -1,7 +1,9 @@
-// Courier: how one space's messages reach desks, and come back from the one here, from whichever reactor it is on.
+// SpaceChannel carries the forwarding messages of one space between its strand and the FairMux, which runs on the main
+// thread. Messages that are addressed to this node bypass the FairMux. A message is dropped if its link is replaced
+// while the message crosses threads.
 //
-// Owned by SpaceBackend, used by its parts. Thread rule: the space's strand.
-// Invariant: lanes are home's. While the space is lent they count as having room; when one has not, it is recalled.
+// Runs on the space's strand. An offloaded space cannot inspect the FairMux, so it assumes that its queues have
+// capacity. If a queue turns out to be congested, the main thread reclaims the space.
 #pragma once
 
 #include <atomic>
@@ -30,13 +32,14 @@ class SpaceChannel {
   LinkId LinkOf(ReplicaId node) const;
 
   void Post(std::function<void()> task) const;
-  // This node's own desk hears it at once, so that nothing overtakes it; what that says comes in a later turn.
+  // A message to the local server is delivered synchronously, so that no direct call can overtake it. Messages from the
+  // local server are delivered in a later task.
   void SendToServer(ReplicaId node, std::string message);
   void SendFromServer(ReplicaId node, std::string message);
-  void Deliver(ReplicaId node, const Bytes& message);  // at home: what a lane has brought
+  void Deliver(ReplicaId node, const Bytes& message);  // Called on the main thread with a received message.
 
   bool HasCapacity(ReplicaId node) const { return strand_->offloaded() || context_.mux.HasCapacity(node, group_); }
-  bool IsCongested(ReplicaId node) const;  // more would only wait
+  bool IsCongested(ReplicaId node) const;  // Whether further messages would only queue up.
 
  private:
   void Send(ReplicaId node, std::string message);
@@ -45,7 +48,7 @@ class SpaceChannel {
   const GroupId group_;
   const std::shared_ptr<worker::Strand> strand_;
   const Receiver receiver_;
-  // Bytes on their way to home. Tasks hold it weakly, and so know whether this is there.
+  // Bytes that are on their way to the main thread. Tasks also use a weak reference to it to detect destruction.
   const std::shared_ptr<std::atomic<std::uint64_t>> in_flight_bytes_ = std::make_shared<std::atomic<std::uint64_t>>(0);
 };
 

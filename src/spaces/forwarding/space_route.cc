@@ -21,7 +21,7 @@ coord::ClusterView SpaceRoute::view() const {
   view.cluster = ClusterId(group_.value);
   view.self = context_.space_context.self;
   view.revision = std::max(view.revision, seen_revision_);
-  // Who cannot know has each call admitted by a copy.
+  // Without a current view, assume that auth is enabled. Each call is then authorized by a replica.
   view.auth_enabled = view.auth_enabled || !node_ || view.applied < seen_index_;
   return view;
 }
@@ -44,13 +44,13 @@ ReplicaId SpaceRoute::ChooseNode(const coord::Space* row) const {
     return node && !avoided_.contains(node) &&
            (node == space_context.self ? server_.is_serving() : space_context.IsReachable(node));
   };
-  if (row == nullptr) return eligible(space_context.self) ? space_context.self : ReplicaId();  // the table is behind
+  if (row == nullptr) return eligible(space_context.self) ? space_context.self : ReplicaId();  // The table is stale.
   if (row->phase == coord::Space::Phase::kRestoring) return {};
   for (const std::vector<ReplicaId>* replicas : {&row->desired, &row->leaving}) {
     for (const ReplicaId node : {space_context.self, candidate_, view_.leader, node_}) {
       if (coord::ReplicaOnNode(node, *replicas) && eligible(node)) return node;
     }
-    // Each time from another one on, or the first two would take turns for ever.
+    // Rotate the starting position. Otherwise the first two replicas could be tried in turn forever.
     for (std::size_t i = 0; i < replicas->size(); ++i) {
       const ReplicaId node = space_context.NodeOf((*replicas)[(i + ticks_ / kTimeoutTicks) % replicas->size()]);
       if (eligible(node)) return node;
@@ -61,7 +61,7 @@ ReplicaId SpaceRoute::ChooseNode(const coord::Space* row) const {
 
 void SpaceRoute::Refresh() {
   if (deleted_) return;
-  if (channel_.strand().offloaded()) return channel_.strand().ReturnToMain();  // its tick looks there
+  if (channel_.strand().offloaded()) return channel_.strand().ReturnToMain();  // The next tick refreshes the route.
   const coord::Space* row = context_.space_context.table().Find(group_);
   table_is_current_ = table_is_current_ || row != nullptr;
   if (!table_is_current_) CheckWhetherDeleted();
@@ -113,8 +113,8 @@ void SpaceRoute::Avoid(ReplicaId node) {
   Refresh();
 }
 
-// A newcomer is asked again and again: the copy that it replaces must be left before it loses its vote, or it would
-// never hear what became of the writes that it has passed on.
+// A new replica refuses subscriptions until it serves, so it is retried at every tick. The route must leave the old
+// replica before that replica loses its vote, or the old replica would never learn the outcome of its pending writes.
 void SpaceRoute::OnRefused(ReplicaId node) {
   if (node_ && node == candidate_) retry_next_tick_ = node;
   Avoid(node);
@@ -123,10 +123,10 @@ void SpaceRoute::OnRefused(ReplicaId node) {
 void SpaceRoute::Tick() {
   if (channel_.strand().offloaded()) return;
   avoided_.erase(std::exchange(retry_next_tick_, {}));
-  if (!node_ && leaderless_ticks_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
+  if (!node_ && leaderless_ticks_ > 1) view_.leader = {};  // Keep the leader during a brief switch of replicas.
   if (++ticks_ % kTimeoutTicks == 0 || (!node_ && !candidate_)) avoided_.clear();
   if (candidate_ && ++candidate_ticks_ > kTimeoutTicks) Avoid(candidate_);
-  // It may be cut off from the others, and this node not.
+  // A remote replica without a leader may be partitioned from replicas that this node can reach.
   leaderless_ticks_ = !node_ || (local_replica() == nullptr && !view_.leader) ? leaderless_ticks_ + 1 : 0;
   if (leaderless_ticks_ > kTimeoutTicks) avoided_.insert(node_);
   Refresh();

@@ -1,10 +1,11 @@
-// Route: which copy of a space this node asks, and what it has seen of the space. The copy here is best, then the
-// leader's, then any that is wanted, then one that is leaving. A better one is asked to take this node as its guest
-// before the present one is left.
+// SpaceRoute chooses the replica to which this node sends the requests of one space. It prefers the local replica, then
+// the leader, then any other desired replica, and last a replica that is leaving. It switches to a remote replica only
+// after that replica has accepted its subscription.
 //
-// Owned by SpaceBackend. Thread rule: the space's strand; another copy is looked for at home only.
-// Invariant: seen() covers all that a client here was told by another copy than the present one. So to its clients a
-// node is one member, whose state never goes back.
+// seen_index() covers every reply that an earlier replica gave to this node's clients, so the state that they see never
+// goes backwards (see space_backend.h).
+//
+// Runs on the space's strand. Choosing another replica needs the space table, so it happens on the main thread only.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@ class SpaceRoute {
   SpaceRoute(SpaceChannel& channel, ForwardingServer& server, std::function<void()> on_change)
       : channel_(channel), server_(server), on_change_(std::move(on_change)) {}
 
-  ReplicaId node() const { return node_; }  // 0: there is none now
+  ReplicaId node() const { return node_; }  // 0 if there is no route.
   Replica* local_replica() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
   bool steady() const { return node_ && !candidate_ && !barrier_in_flight_; }
@@ -31,12 +32,13 @@ class SpaceRoute {
   void Send(ReplicaId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
   bool HasCapacity() const { return channel_.HasCapacity(node_); }
 
+  // Looks for the best replica, and subscribes to it if it is not the current one.
   void Refresh();
   void OnTableChanged();
   void Tick();
   void RecordView(ReplicaId from, const coord::ClusterView& view);
   void OnView(ReplicaId from, const coord::ClusterView& view);
-  void Avoid(ReplicaId node);  // for a while: it has refused, or does not answer
+  void Avoid(ReplicaId node);  // Routes around a node that refused or is silent, for up to a second.
   void OnRefused(ReplicaId node);
   void Unsubscribe();
 
@@ -52,12 +54,12 @@ class SpaceRoute {
   const std::function<void()> on_change_;
   ReplicaId node_, candidate_;
   std::set<ReplicaId> avoided_;
-  ReplicaId retry_next_tick_;  // one of them, until the next tick only
-  coord::ClusterView view_;    // as node_ said last
+  ReplicaId retry_next_tick_;  // An avoided node that is tried again at the next tick.
+  coord::ClusterView view_;    // The last view that node_ reported.
   LogIndex seen_index_;
   Revision seen_revision_ = 0;
   std::uint64_t ticks_ = 0, candidate_ticks_ = 0, leaderless_ticks_ = 0;
-  bool table_is_current_ = false;  // it has come so far that it names the space if there is one
+  bool table_is_current_ = false;  // If true, a missing row means that the space was deleted.
   bool barrier_in_flight_ = false;
   bool deleted_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

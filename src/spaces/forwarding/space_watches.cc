@@ -30,7 +30,7 @@ SpaceWatches::~SpaceWatches() {
 
 coord::WatchHandle SpaceWatches::Add(const coord::RequestContext& context, coord::WatchRequest request,
                                      coord::WatchSink* sink, std::function<void(Result<Revision>)> created) {
-  // In the server's name an edge begins anew what it had.
+  // A worker thread restarts its existing watches under the server's identity. The quota must not reject those.
   const auto* identity = std::get_if<coord::Identity>(&context.who);
   if (!quota_.CanAcquire(1) && (identity == nullptr || *identity != coord::ServerIdentity())) {
     created(coord::errors::TooManyRequests());
@@ -52,7 +52,7 @@ void SpaceWatches::StartUpstream(Watch& watch) {
   if (route_.deleted()) return OnStarted(watch, coord::errors::SpaceDeleted(), 0);
   if (!route_.node()) return;
   coord::RequestContext context;
-  context.who = watch.creation ? watch.creation->context.who : coord::ServerIdentity();  // rights are judged once
+  context.who = watch.creation ? watch.creation->context.who : coord::ServerIdentity();  // Authorized only once.
   if (local_replica_ != nullptr) {
     const StartedWatch started = StartWatch(*local_replica_, context, watch.request, route_.seen_revision(), &watch);
     watch.upstream_id = started.handle;
@@ -94,9 +94,9 @@ void SpaceWatches::Cancel(coord::WatchHandle handle) {
 
 void SpaceWatches::OnRouteChanged() {
   UpdateWatchProgress();
-  remote_watches_.clear();  // their node has let go of them all
+  remote_watches_.clear();  // The previous node has dropped them all.
   paused_.clear();
-  std::vector<coord::WatchHandle> handles;  // who is told that one has begun may add and cancel others
+  std::vector<coord::WatchHandle> handles;  // A `created` callback may add or cancel watches.
   for (auto& [handle, watch] : watches_) {
     StopUpstream(watch);
     if (!watch.creation && QUORATE_BUG(fleet_watch_skips_when_moved)) watch.request.start_revision = 0;

@@ -1,10 +1,11 @@
-// Watches: those of this node's clients in one space. Each knows the revision that it needs next, and begins anew there
-// at whichever copy the route leads to.
+// SpaceWatches holds the watches of this node's clients in one space. Each watch records the next revision that it
+// needs. When the route changes, the watch restarts at that revision on the new replica.
 //
-// Owned by SpaceBackend. Thread rule: the space's strand. Invariants, besides those of coord/watch.h:
-//  1. Each beginning at another node has a new id; what comes under a former one is dropped.
-//  2. Nothing is kept for a sink that cannot take: its watch rests, with its position, until it can.
-//  3. A watch without events moves on too (Mark), or it would find its position compacted at the next copy.
+// Runs on the space's strand. Invariants, in addition to those of coord/watch.h:
+//  1. A watch gets a new id each time it starts on a remote node. Messages for an old id are dropped.
+//  2. No events are buffered for a full sink. Its watch is paused at its position until the sink has capacity.
+//  3. The position of a watch without events also advances (UpdateWatchProgress). Otherwise the position might already
+//     be compacted when the watch restarts.
 #pragma once
 
 #include <cstdint>
@@ -24,17 +25,18 @@ class SpaceWatches {
       : context_(context), route_(route), calls_(calls), quota_(quota) {}
   ~SpaceWatches();
 
-  // As coord::Backend's. Without a route a new watch waits for one; in a deleted space it hears nothing more.
+  // Implements coord::Backend::Watch. If there is no route, the new watch waits for one. If the space is deleted later,
+  // the watch receives nothing further.
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
   void RequestProgress(const std::vector<coord::WatchHandle>& handles,
                        std::function<void(std::optional<Revision>)> done);
-  void ResumePaused();  // those that rest, if they can take
+  void ResumePaused();  // Restarts the paused watches whose sinks have capacity.
 
   void OnRouteChanged();
-  void OnMessage(MessageType type, std::uint64_t id, WireCodec& in, std::size_t bytes);  // from the route's node
-  void UpdateWatchProgress();                                                            // by the copy here
+  void OnMessage(MessageType type, std::uint64_t id, WireCodec& in, std::size_t bytes);  // From the route's node.
+  void UpdateWatchProgress();  // Advances the synced watches to the local replica's revision.
   bool empty() const { return watches_.empty(); }
 
  private:
@@ -52,10 +54,10 @@ class SpaceWatches {
     coord::WatchHandle handle = 0;
     coord::WatchRequest request;
     coord::WatchSink* sink = nullptr;
-    std::unique_ptr<Creation> creation;  // until a copy has let it begin
-    std::uint64_t upstream_id = 0;       // its handle at the hub here, or its id at another node; 0: nowhere
-    std::uint64_t unacked_bytes = 0;     // that the other node was not told of
-    bool started = false;                // there
+    std::unique_ptr<Creation> creation;  // Null once a replica has accepted the watch.
+    std::uint64_t upstream_id = 0;       // The local watch handle or the remote id; 0 if not running.
+    std::uint64_t unacked_bytes = 0;     // Bytes of events not yet acknowledged to the remote node.
+    bool started = false;                // The replica has confirmed the start.
   };
 
   void StartUpstream(Watch& watch);
@@ -67,9 +69,9 @@ class SpaceWatches {
   SpaceRoute& route_;
   ForwardedCalls& calls_;
   QuotaShare& quota_;
-  Replica* local_replica_ = nullptr;  // whose hub has them
+  Replica* local_replica_ = nullptr;  // The replica that runs the watches, if it is local.
   std::map<coord::WatchHandle, Watch> watches_;
-  std::map<std::uint64_t, Watch*> remote_watches_;  // by id
+  std::map<std::uint64_t, Watch*> remote_watches_;  // Keyed by upstream_id.
   std::set<coord::WatchHandle> paused_;
 };
 

@@ -1,4 +1,4 @@
-// Overloads are static: in an unnamed namespace the templates of wire.h would not find them.
+// The overloads are static because the templates in wire_codec.h would not find them in an unnamed namespace.
 #include "spaces/forwarding/wire_codec.h"
 
 #include <array>
@@ -10,7 +10,7 @@
 
 namespace quorate::spaces::forwarding {
 
-// ---- by their form
+// ---- generic types
 
 template <class Body>
   requires(std::is_empty_v<Body> || std::tuple_size_v<decltype(coord::kFields<Body>)> != 0)
@@ -53,7 +53,7 @@ void Serialize(WireCodec& wire, Status& status) {
   if (wire.decoding()) status = {static_cast<StatusCode>(code), std::move(message), static_cast<std::uint16_t>(reason)};
 }
 
-// ---- who asks, and whom
+// ---- credentials and cluster views
 
 static void Serialize(WireCodec& wire, coord::Identity& identity) {
   wire(identity.principal, identity.auth_revision);
@@ -263,7 +263,7 @@ static void Serialize(WireCodec& wire, coord::CancelAwaitTicket& query) {
   wire(query.ticket, query.listener);
 }
 static void Serialize(WireCodec& wire, coord::NodeCall&) {
-  wire.Require(false);  // it is never passed on
+  wire.Require(false);  // A NodeCall is never forwarded.
 }
 
 void Serialize(WireCodec& wire, coord::Query& query) {

@@ -1,9 +1,9 @@
-// Wire: one message between a space's backend and a desk, as it is written or read. One function for each type, Pass,
-// does both, so the two cannot disagree.
+// WireCodec encodes or decodes one message between a SpaceBackend and a ForwardingServer. Each type has a single
+// Serialize function for both directions, so the encoder and the decoder cannot disagree.
 //
-// Plain values, no thread rule. Reading is total: what Get accepts, a backend or a frontend can take. Nodes of
-// different builds exchange these bytes (docs/reference/disk-format.md): a type's form never changes, and variants grow
-// at their end.
+// Decoding is safe on arbitrary input: whatever Get accepts is valid for a backend or a frontend. Nodes of different
+// versions exchange these bytes (docs/reference/disk-format.md). Never change the encoding of a type, and add
+// alternatives only at the end of a variant. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -18,39 +18,41 @@
 
 namespace quorate::spaces::forwarding {
 
-// A message is this, an id that its asker has chosen, and what is named here.
+// A message consists of its type, an id chosen by the requesting node, and the fields that are listed here.
 enum class MessageType : std::uint8_t {
-  // ---- to a desk
+  // ---- to a ForwardingServer
   kSubscribe = 1,
   kUnsubscribe = 2,
-  kWatch = 3,     // RequestContext, WatchRequest, the newest revision that the asker has seen
-  kWatchAck = 4,  // bytes of a watch's events
-  kCancel = 5,    // a watch, a wait for a ticket, or a download
-  // Calls. Each begins with the index that the copy must have applied, the time that is left, and a RequestContext.
-  kPropose = 16,        // only if its answer is small, Command
-  kRead = 17,           // behind a barrier, only if small, Query
-  kBarrier = 18,        //
-  kAdmit = 19,          // Right
-  kMoveLeader = 20,     // node
-  kProgress = 21,       // watches
-  kSnapshotChunk = 22,  // download, its format if it is to be opened
-  // ---- from a desk
+  kWatch = 3,     // RequestContext, WatchRequest, the highest revision that the sender has seen
+  kWatchAck = 4,  // the number of event bytes acknowledged
+  kCancel = 5,    // no fields; the id names a watch, a lock wait or a download
+  // Calls. Each starts with the index that the replica must have applied, the remaining time, and a RequestContext.
+  kPropose = 16,        // whether to propose only if the response is small, Command
+  kRead = 17,           // whether to pass a read barrier, whether to read only if the response is small, Query
+  kBarrier = 18,        // no further fields
+  kAdmit = 19,          // Privilege
+  kMoveLeader = 20,     // the target node
+  kProgress = 21,       // watch ids
+  kSnapshotChunk = 22,  // download id, and in the first request the snapshot format
+  // ---- from a ForwardingServer
   kView = 64,              // ClusterView
-  kNotHere = 65,           // the asker is no guest; the call, if one is named, was not begun
-  kReply = 66,             // ClusterView, Status, and if that is ok what was asked for
-  kLockWaitAccepted = 67,  // for its ticket, and may
+  kNotHere = 65,           // no fields; the node is not subscribed, and the call with this id had no effect
+  kReply = 66,             // ClusterView, Status, and the response if the status is ok
+  kLockWaitAccepted = 67,  // no fields; the lock wait was authorized and is now pending
   kWatchStarted = 68,      // Status, revision
   kEvents = 69,            // revision, events
   kCompacted = 70,         // revision
-  kWatchProgress = 71,     // revision, the watches that have not
+  kWatchProgress = 71,     // revision, the ids of the watches that have not reached it
 };
 
 inline constexpr std::uint64_t kNoId = 0;
 
 class WireCodec {
  public:
+  // Creates an encoder.
   WireCodec() = default;
-  explicit WireCodec(const Bytes& message) : in_(message) {}  // which outlives it
+  // Creates a decoder. `message` must outlive it.
+  explicit WireCodec(const Bytes& message) : in_(message) {}
 
   template <class... Field>
   void operator()(Field&... fields) {
@@ -64,13 +66,14 @@ class WireCodec {
 
   bool decoding() const { return in_.has_value(); }
   bool ok() const { return !decoding() || in_->ok(); }
+  // Makes decoding fail unless `condition` holds. Has no effect on an encoder.
   void Require(bool condition) {
     if (decoding() && !condition) in_->Fail();
   }
   coord::BodyReader* in() { return &*in_; }
   Writer* out() { return &out_; }
 
-  std::size_t depth = 0;  // of what nests
+  std::size_t depth = 0;  // The current nesting depth of transaction responses.
 
  private:
   std::optional<coord::BodyReader> in_;
@@ -80,7 +83,7 @@ class WireCodec {
 template <class... Field>
 std::string Encode(const Field&... fields) {
   WireCodec wire;
-  wire(const_cast<Field&>(fields)...);  // writing changes none
+  wire(const_cast<Field&>(fields)...);  // Encoding modifies no field.
   return std::move(*wire.out()).Take();
 }
 
@@ -99,7 +102,7 @@ void Serialize(WireCodec& wire, std::optional<Field>& field) {
   wire(has_value);
   if (has_value) wire(field ? *field : field.emplace());
 }
-// Grows one by one, so that a false count costs no more memory than the bytes that back it.
+// The vector grows one element at a time, so a corrupt count cannot allocate more elements than the input holds.
 template <class Field>
 void Serialize(WireCodec& wire, std::vector<Field>& fields) {
   std::uint64_t count = fields.size();
@@ -109,16 +112,16 @@ void Serialize(WireCodec& wire, std::vector<Field>& fields) {
 
 void Serialize(WireCodec& wire, Bytes& bytes);
 void Serialize(WireCodec& wire, Status& status);
-void Serialize(WireCodec& wire, coord::RequestContext& context);  // but for its deadline, which is of one node's clock
-void Serialize(WireCodec& wire, coord::ClusterView& view);        // but for who has it
+void Serialize(WireCodec& wire, coord::RequestContext& context);  // Omits the deadline, which is node-local.
+void Serialize(WireCodec& wire, coord::ClusterView& view);        // Omits the fields that identify the sender.
 void Serialize(WireCodec& wire, coord::Command& command);
-void Serialize(WireCodec& wire, coord::CommandOutcome& outcome);  // REQUIRES its kind, also when it is read
+void Serialize(WireCodec& wire, coord::CommandOutcome& outcome);  // REQUIRES `kind` to be set, also for decoding.
 void Serialize(WireCodec& wire, coord::Query& query);
-void Serialize(WireCodec& wire, coord::Answer& answer);  // into a BlankAnswer
+void Serialize(WireCodec& wire, coord::Answer& answer);  // Decode into the result of EmptyAnswerFor.
 void Serialize(WireCodec& wire, coord::WatchRequest& request);
 void Serialize(WireCodec& wire, coord::WatchEvent& event);
 
-// With the type of body that the query of this index is answered with.
+// Returns an empty Answer with the body type that belongs to the coord::Query alternative `query_index`.
 coord::Answer EmptyAnswerFor(std::size_t query_index);
 
 }  // namespace quorate::spaces::forwarding

@@ -1,3 +1,4 @@
+// Pins the wire format of forwarded messages, and checks that the decoder rejects malformed input.
 #include "spaces/forwarding/wire_codec.h"
 
 #include <gtest/gtest.h>
@@ -8,7 +9,8 @@
 namespace quorate::spaces::forwarding {
 namespace {
 
-// It is written so and read so; no beginning of it is taken for the whole, and no changed byte does harm.
+// Checks that `value` encodes to `hex` and round-trips, that every truncation is rejected, and that every single-byte
+// change is either rejected or decodes to a value that round-trips.
 template <class Value>
 void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank = {}) {
   const auto round_trip = [&blank](const std::string& bytes) {

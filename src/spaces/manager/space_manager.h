@@ -1,7 +1,8 @@
-// Fleet: all that a node does for spaces, beside its member of group 1. The server and the simulator run it alike.
+// SpaceManager owns the components that run spaces on one node: the local replicas, their resource budget, replica
+// repair, status collection and administration. The server and the simulator both use it.
 //
-// Made by server/spaces and sim/fleet. Thread rule: the home thread. It is destroyed after who observes its copies, and
-// before group 1, the store and the log.
+// Runs on the main thread. Destroy it after all observers of its replicas, and before the system group, the store and
+// the log.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +19,7 @@ namespace quorate::spaces {
 
 class SpaceManager {
  public:
-  // Then copies().Open(), then site().router.Start().
+  // After construction, call replicas().Open() and then context().router.Start().
   SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
                host::GroupHost& system_group)
       : context_{options,
@@ -29,8 +30,9 @@ class SpaceManager {
                  system_group,
                  PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
 
-  void OnApplied() { replicas_.SyncWithTable(); }  // of group 1, and when its tables are of the present
-  // With group 1's chores.
+  // Call this when the system group has applied entries or has caught up.
+  void OnApplied() { replicas_.SyncWithTable(); }
+  // Call this from the system group's periodic tasks.
   void Tick() {
     if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.TickHeartbeats();
     replicas_.SyncWithTable();

@@ -11,15 +11,16 @@ namespace {
 
 constexpr std::uint64_t kRestoreTimeoutNs = 30'000'000'000;
 constexpr std::size_t kRestoresMax = 8;
-constexpr std::uint64_t kIndexAndBallotMax = std::uint64_t{1} << 62;  // of entries and ballots, which go on from there
-// Behind the name of a space that will replace another. No name that an operator gives has a dot.
+constexpr std::uint64_t kIndexAndBallotMax = std::uint64_t{1} << 62;  // Leaves space for both counters to grow.
+// Appended to the name of a space that will replace another. It cannot collide, because valid names contain no dot.
 constexpr std::string_view kReplacementSuffix = ".new";
 
-// Rows from outside that do not open say nothing about the node's store, which would take them for its own damage.
+// Keeps errors of background work from reaching the node's store. A bad snapshot file would otherwise be treated as
+// corruption of the store itself.
 class ErrorIsolatingEngine final : public store::Engine {
  public:
   explicit ErrorIsolatingEngine(std::unique_ptr<store::Engine> engine) : owned_(std::move(engine)), engine_(*owned_) {}
-  ~ErrorIsolatingEngine() override { owned_.reset(); }  // waits for work that calls this
+  ~ErrorIsolatingEngine() override { owned_.reset(); }  // Waits for work that still calls this object.
 
   void Apart(std::function<Status()> work, Done done) override {
     const auto status = std::make_shared<Status>();
@@ -116,7 +117,7 @@ Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space requested, bool 
   return row;
 }
 
-// In a turn of its own: the step may destroy who calls.
+// The step runs in a separate task because it may destroy the object that invokes the callback.
 Done SpaceRestorer::PostStep(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&)) {
   return [this, group, step, restore = std::weak_ptr(restores_.at(group))](const Status& status) {
     if (restore.expired()) return;
@@ -213,7 +214,8 @@ void SpaceRestorer::Tick() {
   }
 }
 
-// Where one is replaced, both rows are proposed together. If the first is refused so is the second, for its name.
+// To replace a space, the rename of the old row and the update of the new row are proposed together. If the rename is
+// rejected, the update is rejected too, because the name is still taken.
 void SpaceRestorer::StartServing(coord::Space space, bool old_has_leader) {
   const coord::Space* restoring_row = context_.table().Find(space.group);
   if (restoring_row == nullptr || restoring_row->version != space.version) return;

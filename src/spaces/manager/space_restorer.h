@@ -1,12 +1,12 @@
-// Nursery: makes a space of a snapshot. Its name is taken in the table, its one copy is filled on this node, and then
-// it serves; the Keeper adds the other copies.
+// SpaceRestorer creates a space from a snapshot. It reserves the name in the space table, loads the snapshot into a
+// single replica on this node, and then marks the space as serving. ReplicaRepairer adds the other replicas.
 //
-// Owned by server/spaces. Thread rule: the home thread.
+// Runs on the main thread.
 //
 // Invariants:
-//  1. A planted copy begins in the log only when its whole state is durable and has been opened. So after a crash it
-//     goes on if it runs, and else its row leaves the table (Copies).
-//  2. A space that is to be replaced is not touched before that.
+//  1. The replica is recorded in the log only after its whole state is durable and validated. After a crash, the
+//     restore continues if the log has the replica. Otherwise ReplicaSet removes the space's row.
+//  2. A space that the restore replaces is not modified before that point.
 #pragma once
 
 #include <functional>
@@ -19,16 +19,18 @@
 
 namespace quorate::spaces {
 
-// Under which a space that was replaced is listed until it is gone.
+// Returns the name under which a replaced space is listed until its deletion completes.
 std::string ReplacedName(const std::string& name, GroupId group);
 
 class SpaceRestorer {
  public:
   explicit SpaceRestorer(SpaceManager& manager) : manager_(manager), context_(manager.context()) {}
 
-  // `asked` as for Admin::Create.
+  // Starts a restore. `requested` is interpreted as in SpaceAdmin::Create. If `replace` is set, the new space takes
+  // over the name and ports of an existing space. `done` receives the group id to pass to AddChunk.
   void Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done);
-  // The next bytes of the file, one call at a time. After a failure, or half a minute without any, nothing is left.
+  // Adds the next bytes of the snapshot file. Only one call may be in flight. After an error, or 30 s without a chunk,
+  // the restore is aborted and its data is removed.
   void AddChunk(GroupId group, std::string_view bytes, Done done);
   void Tick();
 
@@ -46,7 +48,7 @@ class SpaceRestorer {
   SpaceManager& manager_;
   SpaceContext& context_;
   std::map<GroupId, std::shared_ptr<Restore>> restores_;
-  std::uint64_t idle_at_changes_ = 0;  // the table's changes() when it had no planted space
+  std::uint64_t idle_at_changes_ = 0;  // The table's change_count() when it last had no restoring space.
   std::size_t pending_operations_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -6,9 +6,9 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kImbalanceDivisor = 5;  // reactors that differ by less than one in so many are even
+constexpr std::uint64_t kImbalanceDivisor = 5;  // Loads that differ by at most a fifth count as balanced.
 
-// By reactor; home's place is not used.
+// Returns the load of each thread. Callers ignore index 0, the main thread.
 std::vector<std::uint64_t> LoadPerReactor(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors) {
   std::vector<std::uint64_t> loads(reactors + 1);
   for (const SpaceAssignment* assignment : assignments) loads[assignment->reactor] += assignment->load;
@@ -62,7 +62,7 @@ void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::si
   if (gap * kImbalanceDivisor <= std::max(loads[busiest], options.node_load_min)) return;
   SpaceAssignment* best = nullptr;
   for (SpaceAssignment* assignment : assignments) {
-    if (assignment->reactor != busiest || 3 * assignment->load > 2 * gap) continue;  // or it would soon be sent back
+    if (assignment->reactor != busiest || 3 * assignment->load > 2 * gap) continue;  // It would soon move back.
     if (best == nullptr || assignment->load > best->load) best = assignment;
   }
   if (best != nullptr) best->reactor = least_loaded;

@@ -1,7 +1,7 @@
-// Lending: which busy spaces run on which reactors. A reactor does all for such a space, sockets too, so a small one
-// is best there and a large one at home, where all edges feed it.
+// Pure functions that decide which thread each busy space should run on. SpaceScheduler carries out the decisions.
 //
-// Used by forwarding::Lender. A plain function of its arguments, no thread rule.
+// A worker thread does all the work of an offloaded space, including its client I/O. That suits a space with a small
+// share of the node's load. A dominant space is faster on the main thread, where all worker threads handle its clients.
 #pragma once
 
 #include <cstddef>
@@ -13,20 +13,21 @@
 namespace quorate::spaces {
 
 struct OffloadCounts {
-  std::vector<std::size_t> spaces_per_reactor;  // now
-  std::uint64_t offloads = 0;                   // since the start
+  std::vector<std::size_t> spaces_per_reactor;  // Spaces that are currently offloaded to each worker thread.
+  std::uint64_t offloads = 0;                   // Total since startup.
 };
 
 struct SpaceAssignment {
-  std::uint64_t load = 0;
-  std::size_t reactor = 0;         // 0: home
-  std::size_t client_reactor = 0;  // the reactor of a recent client, who may not be able to follow
+  std::uint64_t load = 0;          // Requests per second.
+  std::size_t reactor = 0;         // 0 is the main thread; worker threads count from 1.
+  std::size_t client_reactor = 0;  // The thread of a recent client, whose connection may be unable to move.
 };
 
-// Sets each claim's reactor. `other_load` is home's besides.
+// Sets `reactor` in each assignment. A space that qualifies and already has a worker thread keeps it. `other_load` is
+// the main thread's load apart from these spaces, and `reactors` is the number of worker threads.
 void AssignReactors(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
                     const OffloadOptions& options);
-// Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
+// Moves at most one space from the busiest worker thread to the least busy one. Does nothing if their loads are close.
 void RebalanceReactors(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors,
                        const OffloadOptions& options);
 

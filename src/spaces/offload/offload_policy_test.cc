@@ -1,3 +1,4 @@
+// Tests the thresholds, hysteresis and rebalancing of the offload policy.
 #include "spaces/offload/offload_policy.h"
 
 #include <gtest/gtest.h>
@@ -24,7 +25,7 @@ class OffloadPolicyTest : public testing::Test {
     std::ranges::transform(assignments_, reactors.begin(), &SpaceAssignment::reactor);
     return reactors;
   }
-  // The reactors of spaces that have these loads now.
+  // Sets the loads of the spaces, runs AssignReactors, and returns the thread of each space.
   std::vector<std::size_t> AssignWithLoads(const std::vector<std::uint64_t>& loads, std::uint64_t other_load = 0) {
     assignments_.resize(loads.size());
     for (std::size_t i = 0; i < loads.size(); ++i) assignments_[i].load = loads[i];
@@ -60,7 +61,7 @@ TEST_F(OffloadPolicyTest, SpaceGoesToClientReactorWhileItHasCapacity) {
   EXPECT_EQ(AssignWithLoads(std::vector<std::uint64_t>(6, 500)), (ReactorIds{3, 3, 1, 2, 1, 2}));
 }
 
-// Seven applications at 15 requests a second changed their reactors about once a second.
+// Small loads fluctuate a lot. Rebalancing on such differences would move spaces about once a second.
 TEST_F(OffloadPolicyTest, SmallLoadFluctuationsMoveNoSpace) {
   assignments_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
   RebalanceReactors(Pointers(), kReactors, {});

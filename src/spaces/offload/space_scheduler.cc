@@ -10,7 +10,7 @@ namespace quorate::spaces::forwarding {
 namespace {
 
 constexpr std::uint64_t kSchedulerTicksPerSecond = 1'000'000'000 / kTickNs;
-constexpr std::uint64_t kRateTicks = 4;  // of which the rate is the moving average
+constexpr std::uint64_t kRateTicks = 4;  // The window of the moving average.
 
 }  // namespace
 
@@ -74,7 +74,7 @@ void SpaceScheduler::MeasureLoad(GroupId group, SpaceState& state) {
   if (state.space != nullptr) state.assignment.client_reactor = state.space->hub().client_reactor;
 }
 
-// Its connections stay where they are while it is only needed at home.
+// preferred_reactor follows the assignment and not the strand, so connections stay put during a temporary reclaim.
 void SpaceScheduler::ApplyAssignment(GroupId group, SpaceState& state) {
   SpaceBackend& space = *state.space;
   const std::size_t reactor = state.assignment.reactor;
@@ -83,7 +83,7 @@ void SpaceScheduler::ApplyAssignment(GroupId group, SpaceState& state) {
     space.strand().Reclaim();
     OnReclaimed(group, state);
   }
-  // A reactor that is held up for a whole tick, by a storm of handshakes say, would soon cost its spaces their leaders.
+  // A worker thread that stalls for a whole tick, e.g. on a burst of handshakes, would soon cause elections.
   if (state.tick_in_flight) {
     QUORATE_PROBE(fleet_recalled_from_a_reactor_that_is_held_up);
     return space.strand().Reclaim();
@@ -102,13 +102,14 @@ void SpaceScheduler::ApplyAssignment(GroupId group, SpaceState& state) {
   }
 }
 
-// Home's observers have missed what it applied.
+// The observers on the main thread have missed the entries that the space applied while it was offloaded.
 void SpaceScheduler::OnReclaimed(GroupId group, SpaceState& state) {
   state.offloaded_to = 0;
   if (Replica* replica = context_.replicas.Find(group)) context_.replicas.NotifyApplied(*replica);
 }
 
-// In the place of its tick at home. It may have been recalled when this runs, and its copy may have ended.
+// Replaces the space's tick on the main thread. By the time the task runs, the space may have been reclaimed and its
+// replica may have stopped.
 void SpaceScheduler::TickOnWorker(GroupId group, SpaceState& state) {
   state.tick_in_flight = true;
   state.space->strand().executor().Post([this, group, &state, &space = *state.space] {

@@ -7,14 +7,14 @@
 namespace quorate::spaces {
 namespace {
 
-// A fleet that has less is taken to have this much: the difference between next to nothing and nothing moves nobody.
+// Lower bounds for the cluster's totals, so that tiny differences in an almost idle or empty cluster move nothing.
 constexpr double kLoadMin = 1'000;
 constexpr double kBytesMin = 256 << 20;
-constexpr double kImbalanceFactor = 1.25;  // of its weight, by which two nodes must differ
+constexpr double kImbalanceFactor = 1.25;  // Two nodes must differ by this multiple of a space's weight.
 
 struct WeightedSpace {
   coord::Space space;
-  ReplicaId leader;  // a copy
+  ReplicaId leader;  // A replica id, not a node id.
   double leader_weight = 0;
   double replica_weight = 0;
 };
@@ -40,7 +40,8 @@ std::vector<WeightedSpace> ComputeWeights(const std::map<GroupId, coord::Space>&
   return weighted;
 }
 
-// Takes `weight` from `from` to the lightest node that `may` have it, if that is worth it. Null: it stays.
+// Moves `weight` from `from` to the lightest eligible node, and returns that node. Returns null if no node is light
+// enough to justify the move.
 const NodeInfo* ShiftWeight(double weight, ReplicaId from, const Nodes& nodes, NodeWeights& node_weights,
                             const std::function<bool(const NodeInfo&)>& eligible) {
   const NodeInfo* to = nullptr;
@@ -84,7 +85,7 @@ void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, st
       moves->push_back({entry.space.group, from->id, to->id});
       MoveReplica(entry.space, replica, to->id);
       if (entry.leader == replica)
-        entry.leader = entry.space.desired.front();  // as members::Reconfiguration tries first
+        entry.leader = entry.space.desired.front();  // members::Reconfiguration tries this one first.
     }
   }
 }
@@ -94,7 +95,7 @@ void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std
   for (const WeightedSpace& entry : weighted) node_weights[coord::NodeTagOf(entry.leader)] += entry.leader_weight;
   std::ranges::stable_sort(weighted, std::greater(), &WeightedSpace::leader_weight);
   std::map<GroupId, PlannedMove> planned;
-  for (bool moved = true; std::exchange(moved, false);) {  // one that has moved makes room for those before it
+  for (bool moved = true; std::exchange(moved, false);) {  // A move can enable moves of earlier entries.
     for (WeightedSpace& entry : weighted) {
       const NodeInfo* from = FindNode(nodes, entry.leader);
       if (from == nullptr) continue;

@@ -1,8 +1,8 @@
-// Balance: which copies, and then which leaders, to move so that the nodes carry alike. A space weighs what it is of
-// the fleet's number of spaces, of its load, and as a copy also of its size.
+// PlanBalance is a pure function that plans replica moves, and then leadership transfers, to even out the load of the
+// nodes. The weight of a leader is its space's share of the number of spaces plus its share of the cluster's load. The
+// weight of a replica also includes the space's share of the data size.
 //
-// For who answers an operator. A plain function, no thread rule.
-// Invariant: each move brings two nodes closer to each other, so a fleet whose load stays comes to rest.
+// Each move reduces the difference between two nodes, so repeated balancing converges under a constant load.
 #pragma once
 
 #include <map>
@@ -15,8 +15,8 @@ namespace quorate::spaces {
 
 struct PlannedMove {
   GroupId group;
-  ReplicaId from, to;        // nodes
-  bool leader_only = false;  // no copy moves
+  ReplicaId from, to;        // Node ids.
+  bool leader_only = false;  // Only the leadership is transferred.
 };
 
 std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,

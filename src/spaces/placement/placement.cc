@@ -6,7 +6,7 @@
 namespace quorate::spaces {
 namespace {
 
-// Another order of the nodes for each space, so that those which are placed at one moment do not choose alike.
+// Orders the nodes differently for each space, so that spaces placed at the same time do not all pick the same nodes.
 std::uint64_t TieBreaker(GroupId group, ReplicaId node) {
   constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15;
   const std::uint64_t mixed = (group.value ^ (node.value * kMultiplier)) * kMultiplier;
@@ -20,7 +20,7 @@ std::size_t ReplicasInZone(const coord::Space& space, const std::string& zone, R
   });
 }
 
-// Empty: nothing speaks against it.
+// Returns why `node` cannot hold a replica of `space`, or an empty string if it can.
 std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node, ReplicaId replaced,
                                  const Nodes& nodes) {
   if (node.name.empty()) return "has never started";
@@ -31,7 +31,7 @@ std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node
   return ReplicasInZone(space, node.zone, replaced, nodes) == 0 ? "" : "is in a zone that has a copy";
 }
 
-// Zones are kept apart also where the space does not insist.
+// Prefers distinct zones even if the space does not require them.
 const NodeInfo* BestNode(const coord::Space& space, ReplicaId replaced, const Nodes& nodes) {
   const auto rank = [&](const NodeInfo& node) {
     return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, replaced, nodes),

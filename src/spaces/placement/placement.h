@@ -1,10 +1,9 @@
-// Placement: on which nodes a space's copies are to be.
-//
-// For Keeper and Admin. Plain functions of the table and the nodes, no thread rule.
+// Pure functions that choose the nodes for a space's replicas.
 //
 // Invariants:
-//  1. A copy is given up only for another, or because fewer were asked for.
-//  2. A new copy goes where Fits says, to the node with the fewest.
+//  1. A replica is removed only together with adding its replacement, or because fewer replicas were requested.
+//  2. A new replica goes to an eligible node. Reachable nodes are preferred, then zones with fewer replicas of the
+//     space, then nodes with fewer replicas overall.
 #pragma once
 
 #include <cstdint>
@@ -18,29 +17,30 @@ namespace quorate::spaces {
 
 struct NodeInfo {
   ReplicaId id;
-  std::string name;  // empty: it has never started
+  std::string name;  // Empty if the node has never started.
   std::string zone;
   bool reachable = true;
-  bool dead = false;  // not heard for FleetPolicy::replace_after_ms
+  bool dead = false;  // Silent for PlacementPolicy::replace_after_ms.
   bool draining = false;
-  std::uint64_t replica_count = 0;  // wanted there
-  bool quarantined = false;         // Its replica of the system group is, so it starts no new replica.
+  std::uint64_t replica_count = 0;  // The desired replicas on this node, over all spaces.
+  bool quarantined = false;         // Its system group replica is quarantined, so it starts no new replica.
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 using Nodes = std::vector<NodeInfo>;
 
-const NodeInfo* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // null: it is no member
+const NodeInfo* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // Null if the node is not a member.
 bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
 
-// Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
+// Returns ok if `node` may receive a replica of `space` in place of `replaced`. Otherwise the error gives the reason.
 Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes);
-// Whether there are nodes enough for what it asks, heard or not.
+// Returns ok if there are enough nodes for the space's placement settings. Unreachable nodes count too.
 Status CheckCapacity(const coord::Space& space, const Nodes& nodes);
 
-// Each makes the space's next generation.
+// Each of the following functions advances the space's generation when it changes the placement.
 Status PlaceInitialReplicas(coord::Space& space, const Nodes& nodes);
 void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
-// Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
+// Moves the placement toward the space's settings, as far as the nodes currently allow, and updates replica_count in
+// `nodes`. Returns false if nothing changed.
 bool FixPlacement(coord::Space& space, Nodes& nodes);
 
 }  // namespace quorate::spaces

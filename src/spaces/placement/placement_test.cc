@@ -1,3 +1,4 @@
+// Tests replica placement, repair and balancing, and pins the encoding of the space table's rows.
 #include "spaces/placement/placement.h"
 
 #include <gtest/gtest.h>
@@ -11,7 +12,7 @@ namespace {
 
 using namespace std::string_literals;
 
-// A node for each letter, which is its zone.
+// Returns one node for each letter in `zones`. The letter is the node's zone.
 Nodes NodesInZones(std::string_view zones) {
   Nodes nodes;
   for (const char zone : zones)

@@ -9,7 +9,7 @@ namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr std::uint64_t kRestoreTimeoutMs = 30'000;  // a restore whose node is silent
+constexpr std::uint64_t kRestoreTimeoutMs = 30'000;  // How long the node of a restore may be silent.
 
 std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
   std::string names;
@@ -92,12 +92,12 @@ void ReplicaRepairer::RunRepairPass() {
         return node == nullptr || node->dead ||
                SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kRestoreTimeoutMs;
       };
-      // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
+      // The space has served no client. It must not replace another space when its node returns much later.
       if (std::ranges::all_of(row.desired, lost)) context_.Erase(row, TrackProposal());
-      if (!IsMajorityReachable(row.desired, all_nodes)) last_pass_changes_ = 0;  // time alone changes that
+      if (!IsMajorityReachable(row.desired, all_nodes)) last_pass_changes_ = 0;  // Check again as time passes.
     }
     if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
-    if (!row.moving() && !IsMajorityReachable(row.voters, all_nodes)) continue;  // it could teach nobody
+    if (!row.moving() && !IsMajorityReachable(row.voters, all_nodes)) continue;  // It cannot add a replica.
     coord::Space space = row;
     if (!FixPlacement(space, all_nodes)) continue;
     ++moving;
@@ -106,7 +106,7 @@ void ReplicaRepairer::RunRepairPass() {
   }
 }
 
-// They will never say that they have dropped their copies.
+// A removed node will never confirm that it has dropped its replica, so its replica is taken out of the row here.
 void ReplicaRepairer::DropRemovedNodes(coord::Space space, const Nodes& nodes) {
   const auto removed = [&](ReplicaId replica) { return FindNode(nodes, replica) == nullptr; };
   if (std::erase_if(space.desired, removed) + std::erase_if(space.leaving, removed) == 0) return;

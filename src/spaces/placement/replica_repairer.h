@@ -1,8 +1,9 @@
-// Keeper: on the leader of group 1, places anew the copies that are not where they should be: on nodes that are dead,
-// removed or being emptied, or of spaces that ask for something else now. So many move at once as the policy allows.
+// ReplicaRepairer acts on the leader of the system group. It chooses a new node for each replica whose node is dead,
+// removed or draining, and for spaces whose placement settings changed. It starts no move while `moves_at_once` moves
+// are active.
 //
-// Owned by Fleet. Thread rule: the home thread. Every node counts for how long it has not heard the others, for it may
-// lead next; one that restarts counts anew.
+// Every node tracks how long its peers have been silent, because it may become the leader. A restart resets those
+// times. Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -17,21 +18,22 @@ namespace quorate::spaces {
 class ReplicaRepairer {
  public:
   explicit ReplicaRepairer(SpaceContext& context) : context_(context) {}
-  void Tick();  // about every 100 ms
+  void Tick();  // Call about every 100 ms.
   Nodes nodes() const;
-  // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.
+  // Counts the moving spaces that can make progress. A space whose quorum or new replica is unreachable is not counted,
+  // so it does not block other moves.
   std::size_t CountActiveMoves(const Nodes& nodes) const;
   bool CanMakeProgress(const coord::Space& space, const Nodes& nodes) const;
 
  private:
-  Nodes Members() const;  // without their copies
+  Nodes Members() const;  // Like nodes(), but without replica_count.
   void RunRepairPass();
   void DropRemovedNodes(coord::Space space, const Nodes& nodes);
   Done TrackProposal();
 
   SpaceContext& context_;
   std::map<ReplicaId, std::uint64_t> last_contact_ns_;
-  Nodes last_pass_members_;  // what the last pass has seen
+  Nodes last_pass_members_;
   std::uint64_t last_pass_changes_ = 0;
   std::size_t pending_proposals_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

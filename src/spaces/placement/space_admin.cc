@@ -80,7 +80,7 @@ void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done
         coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? retry() : done(status);
       });
     }
-    if (attempts > 1) {  // a new cluster rises within moments
+    if (attempts > 1) {  // A new cluster raises its feature level shortly after it starts.
       context_.node.executor.After(kFeatureLevelRetryNs, retry);
       return;
     }
@@ -147,7 +147,7 @@ void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Spa
   const auto validated_change = [this, change = std::move(change)](coord::Space& space) {
     const auto placement = [&space] { return std::tuple(space.replica_count, space.nodes, space.distinct_zones); };
     const auto before = placement();
-    const std::vector<std::string> old_nodes = space.nodes;  // some may have left since
+    const std::vector<std::string> old_nodes = space.nodes;  // These may include nodes that have been removed.
     RETURN_IF_ERROR(CheckServing(space));
     RETURN_IF_ERROR(change(space));
     const Nodes nodes = repairer_.nodes();
@@ -163,7 +163,7 @@ void SpaceAdmin::Delete(const std::string& name, bool force, Done done) {
   const auto attempt = [this, name, force](const Done& attempt_done) {
     Result<coord::Space> space = GetRow(name);
     if (!space.ok()) return attempt_done(space.status());
-    if (space->phase == Phase::kRestoring) return context_.Erase(*space, attempt_done);  // no node serves it
+    if (space->phase == Phase::kRestoring) return context_.Erase(*space, attempt_done);  // No node serves it.
     const bool serving = space->phase == Phase::kServing;
     if (serving && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
       return attempt_done(Status::FailedPrecondition("quorate: most copies of space " + name +

@@ -1,7 +1,8 @@
-// Admin: what an operator asks of the fleet. Each call reads the table as it is now, changes one row, and begins again
-// if another has changed that meanwhile. `done` says that the table has it: the copies follow by themselves.
+// SpaceAdmin implements the operator's commands for spaces. Each command reads the latest space table, changes one row,
+// and retries if the row was changed concurrently. `done` runs when the table has the change; the replicas follow
+// asynchronously.
 //
-// Owned by Fleet; called by server/spaces and the simulator, who have judged who asks. Thread rule: the home thread.
+// The caller must have authorized the request. Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -13,7 +14,7 @@
 
 namespace quorate::spaces {
 
-// Names of spaces and zones are labels as DNS has them: a server name in TLS begins with one.
+// Checks that the name of a space or zone is a DNS label, because a TLS server name can start with such a name.
 Status ValidateLabel(std::string_view kind, std::string_view name);
 Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name);
 
@@ -22,22 +23,25 @@ class SpaceAdmin {
   SpaceAdmin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector)
       : context_(context), repairer_(repairer), collector_(collector) {}
 
-  // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
-  // all nodes where there are fewer.
+  // Creates a space with the name, protocol and settings in `requested`. If replica_count is 0, it defaults to the
+  // number of nodes that `requested` names. If it names none, the default is 3, or all usable nodes if there are fewer.
   void Create(coord::Space requested, std::function<void(Result<GroupId>)> done);
   void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
   void Delete(const std::string& name, bool force, Done done);
-  // Between nodes. RESOURCE_EXHAUSTED: not yet; as many move as the policy allows, or this space does.
+  // Moves a replica from one node to another. Fails with RESOURCE_EXHAUSTED if this space is already moving or the
+  // policy's limit of concurrent moves is reached; the caller may retry later.
   void MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done);
-  void MoveLeader(const std::string& name, const std::string& to, Done done);  // done when the leader was asked
+  // Requests a leadership transfer. `done` runs when the request has been sent, not when the transfer is complete.
+  void MoveLeader(const std::string& name, const std::string& to, Done done);
   void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
   void Drain(ReplicaId node, bool drain, Done done);
-  // Ok if it has no copies, or cannot be reached. Otherwise it is being emptied from now on.
+  // Returns ok if the node has no replicas or is unreachable. Otherwise it returns an error, and starts to drain the
+  // node if the other nodes can take its replicas.
   Status DrainBeforeRemoval(ReplicaId node);
 
-  // Runs `attempt` on the present table, and again if it ends with Reason::kFleetChanged.
+  // Runs `attempt` after a read barrier on the system group, and retries if it fails with Reason::kFleetChanged.
   void RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
-  // The row of a space that does not exist yet: checked, with its id and its first copies.
+  // Validates `requested` and returns the row for a new space, with its group id and its initial replicas.
   Result<coord::Space> NewRow(coord::Space requested) const;
   Result<coord::Space> GetRow(const std::string& name) const;
 

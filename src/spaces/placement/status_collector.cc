@@ -16,7 +16,8 @@ namespace {
 
 constexpr std::uint64_t kStatusTimeoutNs = 1'000'000'000;
 
-// A frame is one of these, a group and a number: the round, or who is to lead. Behind kTell's follow the reports.
+// A frame holds a message type, a group id and a number. The number is the round, or for kTransferLeadership the target
+// node. In a kResponse frame the reports follow.
 enum class StatusMessage : std::uint8_t { kRequest = 1, kResponse = 2, kTransferLeadership = 3 };
 
 Writer StatusFrame(StatusMessage type, GroupId group, std::uint64_t number) {

@@ -1,7 +1,7 @@
-// Census: asks all nodes how their copies are, and passes on the wish that another should lead. Nothing is sent unless
-// somebody wants to know, and no group is woken for it.
+// StatusCollector fetches the status of replicas from all nodes, and delivers requests for leadership transfers. It
+// sends messages only on demand, and collecting status does not wake a quiesced group.
 //
-// Owned by Fleet. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -21,11 +21,11 @@ class StatusCollector final : private ChannelListener {
   StatusCollector(const StatusCollector&) = delete;
   StatusCollector& operator=(const StatusCollector&) = delete;
 
-  // `only` 0: of all spaces.
+  // Returns the reports of this node's replicas. A `group_filter` of 0 selects all spaces.
   std::vector<ReplicaReport> LocalReports(GroupId group_filter = {}) const;
-  // Without the nodes that do not answer within a second. `done` may be called from inside.
+  // Collects the reports of all nodes that reply within a second. `done` may run before Collect returns.
   void Collect(GroupId group_filter, std::function<void(Reports)> done);
-  // Whoever leads hands over, if it can.
+  // Asks the space's current leader to transfer leadership to `node`. This is best effort, and there is no reply.
   void RequestLeadershipTransfer(const coord::Space& space, ReplicaId node);
 
  private:

@@ -1,3 +1,4 @@
+// Tests when CompareHashes reports a difference, and when it considers the local replica outvoted.
 #include "spaces/replicas/hash_comparison.h"
 
 #include <gtest/gtest.h>

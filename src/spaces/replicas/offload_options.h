@@ -5,12 +5,13 @@
 
 namespace quorate::spaces {
 
-// Loads are requests a second. What was lent comes back at half of either bound.
+// Loads are in requests per second. An offloaded space is reclaimed when a load falls below half of its minimum.
 struct OffloadOptions {
-  std::uint64_t node_load_min = 1'000;  // below it home is not worth relieving
+  std::uint64_t node_load_min = 1'000;  // Below this total load, no space is offloaded.
   std::uint64_t space_load_min = 10;
-  std::uint64_t share_percent_max = 25;  // of the node's load, at most; it comes back at one and a half times that
-  std::uint64_t cooldown_ticks = 10;     // at home, after it was needed there
+  // A space with a larger share of the node's load is not offloaded. An offloaded space is reclaimed at 1.5 times this.
+  std::uint64_t share_percent_max = 25;
+  std::uint64_t cooldown_ticks = 10;  // Ticks on the main thread after the space was needed there.
 };
 
 }  // namespace quorate::spaces

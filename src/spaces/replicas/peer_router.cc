@@ -8,7 +8,7 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
+constexpr char kChannelMark = 'c';  // At the offset where the frames of replica/peer_message.h have their version.
 constexpr std::size_t kHeaderBytes = 2;
 constexpr std::uint64_t kHalfRateThreshold = 5;
 constexpr std::string_view kBusyBody = "b";
@@ -32,8 +32,9 @@ Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
   return frame;
 }
 
-// Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
-// hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
+// Silence is measured in ticks rather than time, so a node that was stalled itself does not suspect its peers. A peer
+// that exchanges system group traffic with this node needs no heartbeat. Each heartbeat wakes both nodes, so every
+// second one is skipped if the timeout is long enough.
 void PeerRouter::TickHeartbeats() {
   const std::uint64_t interval = silent_after_ >= kHalfRateThreshold ? 2 : 1;
   for (auto& [node_tag, peer] : peers_) {
@@ -114,7 +115,7 @@ void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
     if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeaderBytes)));
   }
   if (replica::GroupOfPeerMessage(bytes) == coord::kSystemGroup) from.has_system_traffic = true;
-  system_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
+  system_group_->OnFrame(peer, link, std::move(frame));  // The system group counts unusable frames.
 }
 
 }  // namespace quorate::spaces

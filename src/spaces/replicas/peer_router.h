@@ -1,11 +1,13 @@
-// Router: the node's links, for all that use them. Group 1 gets its frames as they came; every other frame names a
-// channel. One heartbeat for each pair of nodes stands for those that sleeping groups do not send.
+// PeerRouter shares the node's peer links among all components. Frames of the system group pass through unchanged, and
+// every other frame names a Channel. The router also exchanges one heartbeat per pair of nodes, which replaces the
+// heartbeats that quiesced groups do not send.
 //
-// Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread; spaces that are lent may ask
-// who the peers are, and whether they are heard.
+// It is the only listener of the node's transport, and runs on the main thread. Offloaded spaces may call the const
+// methods to look up peers and their reachability.
+//
 // Invariants:
 //  1. A node without spaces sends an older build only busy notices and the first frame of ReplicaAuditor on each link.
-//  2. The answers to those questions change only after BeforeChange's function was called.
+//  2. A peer's link and reachability change only after the hook from SetBeforeChangeHook has run.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +23,7 @@
 
 namespace quorate::spaces {
 
-// On the wire: never used for anything else.
+// These values are sent on the wire. Never reuse one.
 enum class Channel : std::uint8_t {
   kHeartbeat = 1,
   kReplicas = 2,
@@ -36,45 +38,45 @@ enum class Channel : std::uint8_t {
 class ChannelListener {
  public:
   virtual ~ChannelListener() = default;
-  virtual void OnFrame(ReplicaId node, Bytes body) = 0;  // in order and at most once, as env::Transport's
+  virtual void OnFrame(ReplicaId node, Bytes body) = 0;  // In order and at most once, as in env::Transport.
   virtual void OnLinkUp(ReplicaId) {}
   virtual void OnLinkDown(ReplicaId) {}
-  virtual void OnLinkRefused(ReplicaId) {}  // once after a link has gone
-  virtual void OnSilent(ReplicaId) {}       // the link is there, and nothing comes
+  virtual void OnLinkRefused(ReplicaId) {}  // Called at most once after each loss of a link.
+  virtual void OnSilent(ReplicaId) {}       // The link is up, but no frames arrive.
 };
 
 class PeerRouter final : public env::TransportListener {
  public:
   struct Peer {
     ReplicaId node;
-    LinkId link = {};  // 0 = none
+    LinkId link = {};  // 0 if there is no link.
     Incarnation incarnation = {};
     bool refused = false;
     bool silent = false;
     std::uint64_t heartbeats_missed = 0;
     std::uint64_t ticks_since_traffic = 0;
-    bool has_system_traffic = false;         // in group 1, since the last beat
-    mutable std::uint64_t busy_notices = 0;  // on this link; accessed atomically
+    bool has_system_traffic = false;         // A system group frame has arrived since the last heartbeat tick.
+    mutable std::uint64_t busy_notices = 0;  // Counted per link. Accessed atomically.
   };
 
-  // A node is silent when this one has beaten `silent_after` times without hearing it.
+  // A peer is considered silent after `silent_after` calls to TickHeartbeats without a frame from it.
   PeerRouter(env::Transport& transport, std::uint64_t silent_after)
       : transport_(transport), silent_after_(silent_after) {}
 
-  void Start(env::TransportListener& system_group);         // and the transport
-  void Listen(Channel channel, ChannelListener* listener);  // null: nobody does any more
+  void Start(env::TransportListener& system_group);         // Also starts the transport.
+  void Listen(Channel channel, ChannelListener* listener);  // Null removes the listener.
   void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
-  static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
+  static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // The caller appends the body.
   void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
   void TickHeartbeats();
-  // The frame by which a node says that it is alive but has no time for heartbeats (server/reactors/stall_monitor.h).
-  // Older builds take it for a heartbeat.
+  // Returns the frame that a node sends when it is alive but too busy for heartbeats (server/reactors/stall_monitor.h).
+  // Older builds treat it as a heartbeat.
   static std::string BusyNotice();
 
-  const Peer* Find(ReplicaId node_or_replica) const;  // null: never met
-  LinkId LinkOf(ReplicaId node_or_replica) const;     // 0: none
-  bool IsReachable(ReplicaId node_or_replica) const;  // linked, and not silent
+  const Peer* Find(ReplicaId node_or_replica) const;  // Null if the node is unknown.
+  LinkId LinkOf(ReplicaId node_or_replica) const;     // 0 if there is no link.
+  bool IsReachable(ReplicaId node_or_replica) const;  // True if the node is linked and not silent.
   // Counts the notices on the current link. Invariant 2 does not cover this number.
   std::uint64_t BusyNoticesOf(ReplicaId node_or_replica) const;
   const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }

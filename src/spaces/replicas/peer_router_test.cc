@@ -1,3 +1,4 @@
+// Tests the heartbeats, silence detection and busy notices of PeerRouter.
 #include "spaces/replicas/peer_router.h"
 
 #include <gtest/gtest.h>
@@ -36,7 +37,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
 
 TEST_F(PeerRouterTest, PeerWithSystemGroupTrafficGetsNoHeartbeat) {
   ReceiveFrame(kActivePeer, coord::kSystemGroup);
-  ReceiveFrame(kIdlePeer, GroupId());  // vitals, which nobody answers
+  ReceiveFrame(kIdlePeer, GroupId());  // Like a health report, which gets no reply.
   EXPECT_EQ(TickHeartbeats(), std::vector{kIdlePeer});
   EXPECT_EQ(TickHeartbeats(), (std::vector{kActivePeer, kIdlePeer}));
 }
@@ -69,7 +70,7 @@ TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
   EXPECT_EQ(heartbeat_targets_.size(), 3u);
 }
 
-// Spaces on other reactors read this without a lock.
+// Offloaded spaces read the peer state without a lock.
 TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
   std::vector<std::pair<LinkId, bool>> observed;
   router_.SetBeforeChangeHook(

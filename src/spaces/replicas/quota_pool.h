@@ -1,8 +1,9 @@
-// Pool and Share: a bound of the node, and one space's part of it. A space may take more while it has less than is
-// free. So one that floods gets half, two get a third each, and there is always something left for the next.
+// QuotaPool is a node-wide limit, and QuotaShare is one space's usage of it. A share may grow while it holds less than
+// the pool has free. One greedy space therefore gets half of the pool, two get a third each, and some capacity always
+// remains for another space.
 //
-// Thread rule: a share is its owner's, a pool any thread's: it may be overdrawn by what each takes at one moment. A
-// pool outlives its shares.
+// A share is not thread-safe. A pool may be used from any thread, so concurrent acquisitions can exceed its size. A
+// pool must outlive its shares.
 #pragma once
 
 #include <atomic>
@@ -12,7 +13,7 @@ namespace quorate::spaces::forwarding {
 
 struct QuotaPool {
   const std::uint64_t size;
-  const std::uint64_t guaranteed = 0;  // a space may have so much whatever the others have
+  const std::uint64_t guaranteed = 0;  // Each share may use this much even if the pool is exhausted.
   std::atomic<std::uint64_t> used = 0;
 };
 

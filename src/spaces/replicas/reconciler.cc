@@ -12,7 +12,7 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kSaveRetryNs = 60'000'000'000;  // each try may fill the disk
+constexpr std::uint64_t kSaveRetryNs = 60'000'000'000;  // Long, because each attempt may fill the disk.
 constexpr std::uint64_t kFailureBackoffNs = 500'000'000;
 
 }  // namespace
@@ -110,9 +110,9 @@ void Reconciler::ChangeMembers() {
   reconfiguration_.Tick(table);
 }
 
-// A replica acknowledges a snapshot when it has the file, which may take long to load. The old replicas stay until all
-// newcomers, and a majority of the wanted replicas, have loaded their state. The majority matters when a replica that
-// an earlier change has added is still loading.
+// A replica acknowledges a snapshot once it has the file, but loading the file may take long. The old replicas stay
+// until all new replicas, and a majority of the desired replicas, have loaded their state. The majority matters if a
+// replica from an earlier change is still loading.
 bool Reconciler::NewReplicasHaveLoaded() {
   if (load_target_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
   const std::vector<ReplicaId>& wanted = desired_config().desired;
@@ -135,8 +135,8 @@ bool Reconciler::NewReplicasHaveLoaded() {
   return false;
 }
 
-// That this leader knows of the change is not enough: if it dies, the others must not need those who have left in order
-// to find out. So a majority of them has to hold an entry behind it.
+// It is not enough that this leader knows about the change. If it dies, the new voters must be able to elect a leader
+// without the removed replicas. So a majority of the new voters must first hold an entry that follows the change.
 void Reconciler::ReportVoters() {
   const std::uint64_t generation = desired_config().generation;
   if (marker_entry_.generation != generation) {

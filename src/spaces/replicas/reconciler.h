@@ -1,13 +1,14 @@
-// Steering: what a space's leader does to make its group what the fleet's table wants, one step at a time:
-//   level    the group's feature level follows group 1's
-//   charter  it logs the table's newest generation. Leaders whose tables are behind do not lead it back then
-//   members  newcomers are taught, then vote; only when all vote, and have loaded what they were sent, do the
-//            others leave
-//   report   it tells the table who votes, upon which the nodes that have left drop their copies
-//   end      a closed space that no transaction needs is saved, and taken out of the table
+// Reconciler acts on a space's leader, and moves the group toward the state that its row in the space table describes.
+// It takes one step at a time, in this order:
+//  1. Raise the group's feature level to that of the system group.
+//  2. Log the row's newest generation as the desired config, so that a later leader with a stale table cannot undo it.
+//  3. Change the members. New replicas catch up and become voters. The old replicas are removed only after the new ones
+//     vote and have loaded their state.
+//  4. Write the new voters to the table. The nodes of the removed replicas then drop them.
+//  5. If the space is closed and no transaction needs it, save its final snapshot and erase its row.
 //
-// Owned by Copy, which ticks it while the group is awake. Thread rule: the home thread, but for IsSettled. Each step
-// follows from table, charter and members as they are, so whoever leads next goes on.
+// Each step is derived from the current table, desired config and membership, so a new leader continues where the old
+// one stopped. Runs on the main thread, except for IsConverged, which runs on the space's strand.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +25,8 @@ class Reconciler {
   Reconciler(SpaceContext& context, Replica& replica);
   bool HasWork() const { return NextStep() != Step::kNone; }
   void Tick();
-  void OnRowChanged(const coord::Space& row);  // it has changed, or the fleet's feature level has
-  bool IsConverged() const;                    // whoever leads has no step to take, as of then
+  void OnRowChanged(const coord::Space& row);  // Also call this when the cluster's feature level changes.
+  bool IsConverged() const;                    // Whether no step remains, as of the last OnRowChanged.
 
  private:
   enum class Step : std::uint8_t { kNone, kRaiseLevel, kLogDesiredConfig, kChangeMembers, kReportVoters, kDeleteSpace };
@@ -34,10 +35,11 @@ class Reconciler {
   const coord::Space* space() const;
   bool HasDesiredMembers() const;
   void ChangeMembers();
-  bool NewReplicasHaveLoaded();  // false: they are asked
+  bool NewReplicasHaveLoaded();  // If it returns false, it has started to collect their status.
   void ReportVoters();
   void DeleteSpace();
-  // No other step is taken until it was called; `then` only after a success, and while this is there.
+  // Returns the completion callback for a step, and blocks further steps until that callback runs. `on_success` runs
+  // only if the step succeeded and the Reconciler still exists.
   Done TrackStep(std::function<void()> on_success = [] {});
 
   SpaceContext& context_;
@@ -47,12 +49,12 @@ class Reconciler {
   struct {
     std::uint64_t generation = 0;
     LogIndex index;
-  } marker_entry_;  // an entry that was proposed when the members were those of this generation
+  } marker_entry_;  // An entry that was proposed after the membership of this generation took effect.
   struct {
     std::uint64_t generation = 0;
     LogIndex index;
     bool reached = false;
-  } load_target_;  // how far this leader was when it began to change the members for this generation
+  } load_target_;  // The leader's applied index when it started the membership change for this generation.
   struct {
     bool stable = false;
     std::uint64_t generation = 0;

@@ -13,7 +13,7 @@ namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kClockFreshnessNs = 1'000'000'000;
-constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving average
+constexpr std::uint64_t kLoadSeconds = 8;  // The window of the moving average.
 
 }  // namespace
 
@@ -116,7 +116,7 @@ bool Replica::IsMajorityReachable() const {
          std::ssize(voters);
 }
 
-// A leader that still hears a majority has nothing to find out.
+// Wakes the group only if the silent node is its leader or a majority is unreachable.
 void Replica::OnPeerSilent(ReplicaId node) {
   replica::Group& group = host_->group();
   const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
@@ -125,7 +125,7 @@ void Replica::OnPeerSilent(ReplicaId node) {
 
 bool Replica::is_voter() const {
   const consensus::Membership& members = host_->group().membership();
-  if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
+  if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // No membership yet.
   return consensus::IsVoter(members, spec_.self);
 }
 
@@ -174,7 +174,7 @@ void Replica::SaveFinalSnapshot(Done done) {
   });
 }
 
-// ---- lending
+// ---- offloading
 
 bool Replica::IsSteady() const {
   return is_serving() && host_->catch_up_state().caught_up() && !saving_snapshot_ && reconciler_->IsConverged();
@@ -192,7 +192,7 @@ void Replica::RunOnHost(std::function<void(host::GroupHost&)> task) {
   });
 }
 
-// ---- figures
+// ---- statistics
 
 namespace {
 
@@ -253,7 +253,7 @@ std::uint64_t Replica::requests() const {
   return strand_->offloaded() ? reported_stats_.requests + reported_stats_.reads : RequestCount(*host_) + reads_;
 }
 
-// What it executes to catch up is no load.
+// Entries that the replica applies while it catches up do not count as load.
 bool Replica::MeasureLoad() {
   const std::uint64_t before = requests_;
   if (strand_->offloaded()) {

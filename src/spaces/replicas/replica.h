@@ -1,8 +1,9 @@
-// Copy: one space's replica on this node: its engine, its links, its host, and what it does when it leads.
+// Replica is this node's instance of one space. It owns the space's storage engine, peer links, host::GroupHost and
+// Reconciler.
 //
-// Owned by Copies. Thread rule: its strand, which is at home unless it is lent (remote/lender.h); the last part below
-// is for home wherever the copy is. Who keeps anything of it (a watch, a download, a port) observes Copies, and lets go
-// when it ends.
+// Runs on the space's strand, which is on the main thread unless the space is offloaded (offload/space_scheduler.h).
+// Code that holds a watch, a download or another resource of a replica must observe the ReplicaSet, and release the
+// resource when the replica stops.
 #pragma once
 
 #include <atomic>
@@ -30,9 +31,9 @@ class Replica {
     kDiverged,  // See replica::Group::Quarantine.
   };
   struct Hooks {
-    std::function<void(Replica&)> on_applied;   // as host::Surroundings'
-    std::function<void(Replica&)> on_activity;  // at home, when stirred() becomes true
-    Done on_damage;                             // of this copy's own state
+    std::function<void(Replica&)> on_applied;   // See host::HostHooks. Not called while offloaded.
+    std::function<void(Replica&)> on_activity;  // Called on the main thread when active() becomes true.
+    Done on_damage;                             // Called if this replica's own state is corrupt.
   };
   struct Stats : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
@@ -41,46 +42,45 @@ class Replica {
     bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
   };
 
-  // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
+  // Blocks while it reads the state from the store. REQUIRES that the group was begun with wal::Log::Begin.
   static Result<std::unique_ptr<Replica>> Open(SpaceContext& context, ReplicaSpec spec, Hooks hooks);
 
   host::GroupHost& host() const {
     CHECK(strand_->IsOnCallingThread());
     return *host_;
   }
-  host::GroupHost& HostUnchecked() const { return *host_; }  // for the simulator's monitors
+  host::GroupHost& HostUnchecked() const { return *host_; }  // For the simulator's monitors.
   ReplicaLinks& links() { return links_; }
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
-  bool is_voter() const;    // as far as it knows: it is no newcomer that is still being taught
-  bool is_serving() const;  // and it is neither loading a snapshot nor withdrawn
+  bool is_voter() const;    // According to its own membership. False for a new replica that is catching up.
+  bool is_serving() const;  // It is a voter, is not loading a snapshot, and is not withdrawn.
   bool is_leader() const;
-  // For clients: the cluster is the group, and members are named by their nodes.
+  // Returns the view for clients: the group appears as the cluster, and members are identified by node id.
   coord::ClusterView view() const;
   void MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done);
-  // An idle space logs its clock seldom. Before the time that is left to a lease is told, this has it logged unless
-  // that was done within a second; then `done` is called from inside.
+  // Brings the space's clock up to date, so that the remaining TTL of a lease is accurate. An idle space rarely logs
+  // the time. If an entry was applied within the last second, or nothing can expire, `done` runs synchronously.
   void WithFreshClock(Done done);
-  void SaveFinalSnapshot(Done done);  // FleetOptions::keep_last, unless that was done
+  void SaveFinalSnapshot(Done done);  // Runs SpaceManagerOptions::save_final_snapshot unless it has succeeded.
   bool saving_snapshot() const { return saving_snapshot_; }
-  bool active() const { return active_; }  // it was awake since the last Measure
+  bool active() const { return active_; }  // Whether it has run since the last MeasureLoad.
   void CountRead() { ++reads_; }
-  Stats CollectStats() const;  // without its load
-  bool IsSteady() const;       // it needs nothing of home but log and links
+  Stats CollectStats() const;  // Does not fill in `load`.
+  bool IsSteady() const;       // Whether it needs the main thread only for the log and the links.
 
-  // ---- at home, with the copy there
+  // ---- Main thread only, while the space is not offloaded.
   void OnPeerSilent(ReplicaId node);
   void Withdraw(Withdrawal reason);
-  void Offload(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
+  // Moves the strand to `reactor`. While the space is offloaded, `on_applied` is called instead of Hooks::on_applied.
+  void Offload(env::Executor& reactor, std::function<void()> on_applied);
 
-  // ---- at home. Of one that is lent, the figures are those of its last report
+  // ---- Main thread only. While the space is offloaded, the statistics are those of its last report.
   const ReplicaSpec& spec() const { return spec_; }
   worker::Strand& strand() const { return *strand_; }
-  void OnRowChanged(const coord::Space& space);                // recalls it
-  void RunOnHost(std::function<void(host::GroupHost&)> task);  // on its strand, unless it is gone by then
-  void PauseProposals(bool paused) {
-    proposals_paused_.store(paused, std::memory_order_relaxed);
-  }  // its proposals wait
+  void OnRowChanged(const coord::Space& space);                // Reclaims the space.
+  void RunOnHost(std::function<void(host::GroupHost&)> task);  // Runs on the strand, if the replica still exists.
+  void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }
   void OnReport(const Stats& stats) { reported_stats_ = stats; }
   Stats stats() const;
   LocalHashes hashes() const;
@@ -89,9 +89,11 @@ class Replica {
     return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes();
   }
   std::uint64_t backlog_bytes() const;
-  std::uint64_t requests() const;  // as RequestsOf, and all reads
-  bool MeasureLoad();              // once a second; false: there is no need before it stirs
-  std::uint64_t load() const;      // entries and read barriers a second, lately
+  std::uint64_t requests() const;  // RequestCount plus the number of reads.
+  // Updates load(). Call it once a second. Returns false if no further call is needed until the replica is active
+  // again.
+  bool MeasureLoad();
+  std::uint64_t load() const;  // A moving average of entries and read barriers per second.
 
  private:
   Replica(SpaceContext& context, ReplicaSpec spec) : context_(context), spec_(std::move(spec)) {}
@@ -113,7 +115,7 @@ class Replica {
   std::function<void()> on_applied_offloaded_;
   std::int64_t quota_bytes_ = 0;
   std::uint64_t applied_at_ns_ = 0, reads_ = 0;
-  std::uint64_t requests_ = 0;  // at the last Measure
+  std::uint64_t requests_ = 0;  // At the last MeasureLoad.
   std::uint64_t load_sum_ = 0;
   bool active_ = true;
   std::atomic<bool> proposals_paused_ = false;
@@ -124,7 +126,7 @@ class Replica {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-std::uint64_t RequestCount(host::GroupHost& host);  // entries and read barriers, since its start
+std::uint64_t RequestCount(host::GroupHost& host);  // The applied index plus the number of read barriers.
 LocalHashes LocalHashesOf(const replica::Group& group);
 
 }  // namespace quorate::spaces

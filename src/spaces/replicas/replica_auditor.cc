@@ -11,7 +11,7 @@ namespace {
 constexpr std::uint64_t kAuditIntervalNs = 1'000'000'000;
 constexpr std::size_t kAuditPointsMax = 64;  // More than any build sends. It bounds the cost of a comparison.
 
-// The first byte of a frame. A reader ignores kinds that it does not know, and bytes behind the fields that it knows.
+// The first byte of a frame. A reader ignores unknown kinds, and any bytes that follow the fields it knows.
 enum class AuditFrame : std::uint8_t { kRequest = 1, kResponse = 2 };
 
 }  // namespace
@@ -79,7 +79,7 @@ LocalHashes ReplicaAuditor::HashesOf(GroupId group) const {
   return replica == nullptr ? LocalHashes() : replica->hashes();
 }
 
-// ---- asking
+// ---- requests
 
 void ReplicaAuditor::Tick() {
   if (context_.now_ns() < next_round_ns_) return;
@@ -93,7 +93,7 @@ void ReplicaAuditor::Tick() {
   std::erase_if(unverified_, [this](const auto& entry) { return IsVerified(entry.first, entry.second); });
 }
 
-// A replica that has left its space answers no more, so nothing else would replace its last hashes.
+// A replica that has left its space no longer replies, so its last hashes would otherwise stay forever.
 void ReplicaAuditor::ForgetRemovedReplicas() {
   for (auto& [group, peer_hashes] : unverified_) {
     const coord::Space* row = differing_.contains(group) ? context_.table().Find(group) : nullptr;
@@ -154,7 +154,7 @@ void ReplicaAuditor::OnReplicaStopping(Replica& replica) {
   differing_.erase(replica.spec().group);
 }
 
-// ---- answering
+// ---- responses
 
 void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
   if (peers_.insert(node).second) MarkAllUnverified();
@@ -197,7 +197,7 @@ ReplicaAuditor::AuditResponse ReplicaAuditor::BuildResponse(const AuditRequest& 
   return response;
 }
 
-// ---- comparing
+// ---- comparison
 
 void ReplicaAuditor::OnResponse(ReplicaId node, AuditResponse response) {
   for (const GroupId group : response.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);

@@ -7,8 +7,8 @@
 // it. When a link comes up, it asks that peer about every group. An idle group causes no work and is not woken. Each
 // node decides only about its own replicas.
 //
-// A peer gets one question when its link comes up, and further ones only after it has sent a frame on this channel. An
-// older build drops that one frame.
+// A peer gets one request when its link comes up, and further requests only after it has sent a frame on this channel.
+// An older build drops that one frame.
 //
 // Runs on the main thread.
 #pragma once

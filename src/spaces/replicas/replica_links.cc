@@ -72,7 +72,7 @@ void ReplicaLinks::Deliver(ReplicaFrame frame) {
 }
 
 void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
-  AddPeer(frame.from);  // it may be newer than all that this copy has heard of
+  AddPeer(frame.from);  // The sender may be a new replica that is not known here yet.
   const PeerLink* from = FindPeer(frame.from);
   if (from != nullptr && from->replica == frame.from && from->link) {
     listener_->OnFrame(frame.from, from->link, std::move(frame.payload));

@@ -1,11 +1,12 @@
-// CopyLinks: the node's links as one copy's group sees them: to the other copies, under their ids.
+// ReplicaLinks is the transport of one replica's consensus group. It maps the ids of the other replicas to the node's
+// shared peer links.
 //
-// Owned by Copy. Thread rule: the copy's strand, but for Deliver.
+// Runs on the space's strand, except for Deliver.
 //
 // Invariants:
-//  1. A frame reaches the copy that it was sent to, never an earlier or later one on that node.
-//  2. Of one node's copies only the newest is linked: it was placed when the others were needed no more.
-//  3. A frame that crosses between home and the strand keeps to its link, or is lost with that.
+//  1. A frame reaches only the replica that it was sent to, never an earlier or later replica on the same node.
+//  2. Only the newest replica on each node is linked. A node gets a new replica only when its older ones are obsolete.
+//  3. A frame is dropped if its link is replaced while the frame crosses between the main thread and the strand.
 #pragma once
 
 #include <memory>
@@ -19,7 +20,7 @@
 
 namespace quorate::spaces {
 
-// On Channel::kCopies: the generations of sender and receiver, then the group's own frame.
+// A frame on Channel::kReplicas holds the generations of the sender and the receiver, followed by the group's frame.
 struct ReplicaFrame {
   GroupId group;
   ReplicaId from, to;
@@ -35,17 +36,17 @@ class ReplicaLinks final : public env::Transport {
   void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
 
-  void AddPeer(ReplicaId replica);   // the group is told of the link to it, from now on
-  void RefreshLink(ReplicaId node);  // its link has changed
-  void Deliver(ReplicaFrame frame);  // at home
-  void DisconnectAll();              // all, for good
+  void AddPeer(ReplicaId replica);   // Starts to report the link to this replica to the group.
+  void RefreshLink(ReplicaId node);  // Call this when the node's link has changed.
+  void Deliver(ReplicaFrame frame);  // Called on the main thread.
+  void DisconnectAll();              // Permanent.
   std::set<ReplicaId> LinkedReplicas() const;
 
  private:
   struct PeerLink {
     ReplicaId replica;
     ReplicaId node = {};
-    LinkId link = {};  // that the group was told of
+    LinkId link = {};  // The link that was last reported to the group.
   };
   PeerLink* FindPeer(ReplicaId node_or_replica);
   void Disconnect(PeerLink& peer_link);

@@ -1,7 +1,8 @@
-// CopyLog: the node's log as a copy sees it that may be lent to another reactor. Its batches cross to home, in order,
-// and share a sync with all others there.
+// ReplicaLog gives a replica that may be offloaded access to the node's shared log. It passes each operation to the
+// main thread in order, and runs the callbacks on the strand. Batches therefore share a sync with those of all other
+// groups.
 //
-// Owned by Copy. Thread rule: the copy's strand.
+// Runs on the space's strand.
 #pragma once
 
 #include <functional>
@@ -20,7 +21,8 @@ class ReplicaLog final : public wal::Journal {
   ReplicaLog(wal::Log& log, worker::Strand& strand) : log_(log), strand_(strand) {}
 
   Incarnation incarnation() const override { return log_.incarnation(); }
-  consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }  // it opens at home
+  // Called only while the replica opens, which happens on the main thread.
+  consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }
 
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     auto on_durable = [weak = strand_.weak_from_this(), done = std::move(done)]() mutable {

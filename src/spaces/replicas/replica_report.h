@@ -1,4 +1,4 @@
-// CopyReport: how one copy is, as its node says. Plain values, no thread rule.
+// ReplicaReport is the status of one replica, as reported by its node.
 #pragma once
 
 #include <cstdint>
@@ -21,13 +21,13 @@ struct ReplicaReport {
   LogIndex applied = {};
   Revision revision = 0;
   std::uint64_t size_bytes = 0;
-  std::uint64_t load = 0;    // entries and read barriers a second
-  std::string problem = {};  // why it does not run or serve
+  std::uint64_t load = 0;    // Entries and read barriers per second.
+  std::string problem = {};  // Why the replica does not run or serve; empty if it is healthy.
 };
 
 using Reports = std::map<GroupId, std::vector<ReplicaReport>>;
 
-// Of a space: its leader's if it has one, else that of the copy that is furthest; null: nobody has answered.
+// Returns the report of the group's leader, or else that of the most advanced replica. Returns null if there is none.
 inline const ReplicaReport* MostAuthoritativeReport(const Reports& reports, GroupId group) {
   const auto found = reports.find(group);
   if (found == reports.end()) return nullptr;

@@ -101,11 +101,11 @@ void ReplicaSet::ReconcileReplicas() {
 
   for (const auto& [group, space] : context_.table().all()) {
     if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
-    // Also one that is leaving before it ever began: the group may need its vote to let it go.
+    // Even a replica that is already leaving is created, because the group may need its vote to remove it.
     const ReplicaId local_id = coord::ReplicaOnNode(context_.self, space.placed());
     if (!local_id) continue;
     if (space.phase == coord::Space::Phase::kForceDeleting || space.phase == coord::Space::Phase::kRestoring) {
-      RemoveFromRow(space, local_id);  // who planted it was an earlier life
+      RemoveFromRow(space, local_id);  // Force-deleted, or its restore failed or was interrupted.
     } else {
       CreateReplica(MakeReplicaSpec(space, local_id));
     }
@@ -129,7 +129,7 @@ void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::Snapshot
   if (alive_ == nullptr) return;
   consensus::WriteBatch batch;
   batch.seq = PersistSeq(1);
-  batch.sync = false;  // it goes with the next record
+  batch.sync = false;  // It is synced with the Begin record that follows.
   batch.ops = {consensus::InstallSnapshot{std::move(snapshot)}};
   context_.node.log.Submit(spec.group, std::move(batch), [] {});
   CreateReplica(spec);
@@ -171,7 +171,8 @@ void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
   broken_[spec.group] = {spec, reason};
 }
 
-// Once the others can do without it. The space then has a copy too few, and the keeper places one.
+// Marks a corrupt replica as leaving, if the other voters have a quorum without it. The space is then one replica
+// short, so ReplicaRepairer adds a new one.
 void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
   coord::Space space = *context_.table().Find(spec.group);
   const auto reachable_voters =
@@ -214,7 +215,7 @@ void ReplicaSet::RemoveFromLog(GroupId group) {
   context_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
 }
 
-// A later copy of the space begins only then: it must find nothing.
+// The group stays busy until its data is gone, because a later replica of the space must start empty.
 void ReplicaSet::DropRows(GroupId group) {
   if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return ClearBusy(group);
   busy_.insert(group);
@@ -225,7 +226,7 @@ void ReplicaSet::DropRows(GroupId group) {
                       }));
 }
 
-// This node has nothing of it, and never will.
+// Takes a replica out of the row. This node has no data for that replica and will never create it.
 void ReplicaSet::RemoveFromRow(coord::Space space, ReplicaId replica) {
   const GroupId group = space.group;
   busy_.insert(group);
@@ -248,7 +249,7 @@ void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
   on_stopped({});
 }
 
-// ---- links. All copies were recalled before one changed
+// ---- links. All spaces have been reclaimed before a link changes.
 
 void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
   std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);

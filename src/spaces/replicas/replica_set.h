@@ -1,11 +1,12 @@
-// Copies: those of this node. They begin and end as the fleet's table says, and a start finds them in the log.
+// ReplicaSet owns this node's replicas. It creates and removes them as the space table dictates. At startup it finds
+// the existing replicas in the node's log, so it needs no other node.
 //
-// Owned by Fleet. Thread rule: the home thread.
+// Runs on the main thread.
 //
 // Invariants:
-//  1. A copy runs only between its durable "group begins" and "group is gone". Its rows go after that.
-//  2. Nothing begins or ends by a table of the past (Site::TableIsOfThisLife). So a copy that has ended never begins
-//     again under its id.
+//  1. A replica runs only between its durable wal::Log::Begin and wal::Log::End records. Its data is dropped after End.
+//  2. No replica is created or removed based on a stale table (see SpaceContext::IsTableReplayed). A removed replica
+//     therefore never returns under the same id.
 #pragma once
 
 #include <map>
@@ -23,13 +24,15 @@ class ReplicaSetObserver {
   virtual ~ReplicaSetObserver() = default;
   virtual void OnTableChanged() {}
   virtual void OnReplicaStarted(Replica&) {}
-  // After its turn's events, before the answers; not while it is lent, but when it is back.
+  // Called after the watch events of a batch of entries and before its replies. It is not called while the space is
+  // offloaded, but once when the space has been reclaimed.
   virtual void OnApplied(Replica&) {}
   virtual void OnActivity(Replica&) {}
-  virtual void OnReport(Replica&) {}  // of one that is lent
+  virtual void OnReport(Replica&) {}  // An offloaded replica has reported its statistics.
   // The replica still runs, but must never serve a client again.
   virtual void OnWithdrawn(Replica&) {}
-  // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
+  // Find no longer returns the replica. Its pending proposals, barriers and reads are still answered. The observer must
+  // release everything else now.
   virtual void OnReplicaStopping(Replica&) {}
 };
 
@@ -40,30 +43,30 @@ class ReplicaSet final : private ChannelListener {
   ReplicaSet(const ReplicaSet&) = delete;
   ReplicaSet& operator=(const ReplicaSet&) = delete;
 
-  Status Open();         // blocks
-  void SyncWithTable();  // at the table; cheap while that is as before
-  // As host::GroupHost's, for all.
+  Status Open();         // Starts the replicas that the log lists. Blocks.
+  void SyncWithTable();  // Applies changes of the space table. Cheap if there are none.
+  // Calls host::GroupHost::Stop for every replica, and runs `done` when all have stopped.
   void Stop(std::uint64_t timeout_ns, std::function<void()> done);
 
   void AddObserver(ReplicaSetObserver* observer) { observers_.push_back(observer); }
   void RemoveObserver(ReplicaSetObserver* observer) { std::erase(observers_, observer); }
 
-  // ---- for Nursery. Between Reserve and one of the others, the group's rows are the caller's
+  // ---- For SpaceRestorer. The caller owns the group's data from Reserve until Unreserve or CreateFromSnapshot.
   void Reserve(GroupId group) { busy_.insert(group); }
   void Unreserve(GroupId group) { DropRows(group); }
-  void CreateFromSnapshot(const ReplicaSpec& spec,
-                          consensus::SnapshotMeta snapshot);  // it begins with what the store has
+  // Creates a replica from the state that the caller has loaded into the store.
+  void CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot);
 
-  // ---- for Lender
+  // ---- For SpaceScheduler.
   void NotifyApplied(Replica& replica);
   void OnReport(GroupId group, const Replica::Stats& stats);
 
   // Makes the local replica, if there is one, stop serving clients. They are sent to other replicas.
   void Withdraw(GroupId group, Replica::Withdrawal reason);
 
-  Replica* Find(GroupId group) const;  // it may be lent
+  Replica* Find(GroupId group) const;  // The replica may be offloaded.
   const std::map<GroupId, std::unique_ptr<Replica>>& all() const { return running_; }
-  // Those that did not open, or are damaged. The node serves the others.
+  // A replica that failed to open or is corrupt. The node continues to serve its other replicas.
   struct BrokenReplica {
     ReplicaSpec spec;
     Status error;
@@ -89,7 +92,7 @@ class ReplicaSet final : private ChannelListener {
   void DropRows(GroupId group);
   void RemoveFromRow(coord::Space space, ReplicaId replica);
   void ClearBusy(GroupId group);
-  // Does nothing once this is gone, or stops.
+  // Wraps `task` so that it does nothing after Stop or destruction.
   template <class Task>
   auto WhileRunning(Task task);
 
@@ -97,7 +100,7 @@ class ReplicaSet final : private ChannelListener {
   std::map<GroupId, std::unique_ptr<Replica>> running_;
   std::map<GroupId, std::unique_ptr<Replica>> stopping_;
   std::map<GroupId, BrokenReplica> broken_;
-  std::set<GroupId> busy_;  // on their way in or out
+  std::set<GroupId> busy_;  // Groups that are being created or removed.
   std::vector<ReplicaSetObserver*> observers_;
   struct TableState {
     std::uint64_t changes = 0;
@@ -105,7 +108,7 @@ class ReplicaSet final : private ChannelListener {
     bool replayed = false;
     friend bool operator==(const TableState&, const TableState&) = default;
   } last_table_state_;
-  std::map<GroupId, std::uint64_t> row_versions_;  // the version of its row that each running copy was shown
+  std::map<GroupId, std::uint64_t> row_versions_;  // The row version that each running replica last saw.
   bool needs_sync_ = false;
   std::vector<std::shared_ptr<const void>> shutdown_pins_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -1,6 +1,5 @@
-// CopySpec: what a copy begins with. It stands in the node's log ("group begins"), so that a start asks nobody.
-//
-// Made by Copies. Plain values, no thread rule. These bytes are on disk.
+// ReplicaSpec holds what a replica needs in order to start. It is stored in the node's log (wal::Log::Begin), so a
+// restart does not depend on the space table. Its encoding is part of the disk format.
 #pragma once
 
 #include <optional>
@@ -14,10 +13,10 @@ namespace quorate::spaces {
 
 struct ReplicaSpec {
   GroupId group;
-  std::string name;  // of the space, for people
+  std::string name;  // The space's name, for messages.
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   ReplicaId self;
-  // Whom it takes for the voters while its log says nothing. A copy that comes later is not among them.
+  // The voters that the replica assumes until its log has a membership. A replica that joins later omits itself.
   std::vector<ReplicaId> voters;
 };
 

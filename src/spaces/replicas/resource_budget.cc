@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::uint64_t kTicksPerSecond = 10;
 constexpr std::uint64_t kTicksBetweenDivisions = 50;
-constexpr std::uint64_t kBusyWeight = 16;  // an idle space's is 1
+constexpr std::uint64_t kBusyWeight = 16;  // The cache weight of a busy space. An idle space has weight 1.
 
 }  // namespace
 

@@ -1,9 +1,11 @@
-// Budget: what all copies of a node take together. Each has bounds of its own, and the sum of those is far too much.
-//   backlog  over the node's bound the largest are flushed; over twice that, they take no proposals meanwhile
-//   cache    small spaces get what they hold, the others share the rest, the busy ones first
-//   log      who keeps old segments alive is flushed and lets them go
+// ResourceBudget limits the resources that all replicas of a node use together. Each replica has its own limits, but
+// their sum would be far too large.
+//  - Unflushed data: above the node's limit, the largest backlogs are flushed. Above twice the limit, those replicas
+//    also pause their proposals.
+//  - Cache: small spaces get enough for their data. The others share the rest, and busy spaces get larger shares.
+//  - Log: a group that keeps old log segments alive is flushed and releases them.
 //
-// Owned by Fleet. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +25,7 @@ class ResourceBudget final : private ReplicaSetObserver {
   ResourceBudget(const ResourceBudget&) = delete;
   ResourceBudget& operator=(const ResourceBudget&) = delete;
 
-  void Tick();  // about every 100 ms
+  void Tick();  // Call about every 100 ms.
 
  private:
   void OnReplicaStarted(Replica& replica) override;
@@ -41,9 +43,9 @@ class ResourceBudget final : private ReplicaSetObserver {
   SpaceContext& context_;
   ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
-  bool backlog_dirty_ = false;  // since the backlog was last found within its bound
-  bool cache_divided_ = false;  // the cache, and all have slept since
-  std::set<GroupId> active_;    // those that sleep are not looked at
+  bool backlog_dirty_ = false;  // The backlog may exceed its limit and must be checked.
+  bool cache_divided_ = false;  // No replica has been active since the cache was last divided.
+  std::set<GroupId> active_;    // The replicas whose load is measured. Quiesced replicas drop out.
   std::set<GroupId> flushing_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -1,7 +1,7 @@
-// Site: what all parts of fleet/ have of their node: its services, group 1, and the table of spaces in it.
-// FleetOptions: what the node's maker says.
+// SpaceContext holds the dependencies that the components in spaces/ share: the node's services, the system group with
+// its space table, and the PeerRouter.
 //
-// Owned by Fleet. Thread rule: the home thread. A space that is lent uses its constants, its clock and its router.
+// Belongs to the main thread. An offloaded space may use only the constant members, the clock and the router.
 #pragma once
 
 #include <cstdint>
@@ -27,60 +27,61 @@ struct ReplicaSpec;
 using Done = std::function<void(Status)>;
 
 struct SpaceManagerOptions {
-  // Times and amounts of every copy, and what the node does when one fails. Who it is, is filled in for each.
+  // The timeouts, limits and failure handlers of every replica. Each replica fills in its own identity.
   host::HostOptions host;
   coord::MachineOptions machine;
-  std::uint64_t cache_bytes = 128 << 20;    // of all copies together
-  std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
-  std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
-  bool has_workers = false;                 // to which spaces may be lent, from Backends::LendTo on
+  std::uint64_t cache_bytes = 128 << 20;    // For all replicas together.
+  std::uint64_t backlog_bytes = 64 << 20;   // Applied but unflushed data of all replicas together.
+  std::uint64_t linger_ns = 3'000'000'000;  // How long a stopped replica still answers its pending requests.
+  bool has_workers = false;                 // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
-  // Saves the state of a deleted space. The copy is there until `done`.
+  // Saves the state of a deleted space. The replica stays alive until `done` is called.
   std::function<void(Replica& replica, Done done)> save_final_snapshot = [](Replica&, const Done& done) { done({}); };
-  // As host::Surroundings::observe.
+  // See host::HostHooks::wrap_machine.
   std::function<std::unique_ptr<replica::StateMachine>(const ReplicaSpec&, coord::Machine&)> observe;
 };
 
-// With the bounds of one space among many, which are lower than a lone group's.
+// Derives the options for spaces from those of the system group. The limits are lower, because a node runs many spaces.
 SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options);
 
 struct SpaceContext {
   const SpaceManagerOptions options;
-  const ReplicaId self;  // the node
+  const ReplicaId self;  // This node's id.
   const host::NodeServices node;
   store::Store& store;
   env::Random& random;
   host::GroupHost& system_group;
   PeerRouter router;
-  std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // Census::Take
+  std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // StatusCollector::Collect.
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
-  std::size_t strands_after_sweep = 0;         // how many were left then
+  std::size_t strands_after_sweep = 0;         // The size of `strands` after expired entries were last removed.
   std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
-  std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
+  std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // The space's replica and backend share this strand.
 
-  // As this node has it, which may be behind. Not to be kept.
+  // Returns the local space table, which may be stale. Do not keep references into it.
   const coord::SpaceTable& table() const {
     CHECK(!worker::Strand::CallerIsOffloaded());
     return system_group.machine().spaces();
   }
-  // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
-  // executed again.
+  // Whether the table is at least as new as any table that this node has ever acted on. This is false after a restart,
+  // until the system group has caught up.
   bool IsTableReplayed() const { return system_group.catch_up_state().caught_up_once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
   bool IsReachable(ReplicaId node_or_replica) const {
     return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.IsReachable(node_or_replica);
   }
-  ReplicaId NodeOf(ReplicaId replica) const;  // 0: this node never met it
+  ReplicaId NodeOf(ReplicaId replica) const;  // 0 if the node is unknown.
 
-  // In the server's name. Reason::kFleetChanged: the row is no longer the version that `space` was made from.
+  // These propose a change to the space table under the server's identity. They fail with Reason::kFleetChanged if the
+  // row has changed since the caller read it.
   void Put(coord::Space space, Done done) const;
   void Erase(const coord::Space& space, Done done) const;
   void Put(coord::PlacementPolicy policy, Done done) const;
 };
 
-// Proposes in the server's name, and tells whether it was executed without a refusal.
+// Proposes `body` under the server's identity. `done` gets ok only if the command was applied and succeeded.
 void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done);
 
 }  // namespace quorate::spaces

@@ -12,14 +12,14 @@ namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::uint64_t kDrainPollNs = 20 * kMs;
-// A program with databases need not call Finish. Its keys are then released by a resolver, within a second.
+// A client with SQL databases need not call Finish. A resolver then releases its locks within a second.
 constexpr std::uint64_t kDrainMs = 1'100;
 constexpr std::uint64_t kDrainBackoffNs = 1'000 * kMs;
 
-// Receives the oldest parts that hold keys in a space, and returns an error if the backup must wait for them.
+// Receives the oldest prepared parts of a space, and returns an error if the backup must wait for them.
 using LockVisitor = std::function<Status(GroupId, const std::vector<PreparedPartInfo>&)>;
 
-// Calls `done` with the first error of a read or of `visit`. A deleted space holds nothing.
+// Calls `done` with the first error of a read or of `visit`. A deleted space has no prepared parts.
 void VisitIntentLocks(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns,
                       LockVisitor visit, Done done) {
   const auto read = [&context, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns,
@@ -41,7 +41,8 @@ Status BackupBlockedBy(const PreparedPartInfo& part) {
                                  ", which holds keys: see `quorate dtx ls`");
 }
 
-// Waits for the parts that hold keys when it first reads a space. It ignores later parts, so it ends under any load.
+// Waits for the parts that are prepared when it first reads a space. It ignores later parts, so it terminates under any
+// load.
 class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLocksWaiter> {
  public:
   ExistingLocksWaiter(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t deadline_ns,
@@ -80,7 +81,7 @@ class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLo
   std::map<GroupId, std::set<AttemptId>> existing_;
 };
 
-// After the first failure no further gate is closed.
+// Closes the gates for `closed_ms`, or opens them if that is 0. After the first failure no further gate is closed.
 void SetGates(TransactionContext& context, const BackupGate& gate, std::uint64_t closed_ms, Done done) {
   const auto set = [&context, gate, closed_ms, failed = std::make_shared<bool>()](std::size_t i, const Done& next) {
     if (*failed && closed_ms != 0) return next({});
@@ -95,9 +96,7 @@ void SetGates(TransactionContext& context, const BackupGate& gate, std::uint64_t
   context.ForEach(gate.groups.size(), set, std::move(done));
 }
 
-// Rounds of setting gates and looking at what is held. A part that a record decides cannot let go, so it would wait at
-// the gates of its later spaces for as long as those wait for it. They stay open until it has ended. The first space
-// that holds anything is nobody's later one: so they come to rest one after the other.
+// Implements step 2 of backup_gate.h. Each round closes or reopens gates, and then polls for prepared parts.
 class GateCloser final : public std::enable_shared_from_this<GateCloser> {
  public:
   GateCloser(TransactionContext& context, const BackupGate& gate, std::uint64_t closed_ms, Done done)
@@ -133,7 +132,7 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
                      });
   }
 
-  // Ok: it holds nothing.
+  // Returns ok if the space has no prepared part.
   Status OnIntentLocks(GroupId group, const std::vector<PreparedPartInfo>& locked) {
     if (locked.empty()) {
       if (!open_spaces_.contains(group)) undrained_.erase(group);
@@ -153,8 +152,8 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
   const Done done_;
   const std::set<GroupId> all_spaces_;
   std::set<GroupId> open_spaces_;
-  std::set<GroupId> undrained_;  // not yet found empty behind a closed gate
-  std::set<GroupId> keep_open_;  // open, by what this round has found
+  std::set<GroupId> undrained_;  // Not yet seen with a closed gate and no prepared part.
+  std::set<GroupId> keep_open_;  // The gates that must be open in the next round.
 };
 
 struct GateRequest {
@@ -166,7 +165,7 @@ struct GateRequest {
 
 void WaitThenClose(TransactionContext& context, const std::shared_ptr<const GateRequest>& request);
 
-// Each try has its own gate id. Otherwise a delayed command of an earlier try could hide that the gate had lapsed.
+// Each try has its own gate id. Otherwise a delayed command of an earlier try could hide that the gate had expired.
 void CloseAndDrain(TransactionContext& context, const std::shared_ptr<const GateRequest>& request) {
   const BackupGate gate{context.space_context.random.Next(), request->groups};
   const auto on_drained = [&context, request, gate](const Status& drained) {

@@ -1,4 +1,5 @@
-// The ways of an Order: in one space, in several, and without the log.
+// Implements RunTransaction. A write to one space is a single command. A write to several spaces runs the protocol of
+// txn/cross_space/attempt.h. A read-only transaction first tries to avoid the log.
 #include <algorithm>
 #include <utility>
 
@@ -45,7 +46,7 @@ class CoordinatorDriver final : public AttemptDriver {
 
   void OnFailure(const txn::Attempt::Request& request, const Status& reason) {
     if (error_.ok() || reason.code() != StatusCode::kUnavailable)
-      error_ = reason;  // what lasts says more than what passes
+      error_ = reason;  // A permanent error is more informative than a transient one.
     const bool may_have_applied = coord::MayHaveHappened(reason) || IsDeleted(reason);
     vote_lost_ = vote_lost_ || coord::MayHaveHappened(reason);
     attempt_.OnReply(request, may_have_applied ? Problem::kNoReply : Problem::kRefused);
@@ -65,10 +66,10 @@ class CoordinatorDriver final : public AttemptDriver {
     if (repeated_votes_ == votes_.size()) return pending.Reply(votes_);
     if (new_votes_ == votes_.size() && (IsCommitted(outcome) || BranchIsRefused())) {
       awaits_revisions_ = IsCommitted(outcome) && pending.wants_revisions && pending.has_writes;
-      if (!awaits_revisions_) pending.Reply(std::exchange(votes_, {}));  // finishing may take long, and needs none
+      if (!awaits_revisions_) pending.Reply(std::exchange(votes_, {}));  // Finishing may take long and needs no votes.
       return;
     }
-    // What has committed without its votes being heard is told by the next attempt, as a repeat.
+    // If the attempt committed although votes were lost, the next attempt gets the stored outcome as a repeat.
     if (outcome != Stage::kAborted && pending.has_writes) pending.in_doubt = true;
     // A resolver may have committed it in a space that was then deleted by force, and that space can be restored.
     if (vote_lost_ && attempt_.has_deleted_space() && pending.has_writes) pending.in_doubt = true;
@@ -111,7 +112,7 @@ void StartAttempt(const PendingTransactionPtr& pending) {
       StartAttempt(pending);
     });
   }
-  pending->outbox.Flush();  // what has ended lets go of its keys first
+  pending->outbox.Flush();  // Finished attempts release their locks first.
   std::make_shared<CoordinatorDriver>(pending)->Advance();
 }
 
@@ -125,7 +126,8 @@ void RunSingleSpace(const PendingTransactionPtr& pending) {
   });
 }
 
-// Rounds of reads, until one finds nothing changed: then all spaces were so at the moment before it began.
+// A read-only transaction reads its spaces in rounds until a round finds nothing changed. The results then show all
+// spaces as of the start of that round. After kReadRetriesMax retries, it falls back to the log.
 struct ReadState {
   PendingTransactionPtr pending;
   std::vector<Vote> votes;

@@ -10,9 +10,10 @@
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::size_t kOrphanedTicks = 3;   // its asker is gone, or a record decides it
-constexpr std::size_t kStuckTicks = 12;     // its asker, who is there, has had the time to withdraw it
-constexpr std::size_t kLeftoverTicks = 24;  // it has ended here, and nobody has said that it may be forgotten
+// The age, in ticks, at which an intent is resolved.
+constexpr std::size_t kOrphanedTicks = 3;   // Its coordinator is gone, or the ledger decides it.
+constexpr std::size_t kStuckTicks = 12;     // Its coordinator is alive and has had time to withdraw it.
+constexpr std::size_t kLeftoverTicks = 24;  // It has finished in this space, but no kForget has arrived.
 constexpr std::size_t kResolvingMax = 8'192;
 constexpr std::uint64_t kForgetEveryMs = 60'000;
 
@@ -70,7 +71,7 @@ void IntentResolver::Tick() {
     host::GroupHost& host = *HostOf(group);
     history.push_front(host.machine().applied());
     history.resize(kLeftoverTicks + 1);
-    // Memory keeps a few outcomes of a space that works, but there may be thousands of spaces.
+    // Each space caches only a few outcomes, but a node may have thousands of spaces.
     if (history.front() == history.back()) host.machine().participant().outcomes().EvictFlushed();
     if (!host.backend().IsLeader() || (QUORATE_BUG(across_sleeper_resolves_nothing) && host.backend().asleep()))
       continue;
@@ -99,7 +100,7 @@ bool IntentResolver::IsDue(const Intent& intent, const AppliedHistory& history) 
   const SpaceContext& space_context = context_.space_context;
   const AttemptId& attempt = intent.spec.attempt;
   if (!space_context.IsReachable(attempt.node)) {
-    // The textbook's participants wait for their coordinator.
+    // As in textbook two-phase commit, a classic attempt waits for its coordinator, unless that node was removed.
     return intent.spec.mode != CommitMode::kClassic ||
            std::ranges::count(space_context.system_group.machine().removed_members(), attempt.node) != 0;
   }

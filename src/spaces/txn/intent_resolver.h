@@ -1,7 +1,8 @@
-// Resolver: in the spaces that this node leads, asleep or not, it ends the attempts that have been lying there, and has
-// old outcomes forgotten. Copies that rest keep none of those in memory. It looks at no space that has neither.
+// IntentResolver finishes abandoned cross-space transactions in the spaces that this node leads, including quiesced
+// spaces (see txn/cross_space/attempt.h). It also has expired outcomes deleted, and evicts outcomes from the memory of
+// idle replicas. It skips spaces that have neither intents nor outcomes.
 //
-// Owned by Transactions. Thread rule: the home thread. Its clock decides only how soon.
+// Runs on the main thread. Its timeouts decide only when an attempt is resolved; atomicity does not depend on them.
 #pragma once
 
 #include <deque>
@@ -13,7 +14,8 @@
 
 namespace quorate::spaces::cross_space {
 
-// Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
+// Whether the resolver has work in this space, now or soon. Such a space must not be offloaded, because the resolver
+// skips offloaded spaces.
 bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
 
 class IntentResolver final : private ReplicaSetObserver {
@@ -28,7 +30,7 @@ class IntentResolver final : private ReplicaSetObserver {
   void Tick();
 
  private:
-  using AppliedHistory = std::deque<LogIndex>;  // what a space had applied at the last ticks, the newest first
+  using AppliedHistory = std::deque<LogIndex>;  // A space's applied index at the recent ticks, newest first.
 
   void OnReplicaStarted(Replica& replica) override { OnApplied(replica); }
   void OnApplied(Replica& replica) override { Track(replica.spec().group, replica.host()); }

@@ -10,7 +10,7 @@ namespace {
 
 struct LedgerRecord {
   txn::LedgerIdentity identity;
-  txn::Entry entry;  // kExpired: there is none
+  txn::Entry entry;  // The outcome is kExpired if the ledger has no such entry.
 };
 using RecordCallback = std::function<void(const Result<LedgerRecord>&)>;
 
@@ -63,12 +63,12 @@ Status ValidateForRecord(const PendingTransaction& pending) {
     if (!part.command.request->failure.empty())
       return Status::InvalidArgument("quorate: with databases, compares that fail abort: there is no `failure`");
   }
-  // What is held in the ledger's space could keep out the very decision that frees it.
+  // A lock in the ledger's own space could block the decision that would release it.
   if (pending.terms.groups.front() != coord::kSystemGroup) return {};
   return Status::InvalidArgument("quorate: the keys of default go with Decide");
 }
 
-// One space after the other, since none can let go for another's sake.
+// Prepares the spaces one at a time, in ascending order. These parts cannot be withdrawn to break a deadlock.
 void PrepareNext(const PendingTransactionPtr& pending, const std::shared_ptr<std::vector<Vote>>& votes) {
   pending->Prepare(votes->size(), pending->terms, [pending, votes](Result<Vote> vote) {
     if (!vote.ok()) return pending->Retry(vote.status(), [pending, votes] { PrepareNext(pending, votes); });
@@ -120,7 +120,7 @@ void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactio
       return pending->Fail(Status::FailedPrecondition("quorate: transaction " + record.id + " is not open: " +
                                                       std::string(txn::OutcomeName(current->entry.outcome))));
     }
-    pending->context.limit_timers.RemainingMs(current->entry, pending->context.now_ns() / kMs);  // starts the timer
+    pending->context.limit_timers.RemainingMs(current->entry, pending->context.now_ns() / kMs);  // Starts the timer.
     AttemptSpec& terms = pending->terms;
     terms.attempt = pending->context.NewAttempt();
     terms.mode = CommitMode::kByLedger;

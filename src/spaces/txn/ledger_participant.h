@@ -1,8 +1,8 @@
-// Spaces as participants of a transaction with databases. Its record in the ledger (txn/sql/ledger.h) decides, and
-// nothing else: votes are never counted, and never withdrawn. A part is known by the record's name, whoever has
-// prepared it.
+// These functions let spaces take part in a transaction with SQL databases. Only the transaction's record in the ledger
+// (txn/sql/ledger.h) decides the outcome; the votes of the spaces are never counted or withdrawn. A prepared part is
+// identified by the record's id, so any node can finish it.
 //
-// For Transactions and Resolver. Thread rule: the home thread.
+// They run on the main thread.
 #pragma once
 
 #include <functional>
@@ -13,10 +13,12 @@
 
 namespace quorate::spaces::cross_space {
 
-coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction);  // its guards and writes
+coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction);  // Converts its conditions and writes.
 txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms);
+// Implements TransactionManager::Prepare.
 void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactionPtr& pending);
-// One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
+// Implements TransactionManager::Finish. An open record that has exceeded its time limit is aborted first. If the
+// ledger has no such record, the parts stay prepared until an operator resolves them.
 void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::LedgerEntryId& record,
                       std::vector<GroupId> groups, std::function<void(Result<txn::Outcome>)> done);
 

@@ -6,7 +6,7 @@
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::uint64_t kLingerNs = 300'000;  // in which a client that has its answer is back with the next
+constexpr std::uint64_t kLingerNs = 300'000;  // Long enough for a client to send its next transaction.
 constexpr std::uint64_t kResendNs = 50 * kMs;
 constexpr std::size_t kStepsMax = 256;
 constexpr std::size_t kForgetStepsMax = 2'048;
@@ -43,8 +43,8 @@ void Outbox::Flush() {
   }
 }
 
-// Forgetting one shuts out all older ones of its node, so it waits for those. The newest goes first: then the mark is
-// written once.
+// Forgetting an attempt makes the space reject all older attempts of the same node, so it waits until those are
+// decided. The newest attempt goes first, so that the space writes its watermark only once.
 void Outbox::AddForgetSteps(GroupId group, Batch* batch) {
   const auto found = to_forget_.find(group);
   if (found == to_forget_.end()) return;

@@ -1,7 +1,8 @@
-// Outbox: the steps that end attempts, on their way to the spaces. Those for one space go as one command, and if nobody
-// waits for them, together with the node's next Prepares: then they cost no write of their own.
+// Outbox batches the steps that resolve and finish attempts. All pending steps for one space are proposed as one
+// command. Steps that are not urgent wait briefly for the node's next Prepares, so that they share a log write with
+// them.
 //
-// Owned by Transactions. Thread rule: the home thread. A step may be taken twice, so it is sent again for a while.
+// Steps are idempotent, so a failed batch is retried for up to kRequestTimeoutNs. Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -21,7 +22,7 @@ class Outbox {
   explicit Outbox(TransactionContext& context) : context_(context) {}
 
   void Send(GroupId group, PartAction step, bool urgent, Callback callback);
-  // Goes with other steps, or at a Tick. What gets lost, a resolver makes up for.
+  // Queues a kForget step, which is sent with other steps or at a Tick. If it is lost, a resolver sends it again.
   void Forget(GroupId group, const AttemptId& attempt) { to_forget_[group].push_back(attempt); }
   void Flush();
   void Tick();
@@ -29,7 +30,7 @@ class Outbox {
  private:
   struct Batch {
     std::vector<PartAction> steps;
-    std::vector<Callback> callbacks;  // of the first ones
+    std::vector<Callback> callbacks;  // For the first steps. The kForget steps at the end have none.
   };
   void FlushAfter(std::uint64_t delay_ns, bool* scheduled);
   void AddForgetSteps(GroupId group, Batch* batch);

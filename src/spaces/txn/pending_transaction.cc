@@ -15,15 +15,16 @@ namespace {
 
 constexpr std::uint64_t kDefaultTimeoutNs = 7'000 * kMs;
 constexpr std::uint64_t kTimeoutMaxNs = 60'000 * kMs;
-constexpr std::uint64_t kMarginNs = 200 * kMs;  // for the client to hear why
+constexpr std::uint64_t kMarginNs = 200 * kMs;  // Time for an error to reach the client.
 constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
 
-// By names, since a restored space is another group. Not of tokens, which a client may have renewed.
+// The digest uses the space's name, because a restored space has a new group id. It excludes the tokens, which the
+// client may have renewed before a retry.
 std::uint64_t DigestOfPart(const PendingTransaction::Part& entry) {
   const std::string digits = txn::DigestOf(entry.space + '/' + entry.encoded);
   std::uint64_t digest = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
-  return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // stirred, or small changes in two parts could cancel out
+  return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // Mixed, so that changes in two parts do not cancel out.
 }
 
 }  // namespace
@@ -46,7 +47,7 @@ std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64
   return now_ns + remaining_ns - std::min(kMarginNs, remaining_ns / 10);
 }
 
-// An earlier request with the same id may have committed.
+// The text speaks only of this try, because an earlier request with the same id may have committed.
 Status SpaceUnreachableError(const Status& cause) {
   return coord::errors::Make(coord::Reason::kNoLeader, StatusCode::kUnavailable,
                              "quorate: a space does not answer, and this try has changed nothing: " + cause.message());
@@ -102,7 +103,7 @@ void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& atte
   const Part& entry = parts[part_index];
   coord::Command command{{}, coord::PreparePart{Encode(attempt_terms), entry.command.request, entry.command.unchanged}};
   command.envelope.fences = entry.fences;
-  // `told` keeps this order.
+  // `callback` keeps this object alive.
   context.Propose(terms.groups[part_index], ContextFor(part_index), std::move(command),
                   [this, part_index, callback = std::move(callback)](const Result<std::string>& reply) {
                     Result<Vote> vote = DecodeReply<Vote>(reply);

@@ -1,7 +1,7 @@
-// Order: a client's transaction while the node works on it: its parts in the order of their groups, what these have
-// said, and the way to its one answer.
+// PendingTransaction is the coordinator's state for one client transaction, across all of its attempts. It holds the
+// parts, sorted by group id, and sends the single reply to the client.
 //
-// Shared by the steps of run.cc and records.cc. Thread rule: the home thread.
+// Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -15,24 +15,24 @@ namespace quorate::spaces::cross_space {
 
 struct PendingTransaction {
   struct Part {
-    std::size_t request_index = 0;  // in the request
+    std::size_t request_index = 0;  // The part's position in the client's request.
     std::string space;
     coord::Credential credential;
     std::vector<coord::Fence> fences;
     coord::PreparePart command;
-    std::string encoded = {};  // the part
+    std::string encoded = {};  // The encoding of `command`.
   };
 
-  // Null: it is refused.
+  // Returns null if the transaction is invalid. `done` then receives the error.
   static std::shared_ptr<PendingTransaction> Create(TransactionContext& context, Outbox& outbox,
                                                     txn::Transaction transaction,
                                                     TransactionManager::AnswerCallback done);
 
   coord::RequestContext ContextFor(std::size_t part_index) const;
   void Prepare(std::size_t part_index, const AttemptSpec& attempt_terms, std::function<void(Result<Vote>)> callback);
-  // `again` after a pause, if `why` may pass and there is time. Else that is the answer.
+  // Runs `retry` after a pause if `reason` is transient and the deadline allows it. Otherwise fails with `reason`.
   void Retry(const Status& reason, std::function<void()> retry);
-  // By the branch that the votes choose; its refusal, if it has one.
+  // Replies with the results of the branch that the votes select, or fails if a space has rejected that branch.
   void Reply(const std::vector<Vote>& votes);
   void Fail(const Status& reason);
 
@@ -43,22 +43,22 @@ struct PendingTransaction {
   bool wants_revisions = false;
   std::string id = {};
   AttemptSpec terms = {};
-  std::vector<Part> parts = {};      // as terms.groups
-  std::size_t first_part_index = 0;  // where a patient attempt starts
+  std::vector<Part> parts = {};      // In the order of terms.groups.
+  std::size_t first_part_index = 0;  // The part that an in-order attempt prepares first.
   bool has_writes = false;
-  bool in_doubt = false;  // it may have happened
+  bool in_doubt = false;  // An attempt may have committed.
   int retries = 0;
 };
 using PendingTransactionPtr = std::shared_ptr<PendingTransaction>;
 
-// Refuses too few or too many parts, and two parts for one space.
+// Rejects too few or too many parts, and two parts for one space.
 Status ValidateParts(const std::vector<txn::Part>& parts);
-// Returns when the node gives up on a transaction: early enough that the client still learns the reason.
+// Returns the time at which the node gives up on a transaction. It is early enough for the error to reach the client.
 std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64_t now_ns);
 // Returns the error for the client if a space is silent and nothing has been written.
 Status SpaceUnreachableError(const Status& cause);
 
-// Runs it, by as many attempts as it takes.
+// Runs the transaction, with retries until its deadline, and replies through `pending`.
 void RunTransaction(const PendingTransactionPtr& pending);
 
 }  // namespace quorate::spaces::cross_space

@@ -7,7 +7,7 @@ namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::size_t kSpacesAtOnce = 128;
-constexpr std::uint64_t kUnusedNs = 120'000 * kMs;  // longer than any request
+constexpr std::uint64_t kUnusedNs = 120'000 * kMs;  // Longer than any request.
 
 struct ForEachState {
   std::size_t count;
@@ -108,7 +108,7 @@ bool IsDeleted(const Status& status) {
 }
 
 Status WithSpaceName(const Status& status, const std::string& name) {
-  // Clients know by the whole text when to log in again.
+  // Clients match the exact text of these errors to decide when to authenticate again.
   if (status.ok() || status.code() == StatusCode::kUnauthenticated ||
       coord::ReasonOf(status) == coord::Reason::kAuthRevisionOld)
     return status;

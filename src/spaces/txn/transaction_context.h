@@ -1,7 +1,8 @@
-// Desk: how the parts of fleet/txn reach spaces and clocks, and what they know together.
+// TransactionContext gives the components in spaces/txn access to spaces, timers and clocks, and holds their shared
+// state.
 //
-// Owned by Transactions. Thread rule: the home thread. No callback is called once it is gone, so whatever is under way
-// may refer to it.
+// Runs on the main thread. It runs no callback after its destruction, so callbacks may safely capture a reference to
+// it.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ namespace quorate::spaces::cross_space {
 using namespace coord::cross_space;
 
 inline constexpr std::uint64_t kMs = 1'000'000;
-inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // with one request to one space
+inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // For one request to one space.
 
 using ReplyCallback = std::function<void(const Result<std::string>&)>;
 
@@ -34,13 +35,15 @@ class TransactionContext {
   void Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command, ReplyCallback done);
   void ReadBarrier(GroupId group, std::uint64_t deadline_ns, Done done);
   using ReadCallback = std::function<void(const Result<coord::Answer>&)>;
+  // Reads without a read barrier, so the result may be stale.
   void ReadLocally(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done);
+  // Reads after a read barrier.
   void ReadLatest(GroupId group, const coord::RequestContext& request_context, coord::Query query, ReadCallback done);
-  void After(std::uint64_t delay_ns, std::function<void()> task);  // 0: in this turn of the loop
-  // `work` for 0 to count - 1, some at a time; `done` with the first failure, when all have ended.
+  void After(std::uint64_t delay_ns, std::function<void()> task);  // A delay of 0 posts the task.
+  // Runs `work` for 0 to count - 1 with limited concurrency. When all have finished, calls `done` with the first error.
   void ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done);
   void ReleaseUnusedBackends();
-  bool MayRequireAuth(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // as far as this node knows
+  bool MayRequireAuth(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // May be stale.
 
   coord::RequestContext ServerRequestContext() const { return {now_ns() + kRequestTimeoutNs, coord::ServerIdentity()}; }
   std::uint64_t now_ns() const { return space_context.now_ns(); }
@@ -50,10 +53,10 @@ class TransactionContext {
 
   SpaceContext& space_context;
   TransactionCounts counts;
-  txn::LimitTimers limit_timers;           // of transactions with databases
-  std::set<AttemptId> undecided_attempts;  // this node's own
-  std::set<GroupId>
-      unreachable_spaces;  // at the last request: no keys are held for them until they have answered again
+  txn::LimitTimers limit_timers;           // For transactions with SQL databases.
+  std::set<AttemptId> undecided_attempts;  // Those that this node coordinates.
+  // Spaces whose last Prepare got no reply. A new attempt takes no locks until such a space has passed a read barrier.
+  std::set<GroupId> unreachable_spaces;
 
  private:
   struct CachedBackend {
@@ -71,13 +74,13 @@ class TransactionContext {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-// Whether it is the way to the space that has failed.
+// Whether the error says that the space could not be reached, rather than that it rejected the request.
 bool IsUnreachable(const Status& status);
 bool IsDeleted(const Status& status);
 Status WithSpaceName(const Status& status, const std::string& name);
 
 Result<std::string> ReplyBytes(const Result<coord::Answer>& answer);
-// What cannot be read was executed all the same.
+// A reply that cannot be decoded yields an error for which coord::MayHaveHappened is true.
 template <class Message>
 Result<Message> DecodeReply(const Result<std::string>& reply) {
   RETURN_IF_ERROR(reply.status());

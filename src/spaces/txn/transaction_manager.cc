@@ -15,10 +15,10 @@ namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kPendingBytesMax = 1 << 30;
-constexpr std::uint64_t kTransactionOverheadBytes =
-    64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+// Charged in addition to a transaction's size. It limits one set of spaces to 8,192 pending transactions.
+constexpr std::uint64_t kTransactionOverheadBytes = 64 << 10;
 
-// No single one shuts all others out.
+// The cost is capped, so that a single transaction cannot block all others.
 std::uint64_t CostOfTransaction(const cross_space::PendingTransaction& pending, std::uint64_t reads_bytes) {
   std::uint64_t bytes = kTransactionOverheadBytes + reads_bytes;
   for (const cross_space::PendingTransaction::Part& part : pending.parts) bytes += 2 * part.encoded.size();
@@ -54,7 +54,8 @@ struct TransactionManager::Impl {
     });
   }
 
-  // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
+  // Each set of spaces has its own share of the quota. Transactions that wait for locks, or for a space without a
+  // quorum, therefore cannot starve the transactions of other spaces.
   cross_space::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
     const std::uint64_t reads_bytes = transaction.read_bytes;
     cross_space::PendingTransactionPtr pending =
@@ -83,7 +84,7 @@ struct TransactionManager::Impl {
   cross_space::TransactionContext context;
   cross_space::Outbox outbox{context};
   cross_space::IntentResolver resolver;
-  forwarding::QuotaPool quota_pool{kPendingBytesMax};  // of the orders without an answer
+  forwarding::QuotaPool quota_pool{kPendingBytesMax};  // For the transactions that have not been answered.
   Shares shares;
 };
 

@@ -1,8 +1,9 @@
-// Database: one that takes part in transactions with others. Recovery asks it what it holds prepared and ends that; a
-// Session is the way of one transaction through it.
+// Database is the driver interface for a SQL database that takes part in transactions. Recovery uses it to list and end
+// prepared branches, and `quorate dtx run` uses a Session to run one branch. postgres.cc and mariadb.cc implement it
+// with the databases' client libraries.
 //
-// Implemented by postgres.cc and mariadb.cc over the databases' own libraries. Everything blocks, for kPatienceSeconds
-// at most where a database does not answer; one thread at a time for each object. Statuses have the database's words.
+// All calls block. By default, they wait at most kTimeoutSeconds for each response. Errors carry the database's own
+// message. Not thread-safe.
 #pragma once
 
 #include <quorate/transaction.h>
@@ -26,12 +27,12 @@ using dtx::DatabaseHost;
 using dtx::Parameter;
 using dtx::Statement;
 
-// Its own connection, for one transaction. What is not prepared is gone with it.
+// Session runs one branch on its own connection. Destroying the Session rolls back the branch unless it is prepared.
 class Session {
  public:
   virtual ~Session() = default;
   virtual quorate::Database& branch() = 0;
-  // Begins the branch.
+  // Starts the branch, and waits for the result.
   virtual DatabaseAnswer Start(const Branch& name) { return branch().Start(name)(); }
   // Returns the number of rows that the statement matched or returned. Fails if the statement has ended the
   // transaction.
@@ -43,13 +44,14 @@ class Session {
 class Database {
  public:
   virtual ~Database() = default;
-  // Why it cannot take part, each with what to change there; empty: it can.
+  // Returns the server settings that prevent the database from taking part, each with its fix. Empty if there are none.
   virtual Result<std::vector<std::string>> FindConfigProblems() = 0;
   // Fails unless a primary answers. Recovery takes a list as proof that the branches missing from it have ended.
   virtual Result<std::vector<txn::PreparedBranch>> ListPrepared() = 0;
-  // NOT_FOUND: it says that there is none, which only a later list can prove.
+  // Commits or rolls back a prepared branch. NOT_FOUND does not prove that the branch has ended; only a later
+  // ListPrepared does.
   virtual Status EndBranch(const txn::PreparedBranch& branch, bool commit) = 0;
-  // `patience_seconds`: for each statement, in the place of kPatienceSeconds.
+  // `timeout_seconds` replaces kTimeoutSeconds for the session's statements.
   virtual Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) = 0;
 };
 

@@ -1,4 +1,5 @@
-// The `quorate-drivers` executable: what needs the databases' own libraries. `quorate dtx` starts it.
+// The `quorate-drivers` executable contains all commands that need the PostgreSQL and MariaDB client libraries, so that
+// the main executable does not depend on them. `quorate dtx` and `quorate serve --databases` start it.
 #include <signal.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -91,7 +92,7 @@ int Main(int argc, char** argv) {
   add_common_options(recover);
   recover->add_option("--space", arguments.space, "the space whose transactions are recovered; default without it");
   recover->add_option("--name", arguments.name, "how others see who looks after transactions; without it this host");
-  // For `quorate serve --databases`, which may be killed.
+  // Used by `quorate serve --databases`, which cannot stop this process if it is killed itself.
   recover->add_flag("--with-parent", arguments.with_parent, "end when the program that started this one has")
       ->group("");
   CLI::App* const run = app.add_subcommand("run", "Carry out the steps of a file as one transaction.");
@@ -118,7 +119,7 @@ int Main(int argc, char** argv) {
   if (arguments.with_parent) {
     const pid_t parent = getppid();
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    if (getppid() != parent) return 0;  // it had gone before
+    if (getppid() != parent) return 0;  // The parent exited before prctl.
   }
   client::EtcdClient etcd_client(store->endpoints, store->options);
   RunRecovery(etcd_client, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);

@@ -11,8 +11,8 @@ namespace quorate::drivers {
 namespace {
 
 constexpr unsigned kUnknownXid = 1397;            // XAER_NOTA
-constexpr unsigned kBranchRolledBack = 1402;      // XA_RBROLLBACK: the server has dropped such a branch
-constexpr unsigned kFirstClientErrorCode = 2000;  // and above: of the client library
+constexpr unsigned kBranchRolledBack = 1402;      // XA_RBROLLBACK: the server has already rolled the branch back.
+constexpr unsigned kFirstClientErrorCode = 2000;  // Codes 2000 to 2999 come from the client library.
 
 struct FreeConnection {
   void operator()(MYSQL* connection) const { mysql_close(connection); }
@@ -37,7 +37,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   const auto timeout = static_cast<unsigned>(timeout_seconds);
   for (const mysql_option option : {MYSQL_OPT_CONNECT_TIMEOUT, MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT})
     mysql_optionsv(connection.get(), option, &timeout);
-  mysql_optionsv(connection.get(), MYSQL_SET_CHARSET_NAME, "utf8mb4");  // of the steps file
+  mysql_optionsv(connection.get(), MYSQL_SET_CHARSET_NAME, "utf8mb4");  // The encoding of the steps file.
   if (!config.ca_file.empty()) {
     const my_bool verify = 1;
     mysql_optionsv(connection.get(), MYSQL_OPT_SSL_CA, config.ca_file.c_str());
@@ -215,7 +215,7 @@ class MariaDb final : public Database {
       const std::string_view qualifier = data.substr(gtrid_length);
       prepared.push_back({quorate::MariaDb::XaName(data.substr(0, gtrid_length), qualifier, format), "",
                           txn::ParseXaName(format, data.substr(0, gtrid_length), qualifier)});
-      // Two databases of one server see the same list: each ends its own.
+      // XA RECOVER lists the whole server's branches. Skip those of other configured databases.
       if (prepared.back().name && prepared.back().name->database != config_.name) prepared.pop_back();
     }
     return prepared;
@@ -255,7 +255,7 @@ class MariaDb final : public Database {
   }
 
   const DatabaseConfig config_;
-  std::size_t primary_ = 0;  // index in config_.hosts
+  std::size_t primary_ = 0;  // An index into config_.hosts.
   Connection connection_;
 };
 

@@ -36,9 +36,9 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   const std::string port = host.port == 0 ? "" : std::to_string(host.port);
   const std::string timeout = std::to_string(kTimeoutSeconds);
   const std::string name = "quorate";
-  const std::string encoding = "UTF8";  // of the steps file; the server converts to its own encoding, or refuses
+  const std::string encoding = "UTF8";  // Of the steps file. The server converts the text or rejects it.
   const std::string verify = config.ca_file.empty() ? "" : "verify-full";
-  // A server that has gone without a word is noticed, too.
+  // TCP keepalives detect a server that disappears without closing the connection.
   const std::string keepalive = "2";
   add("host", host.name);
   add("port", port);
@@ -64,7 +64,8 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   return connection;
 }
 
-// The last answer to what was sent. A server that stands still keeps no timeout, and its kernel answers every probe.
+// Returns the last result of the pending query. It needs its own timeout: a frozen server enforces no statement
+// timeout, while its kernel still answers keepalives.
 Result<Rows> Receive(PGconn* connection, int timeout_seconds) {
   const auto abort_connection = [connection](const char* message) {
     ::shutdown(PQsocket(connection), SHUT_RDWR);
@@ -101,7 +102,7 @@ Result<Rows> ReceiveRows(PGconn* connection, int timeout_seconds) {
   const std::string message = TrimTrailingSpace(PQerrorMessage(connection));
   if (PQstatus(connection) != CONNECTION_OK) return Status::Unavailable(message);
   const char* const code = PQresultErrorField(rows->get(), PG_DIAG_SQLSTATE);
-  if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(message);  // no such prepared one
+  if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(message);  // No such branch.
   return Status::FailedPrecondition(message);
 }
 
@@ -110,7 +111,7 @@ Result<Rows> RunQuery(PGconn* connection, const Statement& statement, int timeou
   return ReceiveRows(connection, timeout_seconds);
 }
 
-// Statements that take no parameters, such as PREPARE TRANSACTION: names are quoted here.
+// Statements such as COMMIT PREPARED take no parameters, so names must be quoted on the client.
 std::string QuoteLiteral(PGconn* connection, const std::string& text) {
   char* const quoted = PQescapeLiteral(connection, text.data(), text.size());
   std::string copy = quoted == nullptr ? "''" : quoted;
@@ -233,7 +234,7 @@ class Postgres final : public Database {
   }
 
   Result<std::vector<txn::PreparedBranch>> ListPrepared() override {
-    // Those of other databases of the same server can only be ended over a connection to them.
+    // Lists only this database, because a branch can be ended only over a connection to its own database.
     // The same query checks the server's role, because a pooler may send each query to another server.
     const Result<Rows> rows =
         Run({"SELECT pg_is_in_recovery(), gid, NULLIF(owner, current_user) FROM (SELECT) one "
@@ -297,7 +298,7 @@ class Postgres final : public Database {
   }
 
   const DatabaseConfig config_;
-  std::size_t primary_ = 0;  // index in config_.hosts
+  std::size_t primary_ = 0;  // An index into config_.hosts.
   Connection connection_;
 };
 

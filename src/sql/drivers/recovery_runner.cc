@@ -24,16 +24,16 @@ namespace {
 using std::chrono::milliseconds;
 constexpr std::int64_t kLockTtlSeconds = 15;
 constexpr std::uint64_t kLockRenewIntervalMs = 4'000;
-constexpr std::uint64_t kCheckIntervalMs = 60'000;  // between looks at what keeps a database from taking part
-constexpr std::uint64_t kReportIntervalMs = 1'000;  // between looks at what is to be told
-constexpr std::size_t kForgetBatchSize = 32;        // four keys each; etcd takes 128 operations in a transaction
+constexpr std::uint64_t kCheckIntervalMs = 60'000;  // Between configuration checks, and between repeated warnings.
+constexpr std::uint64_t kReportIntervalMs = 1'000;  // Between updates of the report.
+constexpr std::size_t kForgetBatchSize = 32;        // An entry has four keys, and etcd allows 128 operations per Txn.
 
 struct Completion {
   std::uint64_t ticket = 0;
   txn::RecoveryResponse answer;
 };
 
-// What the databases' threads say, for the one that decides.
+// Passes results from the database threads to the recovery loop. Thread-safe.
 class CompletionQueue {
  public:
   void Push(Completion completion) {
@@ -56,6 +56,7 @@ class CompletionQueue {
   std::deque<Completion> queue_;
 };
 
+// Runs the requests for one database, in order, on a dedicated thread.
 class DatabaseWorker {
  public:
   DatabaseWorker(const DatabaseConfig& config, CompletionQueue* completions)
@@ -76,7 +77,7 @@ class DatabaseWorker {
     requests_.push_back(std::move(request));
     condition_.notify_one();
   }
-  // Why the database cannot take part; empty: it can.
+  // Returns why the database cannot take part, or an empty string.
   std::string config_problem() {
     const std::lock_guard lock(mutex_);
     return config_problem_;
@@ -112,7 +113,7 @@ class DatabaseWorker {
   void CheckConfigIfDue() {
     if (dtx::MonotonicMs() < next_check_ms_) return;
     const Result<std::vector<std::string>> problems = database_->FindConfigProblems();
-    if (!problems.ok()) return;  // the list fails as well, and that is told
+    if (!problems.ok()) return;  // ListPrepared will fail too, and report the error.
     next_check_ms_ = dtx::MonotonicMs() + kCheckIntervalMs;
     for (const std::string& problem : *problems) LogWarn(name_ + " cannot take part: " + problem);
     const std::lock_guard lock(mutex_);
@@ -128,10 +129,11 @@ class DatabaseWorker {
   std::deque<txn::RecoveryRequest> requests_;
   std::string config_problem_;
   bool stopped_ = false;
-  std::thread thread_;  // last: it uses the rest
+  std::thread thread_;  // Declared last, because the thread uses the other members.
 };
 
-// The place in the store that one recoverer has at a time, and in which its report stands.
+// RecoveryLock ensures that one recovery process is active at a time. The lock is the key txn::kReportKey, attached to
+// the holder's lease. The key's value is the recovery report.
 class RecoveryLock {
  public:
   RecoveryLock(client::EtcdClient& store, const std::string& name)
@@ -142,7 +144,7 @@ class RecoveryLock {
     request.set_id(lease_);
     (void)store_.LeaseRevoke(request);
   }
-  // Whether it is ours, for the next seconds at least.
+  // Returns whether this process holds the lock. Contacts the store only if a renewal or a new attempt is due.
   bool AcquireOrRenew() {
     if (dtx::MonotonicMs() < last_renew_ms_ + kLockRenewIntervalMs && lease_ != 0) return held_;
     last_renew_ms_ = dtx::MonotonicMs();
@@ -154,7 +156,7 @@ class RecoveryLock {
     held_ = TryAcquire();
     return held_;
   }
-  // Where nothing changes nothing is written.
+  // Writes the report if this process holds the lock and the report has changed.
   void PublishReport(const txn::RecoveryReport& report) {
     std::string text = EncodeReport(report);
     if (!held_ || text == report_) return;
@@ -195,7 +197,7 @@ class RecoveryLock {
     absent.set_key(std::string(txn::kReportKey));
     absent.set_target(etcdserverpb::Compare::VERSION);
     FillPut(request.add_success());
-    // After a lost answer it may be ours already, and nobody else gets it while we renew its lease.
+    // After a lost response, the key may already be attached to our lease. It would never expire, so reclaim it.
     *request.add_failure()->mutable_request_txn() = PutIfOwner();
     const auto response = store_.Txn(request);
     if (!response.ok()) {
@@ -248,7 +250,7 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
   if (const auto* close = std::get_if<txn::CloseEntryRequest>(&operation))
     writes.push_back(txn::CloseEntry(close->entry));
   if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&operation)) {
-    // Where one of them has changed, the others are read again later.
+    // If one entry has changed, its whole batch fails. A later pass reads those entries again.
     for (std::size_t i = 0; i < forget->entries.size(); ++i) {
       txn::StoreTransaction& batch = i % kForgetBatchSize == 0 ? writes.emplace_back() : writes.back();
       const txn::StoreTransaction forget_txn = txn::ForgetEntry(forget->entries[i]);
@@ -262,7 +264,7 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
   return std::monostate();
 }
 
-// Says what a person has to see: once, and every minute what a database does not do.
+// Logs the problems that need an operator. Each is logged once, except that database errors repeat every minute.
 class ProblemLogger {
  public:
   void LogProblems(const std::map<std::string, txn::DatabaseReport>& reports) {

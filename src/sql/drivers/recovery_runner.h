@@ -1,8 +1,8 @@
-// Recoverer: looks after what programs have left in the databases (txn/sql/recovery.h), as long as it holds the place
-// for it in the store. So one of a cluster works, and another one follows when it dies.
+// Runs the recovery of SQL transactions (txn/sql/recovery.h), which ends the prepared branches that applications have
+// left behind. Only the process that holds a lock in the store is active. If it dies, another one takes over.
 //
-// Made by main.cc. Each database has a thread of its own, so that one that does not answer holds up no other; all else
-// is on the caller's.
+// Each database has its own thread, so that an unresponsive database does not delay the others. Everything else runs on
+// the calling thread.
 #pragma once
 
 #include <atomic>
@@ -18,8 +18,7 @@ namespace quorate::drivers {
 
 std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config);
 
-// Until `stop`.
-// `name`: who does it, for the others to see (txn/sql/report.h).
+// Runs until `stop` becomes true. `name` identifies this process in the recovery report (txn/sql/report.h).
 void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
                  const std::atomic<bool>& stop);
 

@@ -18,17 +18,17 @@ namespace {
 
 using dtx::Steps;
 
-// All spaces together are one participant. No database has this name.
+// All spaces together form one participant. The name cannot collide with a database, because it contains a space.
 constexpr char kSpacesParticipant[] = "the spaces";
 
-// One database's part, used by one thread at a time.
+// The state of one database's branch. Used by one thread at a time.
 struct Participant {
   const Steps::DatabaseSteps* steps = nullptr;
   std::unique_ptr<Database> database;
   std::unique_ptr<Session> session;
   txn::BranchName name;
-  std::string error;              // the first that went wrong
-  std::string remaining_changes;  // describes the changes that a rollback did not undo
+  std::string error;              // The first error.
+  std::string remaining_changes;  // Describes the changes that a rollback did not undo.
 
   void RollBack() {
     if (session != nullptr) remaining_changes = session->RollBack();
@@ -43,7 +43,8 @@ struct Participant {
   }
 };
 
-// Of all that the steps ask for, each text behind its length.
+// The digest detects the reuse of an id for different steps. Each text is length-prefixed, so the encoding is
+// unambiguous.
 std::string ComputeStepsDigest(const Steps& steps) {
   std::string encoded = dtx::Digest(steps.keys);
   const auto add = [&encoded](char kind, const std::string& text) {
@@ -136,7 +137,8 @@ class StepRunner {
     }
   }
 
-  // Keys are held after all rows are: who holds keys waits for no database, so the two cannot block each other.
+  // Keys are locked in the prepare phase, after all statements have locked their rows. A transaction that holds keys
+  // therefore waits for no row lock, so spaces and databases cannot deadlock.
   txn::StepResult ExecuteOnSpaces(txn::Step step) {
     if (step != txn::Step::kPrepare) {
       if (spaces_prepare_sent_) spaces_.Finish(id_, attempt_);
@@ -146,7 +148,7 @@ class StepRunner {
     const Result<v1::RunResponse> vote = spaces_.Prepare(id_, attempt_);
     if (vote.ok() && vote->succeeded()) return txn::StepResult::kOk;
     spaces_error_ = vote.ok() ? "a compare does not hold" : vote.status().message();
-    return txn::StepResult::kUnknown;  // some may hold their keys, until the ledger's word
+    return txn::StepResult::kUnknown;  // Some spaces may hold locks until the ledger records the abort.
   }
 
   DatabaseAnswer RunStatements(Participant* participant) {
@@ -156,7 +158,7 @@ class StepRunner {
     const Result<std::vector<std::string>> problems = participant->database->FindConfigProblems();
     if (!problems.ok()) return reject(problems.status());
     if (!problems->empty()) return reject(Status::FailedPrecondition(problems->front()));
-    // Longer than the limit, at which the database gives up in its own words.
+    // Wait longer than the limit, so that the database times out first and reports its own error.
     Result<std::unique_ptr<Session>> session =
         participant->database->OpenSession(static_cast<int>(options_.limit_ms / 1'000) + 2);
     if (!session.ok()) return reject(session.status());
@@ -172,7 +174,7 @@ class StepRunner {
     for (const Statement& statement : participant->steps->statements) {
       const Status statement_status = ExecuteAndCountRows(*participant->session, statement);
       if (statement_status.ok()) continue;
-      participant->RollBack();  // its locks go now, however long the other databases work
+      participant->RollBack();  // Release the row locks without waiting for the other databases.
       return reject(statement_status);
     }
     return {};
@@ -184,7 +186,7 @@ class StepRunner {
     Result<txn::Entry> entry =
         ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
     if (!entry.ok() || entry->outcome != txn::Outcome::kCommit) return entry;
-    // A person's outcome has no digest; that of a program, or of an older build, is of the keys alone.
+    // An operator's decision has no digest. The client library and older versions digest only the keys.
     const std::string& digest = entry->digest;
     if (digest.empty() || digest == ComputeStepsDigest(steps_) || digest == dtx::Digest(steps_.keys)) return entry;
     return Status(StatusCode::kAlreadyExists, "transaction " + id_ + " committed something else: use another id");
@@ -226,7 +228,8 @@ class StepRunner {
     protocol->OnResult(order, outcome_unknown ? txn::StepResult::kUnknown : txn::StepResult::kRefused);
   }
 
-  // Returns whether there are any. A database is only rolled back if the transaction cannot commit.
+  // Prints the changes that were not rolled back, and returns whether there are any. A database is rolled back only if
+  // the transaction cannot commit.
   bool PrintRemainingChanges() const {
     bool any = false;
     for (const auto& [name, participant] : participants_) {
@@ -272,7 +275,7 @@ class StepRunner {
   std::vector<std::string> database_names_;
   std::map<std::string, Participant> participants_;
   std::string error_;
-  bool begin_refused_ = false;  // an id that others may have used has not begun: nothing can be said of its outcome
+  bool begin_refused_ = false;  // Begin failed for a user's id. An earlier run may have committed it.
   txn::Outcome earlier_outcome_ = txn::Outcome::kOpen;
 };
 

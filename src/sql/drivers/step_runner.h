@@ -1,6 +1,6 @@
-// `quorate dtx run`: carries out the steps of a file as one transaction (txn/sql/two_phase_commit.h).
-//
-// Called by main.cc. Steps of different databases run side by side, each on a thread of its own.
+// Implements `quorate dtx run` for files with SQL statements. It runs all steps as one transaction, with two-phase
+// commit (txn/sql/two_phase_commit.h). The databases work in parallel on separate threads, and the calling thread
+// blocks.
 #pragma once
 
 #include <cstdint>
@@ -14,12 +14,16 @@
 namespace quorate::drivers {
 
 struct RunOptions {
-  std::string id;  // of the caller's own; empty: a new one
+  std::string id;  // Chosen by the user. If empty, a new id is generated.
   std::uint64_t limit_ms = 30'000;
   bool dry_run = false;
 };
-// Exit status: 0 committed, 1 aborted, 2 could not run, 3 nobody knows yet: ask for the id that was printed.
-// 4: aborted, but some changes were not rolled back.
+// Returns the exit status:
+// - 0: committed.
+// - 1: aborted.
+// - 2: the transaction could not run.
+// - 3: the outcome is unknown. Look up the printed id later.
+// - 4: aborted, but some changes were not rolled back.
 int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const dtx::Steps& steps,
              const RunOptions& options);
 

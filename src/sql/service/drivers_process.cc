@@ -23,13 +23,13 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kInitialBackoffNs = 1'000'000'000;
-constexpr std::uint64_t kMaxBackoffNs = 60'000'000'000;  // so what is wrong is said every minute
+constexpr std::uint64_t kMaxBackoffNs = 60'000'000'000;  // A persistent failure is logged every minute.
 constexpr std::uint64_t kReapIntervalNs = 50'000'000;
 constexpr std::uint64_t kSteadyRunMs = 5'000;
 constexpr std::size_t kLineMax = 8 << 10;
-constexpr std::size_t kLogPrefixBytes = 26;  // "2026-12-21T17:25:11.000Z W", and a blank
+constexpr std::size_t kLogPrefixBytes = 26;  // "2026-12-21T17:25:11.000Z W". A space follows.
 
-// As base/log.h writes them; anything else is an error in words.
+// A line in the format of base/log.h keeps its level. Any other line is logged as a warning.
 void LogChildLine(std::string_view line) {
   if (line.empty()) return;
   const bool has_prefix =
@@ -52,7 +52,7 @@ std::string DriversExecutablePath() {
   return !error && access(sibling_path.c_str(), X_OK) == 0 ? sibling_path : "quorate-drivers";
 }
 
-// What it writes, line by line.
+// Logs the child's output line by line.
 class DriversProcess::OutputReader {
  public:
   OutputReader(DriversProcess& process, int descriptor)
@@ -132,7 +132,7 @@ bool DriversProcess::Spawn(int output_fd) {
   posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
   posix_spawn_file_actions_adddup2(&files, output_fd, STDOUT_FILENO);
   posix_spawn_file_actions_adddup2(&files, output_fd, STDERR_FILENO);
-  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);  // a client's socket must end with this process
+  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);  // Do not leak client sockets to the child.
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
   sigset_t signals;
@@ -157,7 +157,7 @@ bool DriversProcess::Spawn(int output_fd) {
   return false;
 }
 
-// Its end closes the pipe, a moment before it can be waited for.
+// The pipe closes shortly before waitpid can reap the child, so this polls.
 void DriversProcess::OnOutputClosed() {
   if (!HasExited()) {
     executor_.After(kReapIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
@@ -174,7 +174,7 @@ void DriversProcess::OnOutputClosed() {
 
 bool DriversProcess::HasExited() {
   const pid_t waited = waitpid(pid_, nullptr, WNOHANG);
-  return waited == pid_ || (waited < 0 && errno == ECHILD);  // the kernel takes the children of a first process away
+  return waited == pid_ || (waited < 0 && errno == ECHILD);  // ECHILD if SIGCHLD is ignored.
 }
 
 void DriversProcess::ScheduleRestart() {

@@ -1,8 +1,8 @@
-// DriversProcess: the program quorate-drivers beside this one, which ends what programs have left prepared in databases
-// (docs/guide/transactions.md). It is started again when it has ended, and what it says goes to this process's log.
+// DriversProcess runs `quorate-drivers recover` as a child process, which ends the prepared branches that applications
+// have left in SQL databases (docs/guide/transactions.md). It restarts the child with exponential backoff, and copies
+// the child's output to this process's log. It runs on the executor's thread.
 //
-// Made by Drivers in a server, and by `quorate dtx serve`. Thread rule: the reactor's thread. Nothing of this process
-// is open in it but standard error, and it does not outlive this process.
+// The child inherits no file descriptor except its output pipe, and exits when this process does.
 #pragma once
 
 #include <sys/types.h>
@@ -17,18 +17,19 @@
 
 namespace quorate::server {
 
-// Beside this executable, or as PATH has it.
+// Returns the path of quorate-drivers next to this executable, if it exists. Otherwise returns the bare name for a PATH
+// search.
 std::string DriversExecutablePath();
 
 class DriversProcess {
  public:
-  // `arguments`: behind "quorate-drivers recover".
+  // `arguments` are appended to "quorate-drivers recover".
   DriversProcess(env::AsioExecutor& executor, std::vector<std::string> arguments);
   DriversProcess(const DriversProcess&) = delete;
   DriversProcess& operator=(const DriversProcess&) = delete;
-  ~DriversProcess();  // it has ended
+  ~DriversProcess();  // Kills the child and waits for it.
 
-  void Stop();  // asks it to end, for good
+  void Stop();  // Sends SIGTERM to the child, and disables restarts.
 
   // Returns why the program is not running, or an empty string. A restart clears the problem only after the program has
   // run for some seconds, so a crash loop is reported without gaps.
@@ -45,10 +46,10 @@ class DriversProcess {
 
   env::AsioExecutor& executor_;
   std::vector<std::string> argv_;
-  pid_t pid_ = 0;  // 0: it does not run
+  pid_t pid_ = 0;  // Zero if the child is not running.
   std::uint64_t backoff_ns_;
   std::uint64_t started_ms_ = 0;
-  std::string problem_;  // of the last start or exit
+  std::string problem_;  // Describes the last failed start or exit.
   bool stopped_ = false;
   std::unique_ptr<OutputReader> output_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -1,8 +1,8 @@
-// Drivers: `serve --databases`. Keeps quorate-drivers running beside this member, and is the port by which that speaks
-// to it: a socket file in the data directory, which belongs to whoever runs the server. Who comes in there is the
-// server itself, so it needs neither a certificate nor a user.
+// DriversService implements `quorate serve --databases`. It keeps quorate-drivers running next to this node, and serves
+// the etcd API to it on a Unix socket in the data directory. It runs on the main thread.
 //
-// Made by Node. Thread rule: the reactor's thread.
+// Only the server's own OS user can open the socket. Calls on it therefore run with the server's identity, and need no
+// certificate or login.
 #pragma once
 
 #include <memory>
@@ -26,7 +26,7 @@ class DriversService final : public net::GrpcService {
       : frontend_(frontend), reactor_(reactor) {}
 
   Status Start(const ServeConfig& config, env::AsioExecutor& executor);
-  void Stop();  // the process; the port stays open for its last words
+  void Stop();  // Stops the child. The socket stays open so that the child can release its lock.
   std::string problem() const { return process_ ? process_->problem() : ""; }
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {

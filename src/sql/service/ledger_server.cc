@@ -23,11 +23,11 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kReportPollIntervalNs = 5'000'000'000;  // at the report
+constexpr std::uint64_t kReportPollIntervalNs = 5'000'000'000;
 constexpr std::uint64_t kShutdownGraceNs = 500'000'000;
 constexpr std::string_view kService = "quorate.v1.Transactions";
 
-// The calls of one service, and nothing else of a member's port.
+// Serves only quorate.v1.Transactions, its JSON gateway and /metrics.
 class LedgerPort final : public net::GrpcService, public net::HttpService {
  public:
   LedgerPort(env::Executor& executor, env::Random& random, RemoteStore& store, RecoveryReport& report)
@@ -56,7 +56,7 @@ class LedgerPort final : public net::GrpcService, public net::HttpService {
   RecoveryReport& report_;
 };
 
-// A call that nobody from outside has made.
+// A placeholder for the caller of requests that this process makes itself.
 class InternalCall final : public net::ServerCall {
  public:
   void Send(std::string) override {}

@@ -1,7 +1,7 @@
-// LedgerServer: `quorate dtx serve`. Does beside an etcd what a member of Quorate does for transactions over databases:
-// quorate.v1.Transactions with its JSON gateway, the end of what programs leave behind, and metrics.
+// Implements `quorate dtx serve`, which adds SQL transactions to an etcd cluster. It provides what a Quorate node
+// would: the service quorate.v1.Transactions with its JSON gateway, recovery, and metrics.
 //
-// Called by cli/. Thread rule: RunLedgerServer owns the calling thread, until SIGTERM or SIGINT.
+// RunLedgerServer runs on the calling thread until SIGTERM or SIGINT.
 #pragma once
 
 #include <memory>
@@ -17,9 +17,9 @@ namespace quorate::server {
 
 struct LedgerServerOptions {
   env::HostPort listen;
-  env::TlsOptions tls;  // of that port
+  env::TlsOptions tls;  // For the `listen` port.
   std::vector<StoreAddress> store;
-  std::vector<std::string> recover_arguments;  // the arguments of `quorate-drivers recover`
+  std::vector<std::string> recover_arguments;  // The arguments of `quorate-drivers recover`.
 };
 
 Status RunLedgerServer(const LedgerServerOptions& options);

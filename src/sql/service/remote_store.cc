@@ -6,9 +6,9 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kTimeoutNs = 7'000'000'000;       // etcd answers within that, or not at all
-constexpr std::uint64_t kReconnectDelayNs = 100'000'000;  // between two connections that failed
-constexpr std::size_t kConnectRoundsMax = 3;              // through all members, before a request is given up
+constexpr std::uint64_t kTimeoutNs = 7'000'000'000;       // etcd's default request timeout.
+constexpr std::uint64_t kReconnectDelayNs = 100'000'000;  // After a failed connection.
+constexpr std::size_t kConnectRoundsMax = 3;              // Rounds over all members before a request fails.
 
 }  // namespace
 
@@ -21,13 +21,13 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
     }
   }
 
-  // False: the channel is not ready.
+  // Returns false if the channel is not ready.
   bool Start(net::GrpcChannel* channel) {
     client_call_ = channel->Unary(path_, message_, this, kTimeoutNs, &metadata_);
     if (client_call_ != nullptr) self_ = shared_from_this();
     return client_call_ != nullptr;
   }
-  // True: give it up.
+  // Returns true if the request has used up its attempts.
   bool RecordConnectFailure() { return ++failures_ >= kConnectRoundsMax * store_.addresses_.size(); }
   void Finish(const Status& status) {
     net::ServerCall* const call = std::exchange(call_, nullptr);
@@ -60,7 +60,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   net::ServerCall* call_ = nullptr;
   net::ClientCall* client_call_ = nullptr;
   std::size_t failures_ = 0;
-  std::shared_ptr<Request> self_;  // while the channel may call
+  std::shared_ptr<Request> self_;  // Keeps this object alive until OnDone.
 };
 
 class RemoteStore::Call final : public net::CallHandler {

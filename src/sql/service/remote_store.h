@@ -1,8 +1,8 @@
-// RemoteStore: opens calls of KV on an etcd, or on another Quorate, as EtcdFrontend opens its own (OpenCall): what
-// TransactionsService needs where the store is somewhere else.
+// RemoteStore forwards KV calls to a remote etcd or Quorate cluster. It gives TransactionsService the same interface as
+// a local EtcdFrontend (OpenCall). It runs on the reactor's thread.
 //
-// Used by `quorate dtx serve`. Thread rule: the reactor's thread. One connection, to the member that answers; the
-// caller's token goes along. Invariant: a request that a member may have seen is not sent to another one.
+// RemoteStore keeps one connection, fails over to the next member when that closes, and forwards the caller's auth
+// token. A request that a member may have executed is never resent.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ namespace quorate::server {
 struct StoreAddress {
   std::string host;
   std::uint16_t port = 0;
-  std::shared_ptr<env::TlsContext> tls;  // null: without
+  std::shared_ptr<env::TlsContext> tls;  // Null means plaintext.
 };
 
 class RemoteStore {
@@ -31,14 +31,14 @@ class RemoteStore {
   RemoteStore(net::Reactor& reactor, env::Executor& executor, std::vector<StoreAddress> addresses);
   RemoteStore(const RemoteStore&) = delete;
   RemoteStore& operator=(const RemoteStore&) = delete;
-  ~RemoteStore();  // after all calls
+  ~RemoteStore();  // REQUIRES that all calls have ended.
 
   // Unary methods only.
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);
 
  private:
-  class Call;     // of the one who asked
-  class Request;  // on its way, which may outlive that
+  class Call;     // Handles the incoming call.
+  class Request;  // The outgoing request. It may outlive its Call.
 
   void Send(std::shared_ptr<Request> request);
   void Connect();
@@ -47,10 +47,10 @@ class RemoteStore {
   env::Executor& executor_;
   const std::vector<StoreAddress> addresses_;
   std::size_t address_index_ = 0;
-  bool may_connect_ = true;                       // no connection is being made, open, or about to be told closed
-  std::deque<std::shared_ptr<Request>> waiting_;  // for the connection
+  bool may_connect_ = true;                       // False from Connect until the channel reports kClosed.
+  std::deque<std::shared_ptr<Request>> waiting_;  // Requests that wait for a connection.
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
-  std::unique_ptr<net::GrpcChannel> channel_;  // first to go: it ends what is open
+  std::unique_ptr<net::GrpcChannel> channel_;  // Destroyed first, because that ends the open requests.
 };
 
 }  // namespace quorate::server

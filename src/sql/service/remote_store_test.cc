@@ -1,4 +1,4 @@
-// A store that is somewhere else: what it answers comes back as it is, and no request is executed twice.
+// Tests that RemoteStore forwards responses unchanged and never executes a request twice.
 #include "sql/service/remote_store.h"
 
 #include <gmock/gmock.h>
@@ -20,7 +20,7 @@ using testing::IsEmpty;
 
 constexpr std::uint64_t kMinute = 60'000'000'000;
 
-// A member of the store: answers with the message, or fails with it, or keeps the call.
+// A fake store member. "Echo" returns the message, "Fail" returns it as an error, and "Keep" leaves the call open.
 class FakeMember final : public net::GrpcService {
  public:
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
@@ -55,7 +55,7 @@ class FakeMember final : public net::GrpcService {
   };
 };
 
-// Who asks here, with a token.
+// An incoming call that carries an auth token.
 struct TestCall final : net::ServerCall {
   TestCall(RemoteStore& store, const std::string& method, std::string_view message)
       : handler(store.Open("/etcdserverpb.KV/" + method, *this)) {
@@ -130,7 +130,7 @@ TEST_F(RemoteStoreTest, CancelledCallReceivesNoResponse) {
   ASSERT_TRUE(RunUntil([&] { return !ReceivedBy(0).empty(); }));
   cancelled_call.Cancel();
   servers[0].Run([&] {
-    if (members[0].pending_call == nullptr) return;  // it knows already
+    if (members[0].pending_call == nullptr) return;  // The member has already seen the cancellation.
     members[0].pending_call->Send("late");
     members[0].pending_call->Finish(Status::Ok());
   });

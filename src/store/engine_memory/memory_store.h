@@ -1,7 +1,8 @@
-// MemoryStore: a Store of MemoryEngines. MemoryStorages is its disk, and outlives it.
+// MemoryStore is a Store of MemoryEngines, for the simulator and tests. MemoryStorages acts as its disk and must
+// outlive it. Not thread-safe.
 //
-// Made by the simulator and by tests. Thread rule: the owner's thread. A crash is the destruction of the engines and
-// the store: a drop under way has not happened, or has without anyone having been told.
+// Destroying the store and its engines simulates a crash. A Drop in flight may or may not have taken effect, and its
+// callback never runs.
 #pragma once
 
 #include <functional>

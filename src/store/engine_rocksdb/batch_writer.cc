@@ -14,11 +14,12 @@ namespace {
 
 using JobKind = BatchWriter::Job::Kind;
 
-// The threads that answer go first: what was applied may reach the tables later. With 10, puts became 4 % slower.
+// Threads that serve requests take priority, because applied entries can reach the tables later. A niceness of 10 made
+// puts 4% slower.
 constexpr int kWriterNiceness = 5;
 constexpr std::uint64_t kDedicatedFilesMinBytes = 2 << 20;
 constexpr std::uint64_t kSharedFileBytes = 32 << 20;
-constexpr std::uint64_t kNoIncarnation = UINT64_MAX;  // beyond all
+constexpr std::uint64_t kNoIncarnation = UINT64_MAX;  // Greater than any real incarnation.
 constexpr std::chrono::seconds kIdleTimeout{10};
 
 }  // namespace
@@ -33,11 +34,12 @@ Status BatchWriter::Load() {
     if (!state.ok()) return state.status();
     if (state->incarnation == incarnation) {
       group_states_[group] = *state;
-    } else {  // of an install that was not finished, or replaced by one
+    } else {  // Left by an unfinished snapshot install, or replaced by a finished one.
       RETURN_IF_ERROR(files_.Clean(RowPrefix(group, incarnation), RowPrefix(group, incarnation + 1)));
     }
   }
-  RETURN_IF_ERROR(FindGroup(files_.db(), GroupId(1)).status());  // its pointer may be damaged where it has no rows
+  // The system group's incarnation pointer may be damaged even if the scan found no rows of the group.
+  RETURN_IF_ERROR(FindGroup(files_.db(), GroupId(1)).status());
   stats_ = files_.Stats();
   for (const auto& [group, state] : group_states_) UpdateGroupSize(group);
   return {};
@@ -68,7 +70,7 @@ Result<GroupState> BatchWriter::AwaitIdle(GroupId group) {
   return Status::DataLoss("keyspace: a scan did not find the rows of group " + std::to_string(group.value));
 }
 
-// The first job of each group that has one, in the order of their rows.
+// Takes the oldest queued job of each group, sorted by group id, which is also the order of their rows.
 std::vector<BatchWriter::ActiveJob> BatchWriter::TakeJobs() {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::map<GroupId, Job> first;
@@ -91,7 +93,7 @@ void BatchWriter::Run() {
     (void)TakeFailedRead();
     if (active.job.build) active.batch = active.job.build();
     if (active.job.kind == JobKind::kAbortInstall || active.job.kind == JobKind::kSweep) {
-      const Status cleaned = Clean(active);  // what stays is removed at the next start
+      const Status cleaned = Clean(active);  // After a failure, the next Load removes the rows.
       Finish(std::move(active), cleaned);
     } else if (active.job.group == GroupId(1) || active.batch.bytes >= kDedicatedFilesMinBytes) {
       std::vector<ActiveJob> single_job;
@@ -120,7 +122,7 @@ void BatchWriter::WriteRows(const ActiveJob& active, IncomingFiles& files) {
   const std::uint64_t incarnation = state.incarnation + (job.kind == JobKind::kBatch ? 0 : 1);
   files.TurnTo(RowPrefix(job.group, incarnation));
   for (const TableRange& range : batch.erased) files.Erase(range);
-  if (job.kind != JobKind::kInstallRows) {  // the first of all rows: nothing in kLocal sorts below it
+  if (job.kind != JobKind::kInstallRows) {  // This row sorts before all other rows of the batch.
     const Bytes applied(Encode64(batch.applied.value));
     files.Add(Table::kLocal, kAppliedKey, &applied);
   }
@@ -155,7 +157,7 @@ void BatchWriter::Ingest(std::vector<ActiveJob> jobs, bool narrow) {
   }
   for (ActiveJob& active : jobs) {
     if (status.ok()) UpdateGroupState(active);
-    // Or the room would come back only with some later compaction.
+    // Clean up a large dropped group now. Otherwise its disk space is freed only by a later compaction.
     const bool reclaims_space =
         status.ok() && active.job.kind == JobKind::kDrop && active.state.bytes >= kDedicatedFilesMinBytes;
     const Status result = reclaims_space ? Clean(active) : status;
@@ -169,7 +171,7 @@ Status BatchWriter::Clean(const ActiveJob& active) {
   };
   const std::uint64_t in_use = active.state.incarnation;
   if (active.job.kind == JobKind::kAbortInstall) return clean(in_use + 1, in_use + 2);
-  // From 1 on: the file that says that a group was dropped begins below, and stays.
+  // Start at incarnation 1. The file that records a drop starts at incarnation 0 and must be kept.
   return clean(1, active.job.kind == JobKind::kSweep ? in_use : in_use + 1);
 }
 
@@ -197,7 +199,7 @@ void BatchWriter::UpdateGroupSize(GroupId group) {
 }
 
 void BatchWriter::Finish(ActiveJob active, const Status& status) {
-  active.batch = {};  // what these hold goes here, not on the executor
+  active.batch = {};  // Free the batch and the closure here rather than on the executor.
   active.job.build = nullptr;
   {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -1,10 +1,11 @@
-// BatchWriter: the one thread that changes a RocksStore's rows, and what it knows of each group's.
+// BatchWriter owns the one thread that modifies a RocksStore's rows, and tracks the stored state of each group. Jobs of
+// one group complete in the order in which they were added. group_rows.h explains the incarnations of a group's rows.
 //
-// Small batches of groups that wait together share one file and one ingestion. A large one gets narrow files of its own
-// (rocks_engine.h says why), and so does each of group 1, whose rows lie below all others.
+// Small batches of different groups that are queued together share one SST file and one ingestion. A large batch gets
+// its own files with narrow key ranges (rocks_engine.h explains why). So does every batch of the system group, whose
+// rows sort before those of all other groups.
 //
-// Used by RocksStore and its engines. Thread rule: any thread, but for Load; a job's functions run on the writer's.
-// Invariant: the jobs of one group are done in the order in which they came.
+// Except for Load, methods may be called from any thread. A job's callbacks run on the writer thread.
 #pragma once
 
 #include <condition_variable>
@@ -27,30 +28,32 @@ class BatchWriter {
  public:
   struct Job {
     enum class Kind : std::uint8_t {
-      kBatch,          // into the incarnation in use
-      kInstallRows,    // into the next one
-      kFinishInstall,  // the last rows of the next one, which is in use from then on
-      kAbortInstall,   // the next one goes
-      kSweep,          // the former ones go
-      kDrop,           // all go
+      kBatch,          // Writes to the current incarnation.
+      kInstallRows,    // Writes snapshot rows to the next incarnation.
+      kFinishInstall,  // Writes the last rows of the next incarnation and makes it current.
+      kAbortInstall,   // Deletes the next incarnation.
+      kSweep,          // Deletes earlier incarnations.
+      kDrop,           // Deletes all rows of the group.
     };
     Kind kind = Kind::kBatch;
     GroupId group;
-    std::function<EngineBatch()> build = nullptr;  // of the first three
+    std::function<EngineBatch()> build = nullptr;  // Only for the first three kinds.
     std::function<void(Status)> done = nullptr;
   };
 
   explicit BatchWriter(RocksFiles& files);
 
-  // Learns where the groups stand, and removes rows that are nobody's. Blocks; before the first job.
+  // Reads each group's state, and deletes the rows of incarnations that are not current. Blocks. Call it before the
+  // first job.
   Status Load();
   void Add(Job job);
-  // Where the group stands once its jobs are done. Blocks while it has any.
+  // Blocks until the group has no unfinished jobs, and returns its state. Returns UNAVAILABLE if that takes more than
+  // ten seconds.
   Result<GroupState> AwaitIdle(GroupId group);
 
   std::vector<GroupId> groups() const;
   std::uint64_t disk_bytes(GroupId group) const;
-  EngineStats stats() const;  // but for what is read
+  EngineStats stats() const;  // Excludes read statistics.
 
  private:
   struct ActiveJob {
@@ -69,13 +72,15 @@ class BatchWriter {
   void Finish(ActiveJob active, const Status& status);
 
   RocksFiles& files_;
-  mutable std::mutex mutex_;  // guards what follows; the writer's thread alone changes places_, and reads it without
+  // Guards the members below. Only the writer thread modifies group_states_, so that thread may read it without the
+  // lock.
+  mutable std::mutex mutex_;
   std::condition_variable finished_;
   std::deque<Job> jobs_;
   std::multiset<GroupId> unfinished_;
-  std::map<GroupId, GroupState> group_states_;  // of those with rows
+  std::map<GroupId, GroupState> group_states_;  // Only groups that have rows.
   EngineStats stats_;
-  WorkPool thread_;  // last: it ends first
+  WorkPool thread_;  // Declared last so that it is destroyed first.
 };
 
 }  // namespace quorate::store

@@ -1,8 +1,8 @@
-// DiskTrouble: tells a disk that fails for a while, which is waited for, from one that does not come back, which ends
-// the member: as a leader it would keep the whole cluster waiting.
+// DiskFailureTracker decides when disk errors have lasted so long that the node must stop. Transient errors are
+// retried, but a leader with a dead disk would stall the whole cluster. A full disk never counts as fatal; disk_full()
+// reports it instead. The first failure is logged, and so is the recovery from write failures.
 //
-// Used by RocksEngine for each read and write that ended. Thread rule: the store's executor. Invariants: a full disk
-// is waited for without end, and out_of_room() says so; the first failure is in the log, and so is the end of it.
+// It runs on the store's executor.
 #pragma once
 
 #include <atomic>
@@ -19,10 +19,11 @@ class DiskFailureTracker {
  public:
   explicit DiskFailureTracker(std::uint64_t timeout_ns) : timeout_ns_(timeout_ns) {}
 
-  // What to stop with, or ok. Damage is not for here.
+  // These record the result of a write or read. They return the error with which the node should stop, or OK to
+  // continue. The caller handles DATA_LOSS separately.
   Status OnWritten(const Status& status, std::uint64_t now_ns);
   Status OnRead(const Status& status, std::uint64_t now_ns);
-  bool disk_full() const { return disk_full_; }  // from any thread
+  bool disk_full() const { return disk_full_; }  // Callable from any thread.
 
  private:
   struct FailurePeriod {
@@ -35,7 +36,8 @@ class DiskFailureTracker {
 
   const std::uint64_t timeout_ns_;
   std::optional<FailurePeriod> write_failures_;
-  // By what was said, which names the place: other reads may go well. Of the last minute, or so.
+  // Keyed by error message, which names the file, because reads of other files may succeed. An entry expires after
+  // `timeout_ns_` without a repeat.
   std::map<std::string, FailurePeriod> read_failures_;
   std::atomic<bool> disk_full_ = false;
 };

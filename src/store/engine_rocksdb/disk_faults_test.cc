@@ -1,5 +1,5 @@
-// A disk that fails under RocksDB, call by call and errno by errno: a keyspace that is not damaged is never called so,
-// nothing that was answered is lost, and what fails for a while goes on by itself.
+// Injects each kind of disk error under RocksDB. An intact keyspace must never be reported as damaged, no acknowledged
+// write may be lost, and the engine must recover from transient errors automatically.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -26,7 +26,8 @@ using env::DiskCall;
 using env::DiskFaults;
 using testing::HasSubstr;
 
-constexpr std::uint64_t kBatches = 3;  // too few for a compaction, which a failure at a start would end the process by
+// Too few to trigger a compaction, which would abort the process if it failed during Open.
+constexpr std::uint64_t kBatches = 3;
 
 class DiskFaultsTest : public testing::Test {
  protected:
@@ -51,7 +52,7 @@ class DiskFaultsTest : public testing::Test {
     ASSERT_TRUE(engine.ok()) << engine.status().message();
     for (std::uint64_t n = 1; n <= batches; ++n) ASSERT_TRUE(Write(**engine, n).ok());
   }
-  // A healthy disk finds everything up to batch `n`, or one more that nobody was told of.
+  // Heals the disk and expects all batches up to `n`, and possibly one more that was not acknowledged.
   void ExpectIntact(const std::string& directory, std::uint64_t n, const std::string& context) {
     SCOPED_TRACE(context);
     faults_.Heal();
@@ -61,7 +62,8 @@ class DiskFaultsTest : public testing::Test {
     EXPECT_LE((*engine)->flushed().value, n + 1);
     ExpectStateAfterBatch(*(*engine)->Pin(), (*engine)->flushed().value);
   }
-  // What a process that ends now leaves. RocksDB may be at work in the background: only a copy of one moment counts.
+  // Copies the directory as a crash would leave it. RocksDB may be writing in the background, so this repeats until no
+  // file changed during the copy.
   std::string CopyDirectory(const std::string& directory) {
     std::string copy = directory + ".copy";
     std::map<std::string, std::uint64_t> before;
@@ -100,11 +102,11 @@ std::string ErrorMessage(int error) {
 TEST_F(DiskFaultsTest, PersistentFaultDuringOpenIsReportedAndLosesNoData) {
   MakeKeyspace(keyspace_);
   for (const auto& [call, name] : env::kDiskCalls) {
-    for (const int error : {EACCES, EDQUOT, ESTALE}) {  // what is treated apart
+    for (const int error : {EACCES, EDQUOT, ESTALE}) {  // The errors with special handling.
       const std::string directory = CopyDirectory(keyspace_);
       faults_.Fail(call, error);
       const Status status = Open(directory).status();
-      if (faults_.hits() == 0) break;  // a start makes no such call
+      if (faults_.hits() == 0) break;  // Open makes no such call.
       const std::string context = std::string(name) + ": " + ErrorMessage(error) + " -> " + status.message();
       if (!status.ok()) {
         EXPECT_NE(status.code(), StatusCode::kDataLoss) << context;
@@ -134,8 +136,8 @@ TEST_F(DiskFaultsTest, AnySingleFaultDuringOpenLosesNoData) {
   }
 }
 
-// The write is tried again until it succeeds, as WriteBuffer does; a process that ends after a failure leaves a
-// keyspace that opens.
+// Retries the write until it succeeds, as WriteBuffer does. A crash after any failed attempt must leave a keyspace that
+// opens.
 TEST_F(DiskFaultsTest, WriteSucceedsOnRetryAfterAnyTransientFault) {
   constexpr int kAttemptsMax = 8;
   MakeKeyspace(keyspace_);
@@ -143,7 +145,7 @@ TEST_F(DiskFaultsTest, WriteSucceedsOnRetryAfterAnyTransientFault) {
   std::size_t error_index = 0;
   for (const std::string path_substring : {"/in/", "MANIFEST"}) {
     for (const auto& [call, name] : env::kDiskCalls) {
-      if (call == DiskCall::kRead) continue;  // of a file just written: an assertion of RocksDB 7.8 ends the process
+      if (call == DiskCall::kRead) continue;  // A failed read of a new file trips an assertion in RocksDB 7.8.
       Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
       ASSERT_TRUE(engine.ok()) << engine.status().message();
       for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
@@ -240,14 +242,14 @@ TEST_F(DiskFaultsTest, UnreadableRowIsUnavailableNotMissingOrCorrupt) {
   options.env = env_.get();
   const Result<std::unique_ptr<RocksFiles>> files = RocksFiles::Open(options);
   ASSERT_TRUE(files.ok()) << files.status().message();
-  (void)TakeFailedRead();  // from here on this thread is told, and not kept waiting
+  (void)TakeFailedRead();  // Makes this thread's calls return errors instead of retrying.
   faults_.Fail(DiskCall::kRead, EIO, DiskFaults::kForever, ".sst");
   EXPECT_EQ(FindGroup((*files)->db(), options.group).status().code(), StatusCode::kUnavailable);
   faults_.Heal();
   EXPECT_EQ(FindGroup((*files)->db(), options.group)->applied, LogIndex(kBatches));
 }
 
-// RocksDB's iterators pass over a table that they cannot read where ranges were removed (its issue 11782).
+// With range deletions present, RocksDB's iterators can silently skip an unreadable table (RocksDB issue 11782).
 TEST_F(DiskFaultsTest, ScanWithFailedReadReturnsErrorOrAllRows) {
   MakeKeyspace(keyspace_);
   int failures = 0;
@@ -287,7 +289,7 @@ TEST_F(DiskFaultsTest, CompactionWithFailedReadLosesNoData) {
   }
 }
 
-// What a build without GuardedFiles left after a failed sync of the manifest: it names a table that was removed.
+// Without GuardedFileSystem, a failed manifest sync can leave a manifest that names a deleted table.
 TEST_F(DiskFaultsTest, ManifestWithMissingTablesOpensOnlyIfLogCoversTheBatch) {
   constexpr std::uint64_t kBefore = 1;
   MakeKeyspace(keyspace_, kBefore);

@@ -1,5 +1,5 @@
-// FailingFiles: a file system for RocksDB that fails as env/disk_faults_testing.h is told, and answers then as
-// RocksDB's own would. Tests only.
+// FailingFileSystem is a RocksDB file system for tests that injects the errors configured in an env::DiskFaults. It
+// reports each error in the same form as RocksDB's POSIX file system.
 #pragma once
 
 #include <rocksdb/env.h>
@@ -136,7 +136,7 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
     FailingFileSystem& files_;
   };
 
-  // What fails may have had its effect: half of a write, all of a sync.
+  // A failed call may still have an effect: a failed write writes half of its data, and a failed sync completes.
   class Writable final : public rocksdb::FSWritableFileOwnerWrapper {
    public:
     Writable(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path, FailingFileSystem& files)
@@ -198,7 +198,7 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
     const int error = faults_.NextError(call, path);
     return error == 0 ? IOStatus::OK() : Failure(path, error);
   }
-  // RocksDB's own answers (env/io_posix.cc), errno included.
+  // Mirrors the statuses of RocksDB's env/io_posix.cc, and sets errno.
   static IOStatus Failure(const std::string& path, int error) {
     const std::string text = std::generic_category().message(error);
     IOStatus status = error == ESTALE ? IOStatus::IOError(IOStatus::kStaleFile) : IOStatus::IOError(path, text);

@@ -9,7 +9,7 @@
 namespace quorate::store {
 namespace {
 
-constexpr std::string_view kIncarnationKeyPrefix = "group";  // followed by the group's id
+constexpr std::string_view kIncarnationKeyPrefix = "group";  // The group id follows.
 
 // Leaves `out` alone when there is no such row.
 Status Get64(rocksdb::DB& db, const std::string& key, std::uint64_t* out) {

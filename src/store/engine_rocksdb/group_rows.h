@@ -1,7 +1,8 @@
-// The rows of RocksDB by which a group's tables are found (docs/reference/disk-format.md): its prefix, the incarnation
-// in use, and what index it covers.
+// These functions encode and look up the RocksDB keys under which a group's tables are stored
+// (docs/reference/disk-format.md). Each key starts with the group id and an incarnation. Here an incarnation is one
+// version of the group's rows: a snapshot install writes the next incarnation and then switches to it.
 //
-// Used by RocksEngine and RocksFiles. Thread rule: any thread; FindGroup blocks.
+// They may be called from any thread. FindGroup and FindIncarnations block.
 #pragma once
 
 #include <rocksdb/db.h>
@@ -18,25 +19,25 @@
 
 namespace quorate::store {
 
-inline constexpr std::string_view kAppliedKey = "applied";  // in kLocal
+inline constexpr std::string_view kAppliedKey = "applied";  // The kLocal row that holds the applied index.
 
-// Of a call that this thread made to a RocksDB over GuardedFiles. DATA_LOSS only for what is damaged on the disk, not
-// for what could not be read.
+// Converts the status of a RocksDB call that this thread made through GuardedFileSystem. Returns DATA_LOSS only for
+// corrupt data, not for data that could not be read.
 Status FromRocksStatus(const rocksdb::Status& status);
 
-// Of one group's rows in one incarnation.
+// Returns the key prefix of one incarnation of a group's rows.
 std::string RowPrefix(GroupId group, std::uint64_t incarnation);
 std::string RowKey(std::string_view prefix, Table table, std::string_view key);
-std::string IncarnationKey(GroupId group);  // of group 0: names the incarnation in use
-std::string Encode64(std::uint64_t v);      // a number as it stands in such a row
+std::string IncarnationKey(GroupId group);  // The row, under group 0, that names the current incarnation.
+std::string Encode64(std::uint64_t v);      // Eight bytes, big-endian.
 
 struct GroupState {
   std::uint64_t incarnation = 1;
-  LogIndex applied;         // none: it never wrote
-  std::uint64_t bytes = 0;  // about, on the disk; FindGroup does not say
+  LogIndex applied;         // Zero if the group has never written.
+  std::uint64_t bytes = 0;  // Approximate size on disk. FindGroup leaves it zero.
 };
 Result<GroupState> FindGroup(rocksdb::DB& db, GroupId group);
-// All that have rows, each with its group, ascending.
+// Returns every (group, incarnation) pair that has rows, in ascending order.
 Result<std::vector<std::pair<GroupId, std::uint64_t>>> FindIncarnations(rocksdb::DB& db);
 
 }  // namespace quorate::store

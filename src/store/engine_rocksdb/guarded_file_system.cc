@@ -17,7 +17,7 @@ namespace {
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread
 thread_local IOStatus failed_read;
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables)
-thread_local bool is_rocksdb_thread = true;  // this thread
+thread_local bool is_rocksdb_thread = true;  // False once this thread has called TakeFailedRead.
 
 std::string_view NameOf(std::string_view path) {
   return path.substr(path.rfind('/') + 1);  // npos + 1 = 0
@@ -35,7 +35,7 @@ bool IsCurrent(std::string_view path) {
   return NameOf(path) == "CURRENT";
 }
 
-// Not an answer about a file, but none.
+// A missing file is a valid result, not a disk failure.
 bool IsFailure(const IOStatus& status) {
   return status.IsIOError() && !status.IsPathNotFound();
 }
@@ -74,12 +74,13 @@ IOStatus GuardedFileSystem::RunWithRetry(const std::string& path, const Call& ca
 
 IOStatus GuardedFileSystem::TranslateError(const std::string& path, IOStatus status) {
   const int error = errno;
-  // Also said of what may not be looked at; RocksDB would make a new database there.
+  // RocksDB also reports EACCES as NotFound, and would then create a new database in that place.
   const bool access_denied = status.IsNotFound() && error == EACCES;
   if (!IsFailure(status) && !access_denied) return status;
   std::string message = status.getState() != nullptr ? status.getState() : path;
   if (status.getState() == nullptr && error != 0) message += ": " + std::generic_category().message(error);
-  // "No space" has a way of its own through RocksDB, with a thread that looks at the free space each five seconds.
+  // Use SpaceLimit, because NoSpace starts RocksDB's own recovery thread, which polls the free space every five
+  // seconds.
   const bool full = status.IsNoSpace() || error == ENOSPC || error == EDQUOT;
   status = full ? rocksdb::status_to_io_status(rocksdb::Status::SpaceLimit(message)) : IOStatus::IOError(message);
   status.SetRetryable(true);
@@ -259,7 +260,7 @@ bool GuardedFileSystem::WaitToRetry(const IOStatus& failure) {
   return on_attempt_ && !retries_disabled_.wait_for(lock, kPause, [this] { return !on_attempt_; });
 }
 
-// The base class's writes through NewWritableFile; RocksDB's own file system would go past this one.
+// FileSystem::NewLogger writes through NewWritableFile. The wrapped file system's logger would bypass this class.
 IOStatus GuardedFileSystem::NewLogger(const std::string& path, const Options& options,
                                       std::shared_ptr<rocksdb::Logger>* out, Debug* debug) {
   return rocksdb::FileSystem::NewLogger(path, options, out, debug);  // NOLINT(bugprone-parent-virtual-call)
@@ -283,7 +284,7 @@ IOStatus GuardedFileSystem::NewDirectory(const std::string& path, const Options&
   return status;
 }
 
-// RocksDB may ask these with its mutex held, where nobody must wait.
+// RocksDB may make the following calls with its mutex held, so they must not wait for retries.
 IOStatus GuardedFileSystem::FileExists(const std::string& path, const Options& options, Debug* debug) {
   return RunOnce(path, [&] { return FileSystemWrapper::FileExists(path, options, debug); });
 }
@@ -301,7 +302,7 @@ IOStatus GuardedFileSystem::GetFileSize(const std::string& path, const Options& 
 IOStatus GuardedFileSystem::CreateDirIfMissing(const std::string& path, const Options& options, Debug* debug) {
   return RunOnce(path, [&] {
     IOStatus status = FileSystemWrapper::CreateDirIfMissing(path, options, debug);
-    // It says "not a directory" of what it could not look at.
+    // RocksDB reports "not a directory" if it cannot stat the path, so use errno instead.
     return status.ok() || errno == 0 ? status : IOStatus::IOError(path, std::generic_category().message(errno));
   });
 }
@@ -317,8 +318,8 @@ bool GuardedFileSystem::IsNeeded(const std::string& path) {
   return !read.ok() || current == name + "\n";
 }
 
-// What stays goes when RocksDB looks for files that nobody names: after it has resumed, at a start, and every six
-// hours.
+// A file that is kept here is deleted later, when RocksDB scans for unreferenced files: after a resume, at startup, and
+// every six hours.
 IOStatus GuardedFileSystem::DeleteFile(const std::string& path, const Options& options, Debug* debug) {
   if (IsNeeded(path)) return IOStatus::OK();
   return RunOnce(path, [&] { return FileSystemWrapper::DeleteFile(path, options, debug); });

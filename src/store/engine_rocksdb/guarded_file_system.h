@@ -1,15 +1,15 @@
-// GuardedFiles: the file system under RocksDB. It puts right what RocksDB 7.8 makes of a disk that fails.
-//
-//  - On RocksDB's own threads, and for the manifest on any, a call does not fail from Wait on: it takes as long as the
-//    disk fails (patient_file.h says why). What fails all the same is "retryable": a compaction then begins anew.
-//  - Files that the manifest on the disk may name stay. After a manifest's write or sync has failed all the same,
-//    RocksDB removes the tables of that edit, which may have reached the disk; and when it cannot write a new manifest
-//    it may take the old one for obsolete.
-//  - A read that failed is remembered for its thread. An iterator over ranges that were removed may pass over a table
-//    that it could not read, and say nothing; other failures come back as corruption.
-//  - Writes of RocksDB's own text log never fail: after a failed one, its next line would end the process.
-//
-// Made by RocksFiles. Thread rule: any thread.
+// GuardedFileSystem wraps RocksDB's file system to work around the way RocksDB 7.8 handles disk errors. It may be
+// called from any thread. The workarounds are:
+// - Retries: After EnableRetries, failed calls on RocksDB's own threads, and manifest writes on any thread, are retried
+//   until the disk recovers (retrying_file.h explains why). Errors that still reach RocksDB are marked retryable, so a
+//   failed compaction restarts.
+// - Deletions: Files that the on-disk manifest may reference are kept. After a failed manifest write or sync, RocksDB
+//   deletes the tables of that edit, although the edit may have reached the disk. If it cannot write a new manifest, it
+//   may treat the old one as obsolete.
+// - Reads: A failed read is recorded per thread, for TakeFailedRead. With range deletions present, an iterator may
+//   silently skip an unreadable table, and other read errors surface as corruption.
+// - Text log: Writes to RocksDB's LOG file always report success, because the next line after a failed write would
+//   abort the process.
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -23,8 +23,8 @@
 
 namespace quorate::store {
 
-// The last read of a GuardedFiles that failed on this thread since the last question. Who asks is told of failures from
-// then on, and not kept waiting.
+// Returns and clears the last read error that a GuardedFileSystem saw on this thread. It also marks the thread as not
+// one of RocksDB's, so that its later calls return errors instead of retrying, except for manifest writes.
 rocksdb::IOStatus TakeFailedRead();
 
 class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
@@ -32,14 +32,14 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   explicit GuardedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& disk) : FileSystemWrapper(disk) {}
   const char* Name() const override { return "GuardedFiles"; }
 
-  // Once the database is open. `tell` hears of each attempt that failed and of the one that did not, on the thread that
-  // waits; it must not call back.
+  // Starts retrying failed calls. Call it once the database is open. `on_attempt` receives each failure and the final
+  // success, on the retrying thread. It must not call into this object.
   void EnableRetries(std::function<void(const rocksdb::IOStatus&)> on_attempt);
-  // Nothing is waited for any more; for the end.
+  // Stops retrying and wakes all waiting threads, for shutdown.
   void DisableRetries();
 
-  // The first call that failed since the last question, but for files that were not there: RocksDB calls some of these
-  // failures a corruption.
+  // Returns and clears the first I/O error since the last call, ignoring missing files. RocksDB reports some of these
+  // errors as corruption.
   rocksdb::IOStatus TakeFailure();
 
   using Options = rocksdb::IOOptions;
@@ -67,7 +67,7 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
                                Debug* debug) override;
   rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to, const Options& options,
                              Debug* debug) override;
-  // Busy: another process holds it.
+  // Returns Busy if another process holds the lock.
   rocksdb::IOStatus LockFile(const std::string& path, const Options& options, rocksdb::FileLock** out,
                              Debug* debug) override;
 
@@ -77,14 +77,15 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   friend class GuardedReader;
   friend class GuardedSequential;
 
-  // Which manifest a start would read, and what it names.
+  // Whether it is known which manifest a restart would read, and which tables it references. Tables are deleted only in
+  // kKnown.
   enum class ManifestState : unsigned char {
     kKnown,
-    kUncertain,  // a write failed, or CURRENT is being replaced
-    kReplaced,   // CURRENT has its new content, but not durably
+    kUncertain,  // A manifest write failed, or CURRENT is being replaced.
+    kReplaced,   // CURRENT was replaced, but its directory is not yet synced.
   };
 
-  // Makes a call of `path` and returns what RocksDB is to hear of its end.
+  // These run `call`, an operation on `path`, and return the status that RocksDB should see.
   template <class Call>
   rocksdb::IOStatus RunWithRetry(const std::string& path, const Call& call);
   template <class Call>
@@ -97,8 +98,8 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   std::atomic<ManifestState> manifest_state_{ManifestState::kKnown};
   std::mutex mutex_;
   std::condition_variable retries_disabled_;
-  rocksdb::IOStatus failure_;                                 // guarded by mutex_
-  std::function<void(const rocksdb::IOStatus&)> on_attempt_;  // guarded by mutex_; empty: nothing is waited for
+  rocksdb::IOStatus failure_;                                 // Guarded by mutex_.
+  std::function<void(const rocksdb::IOStatus&)> on_attempt_;  // Guarded by mutex_. Empty disables retries.
 };
 
 }  // namespace quorate::store

@@ -1,4 +1,4 @@
-// The file system under RocksDB, call by call: which manifests may go, and who hears that a disk works again.
+// Tests which manifests GuardedFileSystem may delete, and how RetryingFile reports recovery.
 #include "store/engine_rocksdb/guarded_file_system.h"
 
 #include <gtest/gtest.h>

@@ -21,7 +21,8 @@ IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options
   return status;
 }
 
-// A sync that failed may have dropped what it should have written, and the next one would say ok without it.
+// A failed sync may discard the dirty data, and a second sync would then succeed without it. So the data is rewritten
+// first.
 IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
   IOStatus status = file_->Sync(options, debug);
   if (!status.ok()) {

@@ -1,11 +1,12 @@
-// PatientFile: a file that RocksDB writes, on a disk that fails for a while. A write that failed is made again until it
-// succeeds or nobody wants to wait any more; RocksDB hears nothing of it. So is a sync, with all that it should have
-// covered, as long as that is little enough to be kept: of a larger file the failure is passed on.
+// RetryingFile is a RocksDB writable file that hides transient disk errors from RocksDB. It retries a failed write
+// until the write succeeds or Hooks::wait_to_retry gives up. After a failed sync, it rewrites the unsynced data and
+// syncs again. If there was too much unsynced data to buffer, it returns the sync error.
 //
-// Made by GuardedFiles, for the manifest and for what compactions write. Why: RocksDB 7.8 stops for good after a failed
-// write of its manifest. DB::Resume() goes on, but forgets to take one mark back (ErrorHandler::is_db_stopped_), and
-// from then on an ingestion reserves no file numbers. And a compaction that fails may end the process: Debian's build
-// has its assertions on. Thread rule: RocksDB's, one thread at a time; a call may block for as long as the disk fails.
+// It is used for the manifest and for compaction output. RocksDB 7.8 never recovers from a failed manifest write:
+// DB::Resume() does not clear ErrorHandler::is_db_stopped_, so later ingestions reserve no file numbers. A failed
+// compaction may abort the process, because Debian's build enables assertions.
+//
+// Not thread-safe. A call may block for as long as the disk fails.
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -24,8 +25,8 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   using Debug = rocksdb::IODebugContext;
   struct Hooks {
     std::function<IOStatus(std::unique_ptr<rocksdb::FSWritableFile>*)> reopen;
-    std::function<bool(const IOStatus&)> wait_to_retry;  // after a failure: whether to try again
-    std::function<void()> on_recovered;                  // after such waiting
+    std::function<bool(const IOStatus&)> wait_to_retry;  // Pauses after a failure. False means give up.
+    std::function<void()> on_recovered;                  // Called when a retry succeeds.
   };
 
   // `file` is new and empty.
@@ -55,14 +56,14 @@ class RetryingFile final : public rocksdb::FSWritableFile {
  private:
   static constexpr std::size_t kBufferedBytesMax = 4 << 20;
 
-  // On a fresh handle: what stands from `size` on becomes `data`.
+  // Reopens the file, truncates it to `size`, and appends `data`.
   IOStatus Rewrite(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug);
 
   std::unique_ptr<rocksdb::FSWritableFile> file_;
   const Hooks hooks_;
   std::uint64_t size_ = 0;
   std::uint64_t synced_ = 0;
-  std::string unsynced_;  // empty if that is more than is kept
+  std::string unsynced_;  // The data since the last sync. Empty if it exceeded kBufferedBytesMax.
 };
 
 }  // namespace quorate::store

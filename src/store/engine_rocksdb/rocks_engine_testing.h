@@ -1,4 +1,5 @@
-// What the tests of RocksEngine share: a directory, and batches by whose number the whole content is known. Tests only.
+// Helpers for the tests of RocksEngine: a temporary directory, and numbered batches whose last number determines the
+// whole expected state.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -44,8 +45,8 @@ inline std::unique_ptr<RocksEngine> OpenIn(const std::string& directory, env::Ex
 
 inline constexpr Revision kRecordsPerBatch = 50;
 
-// Batch n brings records of n into both big tables, overwrites a small row with n, and from batch 4 on removes the
-// records of n - 3.
+// Batch n writes its records to kKv and kValue, and sets one kMeta row to n. From batch 4 on, it also erases the
+// records of batch n - 3.
 inline EngineBatch NumberedBatch(std::uint64_t n) {
   EngineBatch batch;
   batch.applied = LogIndex(n);
@@ -64,7 +65,7 @@ inline EngineBatch NumberedBatch(std::uint64_t n) {
   return batch;
 }
 
-// Batch `n` was the last.
+// Expects the state that results from batches 1 to `n`.
 inline void ExpectStateAfterBatch(const EngineView& view, std::uint64_t n) {
   const Result<std::optional<Bytes>> number = view.Get(Table::kMeta, "n");
   ASSERT_TRUE(number.ok() && number->has_value());

@@ -1,4 +1,4 @@
-// Many groups in one RocksStore.
+// Tests a RocksStore that holds many groups.
 #include <gmock/gmock.h>
 
 #include <algorithm>
@@ -88,7 +88,7 @@ TEST_F(RocksStoreTest, DroppedGroupReopensEmptyAndOtherGroupsAreUnchanged) {
   ExpectStateAfterBatch(*Open(3)->Pin(), 5);
 }
 
-// As when a young node teaches a copy, or is backed up.
+// This happens when a new node sends a snapshot or takes a backup.
 TEST_F(RocksStoreTest, ViewOfFirstBatchStaysValidAfterCompaction) {
   const std::unique_ptr<Engine> engine = Open(2);
   engine->Write([] { return NumberedBatch(1); }, ExpectSuccess());

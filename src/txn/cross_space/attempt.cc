@@ -15,7 +15,7 @@ Attempt Attempt::ForCoordinator(std::size_t participant_count, bool classic, boo
   return attempt;
 }
 
-// The classic way presumes an abort, unless the first space has logged otherwise.
+// Classic mode presumes an abort, unless participant 0 has already logged a commit.
 Attempt Attempt::ForResolver(std::size_t participant_count, bool classic) {
   Attempt attempt(participant_count, classic);
   classic ? attempt.StartRound(Phase::kDeciding, Action::Type::kFinish, 1)
@@ -103,8 +103,8 @@ void Attempt::OnPrepareRoundDone() {
   StartRound(Phase::kDeciding, Action::Type::kFinish, 1, OutcomeFromVotes());
 }
 
-// All that have answered are prepared. A vote is sealed only when all are there: until then the asker can still free
-// the keys of the others while one space has no quorum.
+// Every participant that replied is prepared. Votes are sealed only after all participants have replied. Until then,
+// the coordinator can still release the locks in the other spaces while one space has no quorum.
 void Attempt::OnInquiryRoundDone() {
   if (tally_.no_reply != 0 && QUORATE_BUG(across_resolver_presumes_abort))
     return Finish(Stage::kAborted, participants_);
@@ -113,8 +113,8 @@ void Attempt::OnInquiryRoundDone() {
   Finish(deleted_spaces_ != 0 ? Stage::kAborted : OutcomeFromVotes(), participants_);
 }
 
-// Its vote has gone with it. The others follow whichever of them has ended, or abort; the seal keeps off a Finish that
-// is still on its way from who knew more.
+// The vote of a deleted space is lost. The new seal names the deleted spaces, so the other participants ignore a
+// delayed kFinish that was based on the lost vote.
 void Attempt::ExcludeDeletedSpaces(ParticipantMask deleted) {
   deleted_spaces_ |= deleted;
   StartRound(Phase::kInquiring, Action::Type::kSeal, participants_);

@@ -1,7 +1,7 @@
-// Every state that the shipped halves of the protocol, txn::Attempt and coord::cross_space::After, can reach for one
-// attempt: requests in any order, refused, or unanswered and then executed at any later time and any number of times;
-// resolvers that begin whenever there is a row; a space that is deleted by force and still answers some. From each
-// state in which all have died, one more resolver must end it.
+// Model-checks one attempt, using the production code of both sides: txn::Attempt and coord::cross_space::NextState.
+// Requests may arrive in any order, be rejected, or go unanswered and be applied later any number of times. Resolvers
+// may start whenever a participant has a record, and a force-deleted space may still answer some requests. From every
+// reachable state, one more resolver must finish the attempt consistently.
 #include "txn/cross_space/attempt.h"
 
 #include <gtest/gtest.h>
@@ -17,18 +17,18 @@ namespace quorate::txn {
 namespace {
 
 struct ModelBounds {
-  std::size_t participants = 2, resolvers = 1;  // the latter at a time
+  std::size_t participants = 2, resolvers = 1;  // `resolvers` limits the concurrent resolvers.
   int lost_replies = 1;
   bool classic = false, in_order = false;
-  std::size_t first = 0;                 // the place that is prepared first
-  Attempt::ParticipantMask deleted = 0;  // may be
+  std::size_t first = 0;                 // The participant that is prepared first.
+  Attempt::ParticipantMask deleted = 0;  // The participants that may be force-deleted.
 };
 
 class AttemptExplorer {
  public:
   explicit AttemptExplorer(const ModelBounds& bounds) : bounds_(bounds) {}
 
-  // What is wrong; empty: nothing.
+  // Returns a description of a violation, or an empty string if there is none.
   std::string Explore() {
     InternActor({});
     World first;
@@ -54,21 +54,21 @@ class AttemptExplorer {
   };
   struct ModelParticipant {
     ParticipantState state;
-    Stage vote = Stage::kUnknown;  // the outcome that its yes asks for
-    Stage end = Stage::kUnknown;   // what became of that yes
+    Stage vote = Stage::kUnknown;  // The outcome that this participant's vote calls for.
+    Stage end = Stage::kUnknown;   // The outcome that it reached after it was prepared.
     auto operator<=>(const ModelParticipant&) const = default;
   };
   struct ClusterState {
     std::array<ModelParticipant, 3> participants{};
     Attempt::ParticipantMask deleted = 0;
-    Stage reported = Stage::kUnknown;  // to the client
+    Stage reported = Stage::kUnknown;  // The outcome that the client was given.
     auto operator<=>(const ClusterState&) const = default;
   };
   struct World {
-    std::array<std::uint32_t, 3> actors{};  // the asker first; 0: none
+    std::array<std::uint32_t, 3> actors{};  // The coordinator is first. 0 means no actor.
     int lost_replies = 0;
     ClusterState cluster;
-    std::vector<Request> orphaned_requests;  // whose answers nobody awaits
+    std::vector<Request> orphaned_requests;  // No actor waits for their replies.
     auto operator<=>(const World&) const = default;
   };
 
@@ -96,7 +96,8 @@ class AttemptExplorer {
       participant->end = participant->state.stage;
   }
 
-  // The worlds after it; none: it is refused. The last space's compares may fail, or its branch.
+  // Returns the possible worlds after `request` is applied, or none if the request is rejected. The last participant
+  // may also fail its compares or reject its branch.
   std::vector<World> WorldsAfter(const World& world, const Request& request) const {
     std::vector<World> all;
     if (request.action.type != ActionType::kPrepare) {
@@ -149,8 +150,8 @@ class AttemptExplorer {
     for (const Request& orphan : world.orphaned_requests) {
       for (World& next : WorldsAfter(world, orphan)) Visit(std::move(next));
     }
-    for (std::size_t participant = 0; participant < bounds_.participants;
-         ++participant) {  // an abort is swept away, or the node's mark rises
+    // A participant may forget an aborted or unknown attempt at any time, through a sweep or a rising watermark.
+    for (std::size_t participant = 0; participant < bounds_.participants; ++participant) {
       if (has_row(world.cluster.participants.at(participant))) continue;
       World next = world;
       ApplyAction(&next.cluster.participants.at(participant), {ActionType::kForget});
@@ -158,7 +159,7 @@ class AttemptExplorer {
     }
   }
 
-  // Of the strays only those are kept that can still do what nothing else does.
+  // To keep the state space small, this drops the orphaned requests that can no longer lead to a new state.
   void Visit(World world) {
     std::erase_if(world.orphaned_requests, [&world](const Request& orphan) {
       const ModelParticipant& participant = world.cluster.participants.at(orphan.participant);

@@ -1,5 +1,6 @@
-// Every way in which two databases, the ledger, a program and recovery can meet: answers that are lost, requests that
-// land late, a program that dies, a recovery that works on old lists. What must hold then is in Check and Settle.
+// Model-checks two-phase commit with two SQL databases, the ledger, a client and recovery. It explores lost replies,
+// late requests, client crashes, and recovery that acts on stale lists. CheckInvariants and RecoverAndCheck state the
+// properties.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -29,15 +30,15 @@ enum class BranchState : std::uint8_t { kNothing, kActive, kPrepared, kCommitted
 
 struct ModelDatabase {
   BranchState branch = BranchState::kNothing;
-  bool foreign = true;  // a branch of somebody else is prepared as well
+  bool foreign = true;  // A branch of another application is also prepared.
   PreparedBranch ours;
 };
 
-// A request on its way whose sender does not wait any more.
+// A request in flight whose sender no longer waits for it.
 struct LateRequest {
   StepRequest step_request;
 };
-// A question of recovery; `answer`: it has been carried out, and the answer is on its way.
+// A request from recovery. If `response` is set, the request has been executed and the response is in flight.
 struct InFlightRequest {
   RecoveryRequest request;
   std::optional<RecoveryResponse> response;
@@ -64,7 +65,7 @@ struct World {
 
 class Model {
  public:
-  // `behind`: another one has gone before, whose decision begins this one.
+  // If `chained` is set, the transaction is begun by the decision of a previous transaction.
   Model(int faults, int crashes, int polls, bool compares_hold, bool names_known = false, bool chained = false)
       : chained_(chained) {
     ModelStore store;
@@ -135,7 +136,7 @@ class Model {
     }
   }
 
-  // ---- What can happen next
+  // ---- Transitions
 
   void Steps(const World& world, std::vector<World>* next) {
     const auto add = [next](World changed) { next->push_back(std::move(changed)); };
@@ -143,7 +144,7 @@ class Model {
       World ready = world;
       if (std::vector<StepRequest> step_requests = ready.client->TakeRequests(); !step_requests.empty()) {
         ready.step_requests.insert(ready.step_requests.end(), step_requests.begin(), step_requests.end());
-        return add(std::move(ready));  // it only hands over what it wants: nothing can come before that
+        return add(std::move(ready));  // Taking requests has no effect, so it needs no interleaving.
       }
     }
     for (std::size_t i = 0; i < world.step_requests.size(); ++i) ClientSteps(world, i, add);
@@ -187,11 +188,11 @@ class Model {
     add(std::move(good));
     if (world.faults == 0) return;
     --base.faults;
-    World lost = base;  // done, and nobody hears of it
+    World lost = base;  // The request is executed, but the reply is lost.
     ExecuteStep(&lost, step_request);
     DeliverReply(&lost, step_request, Reply{StepResult::kUnknown, std::nullopt});
     add(std::move(lost));
-    base.late.push_back({step_request});  // perhaps later
+    base.late.push_back({step_request});  // The request may be executed later.
     DeliverReply(&base, step_request, Reply{StepResult::kUnknown, std::nullopt});
     add(std::move(base));
   }
@@ -204,7 +205,7 @@ class Model {
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
     return world;
   }
-  // A session that has gone takes along what it had not prepared, unless its PREPARE is still on the way.
+  // When a session ends, its unprepared branch is discarded, unless a request such as PREPARE is still in flight.
   static void EndSession(World* world, const std::string& database) {
     if (database.empty()) return;
     for (const LateRequest& late : world->late) {
@@ -228,13 +229,13 @@ class Model {
       const RecoveryRequestBody& body = next.in_flight[i].request.body;
       const bool executed = next.in_flight[i].response.has_value();
       if (!executed) next.in_flight[i].response = Serve(&next, body);
-      // A list can be old when it arrives; the answer to anything else arrives at once.
+      // A list may be stale when it arrives. All other responses arrive immediately.
       if (executed || !std::holds_alternative<ListPreparedRequest>(body)) DeliverResponse(&next, i);
       add(std::move(next));
     }
   }
-  // What only reads the ledger, or notes something in it, is answered before anything else happens: what it leads to
-  // is what can come too late.
+  // Requests that only read or annotate the ledger are answered immediately. Only the actions that follow from them can
+  // be delayed.
   void CollectRecoveryRequests(World* world) {
     for (RecoveryRequest& request : world->recovery.TakeRequests(world->now_ms)) {
       const bool waits = std::holds_alternative<ListPreparedRequest>(request.body) ||
@@ -255,7 +256,7 @@ class Model {
     if (world->recovery.due_ms() > world->now_ms) CollectRecoveryRequests(world);
   }
 
-  // ---- Who carries it out
+  // ---- Executing requests
 
   struct Reply {
     StepResult result = StepResult::kOk;
@@ -279,7 +280,7 @@ class Model {
       DecideArguments arguments{kId, 1, commit ? Outcome::kCommit : Outcome::kAbort, commit, commit ? "d" : "", "", 1};
       const DecideCall decided = Run(&world->store, DecideCall(identity_, arguments), world->compares_hold);
       if (!decided.result().ok()) violation_ = decided.result().status().message();
-      // What it compared is another after it: asked again it must not be judged again.
+      // The commit changes the compared keys, so a retry must not evaluate the compares again.
       if (commit) world->compares_hold = false;
       return {StepResult::kOk, decided.result().ok() ? *decided.result() : Outcome::kExpired};
     }
@@ -317,7 +318,8 @@ class Model {
       std::vector<StoredValue> found;
       store.Read(range, &found);
       std::vector<Entry> entries = ParseEntries(found);
-      // Recovery counts a limit from its first sight. This makes it expire at kLimitMs, without spending a look.
+      // Recovery times a limit from when it first sees the entry. This makes it expire at kLimitMs without an extra
+      // poll.
       for (Entry& entry : entries) entry.begin_ms = world->now_ms;
       return entries;
     };
@@ -359,9 +361,9 @@ class Model {
     return std::monostate();
   }
 
-  // ---- What must hold
+  // ---- Properties
 
-  // At every moment.
+  // These must hold in every state.
   void CheckInvariants(const World& world) {
     bool committed = false;
     bool rolled_back = false;
@@ -377,7 +379,7 @@ class Model {
     if (world.reported == Outcome::kAbort && keys) violation_ = "told abort, and it was committed: " + Describe(world);
   }
 
-  // When all is well again and time has passed, nothing is in doubt.
+  // Once faults have stopped and time has passed, no branch may remain in doubt.
   void RecoverAndCheck(World world) {
     ++final_states_;
     world.faults = 0;

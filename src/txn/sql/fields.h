@@ -1,5 +1,5 @@
-// The texts of the ledger's keys: "begun=1766327211123 databases=orders,stock why=the rest of the line". Pure
-// functions.
+// Parses the values of the ledger's keys, which are lists of fields such as "begun=1766327211123 databases=orders,stock
+// why=the rest of the line". The functions may be called from any thread.
 #pragma once
 
 #include <charconv>
@@ -8,7 +8,7 @@
 
 namespace quorate::txn {
 
-// The value of `name`, and of "why" the rest of the line; empty without one.
+// Returns the value of the field `name`, or "" if there is none. The value of "why" extends to the end of `text`.
 inline std::string_view ParseField(std::string_view text, std::string_view name) {
   while (!text.empty()) {
     const std::string_view word = text.substr(0, text.find(' '));
@@ -21,7 +21,7 @@ inline std::string_view ParseField(std::string_view text, std::string_view name)
   return {};
 }
 
-// 0 where there is none.
+// Returns 0 if `text` does not start with a number.
 inline std::uint64_t ParseNumber(std::string_view text, int base = 10) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number, base);

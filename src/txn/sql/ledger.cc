@@ -17,7 +17,7 @@ constexpr std::string_view kEndedSuffix = "/ended";
 
 std::string LedgerKey(std::string_view name) {
   std::string key;
-  key.reserve(kLedgerPrefix.size() + name.size() + kTransactionIdMax + 3 + kOutcomeSuffix.size());  // for what follows
+  key.reserve(kLedgerPrefix.size() + name.size() + kTransactionIdMax + 3 + kOutcomeSuffix.size());  // And any suffix.
   key.append(kLedgerPrefix).append(name);
   return key;
 }
@@ -73,7 +73,7 @@ Condition IdentityUnchanged(const LedgerIdentity& identity) {
   return {Condition::Type::kUnchanged, ServiceKey(), identity.mod_revision};
 }
 
-// What stands there of a transaction that begins.
+// Adds the condition and the writes that begin an attempt.
 void AddBeginWrites(const BeginArguments& arguments, std::uint32_t attempt, StoreTransaction* transaction) {
   const std::string key = EntryKey(arguments.id, attempt);
   transaction->conditions.push_back({Condition::Type::kAbsent, key});
@@ -83,7 +83,7 @@ void AddBeginWrites(const BeginArguments& arguments, std::uint32_t attempt, Stor
   transaction->writes.push_back({OpenKey(arguments.id, attempt), ""});
 }
 
-// "AA", "AA/outcome", "AA/ended" behind the id of an entry's key.
+// The parts of a key "ID/AA", "ID/AA/outcome" or "ID/AA/ended". `part` is the text after AA.
 struct EntryKeyParts {
   std::string id;
   std::uint32_t attempt = 0;
@@ -204,7 +204,7 @@ bool IdentifyCall::OnResponse(const StoreResponse& response) {
     return true;
   }
   std::optional<LedgerIdentity> found = ParseIdentity(response.values);
-  if (!found) {  // it went in between, or somebody wrote something else there: as if there were none
+  if (!found) {  // The key was deleted in the meantime or has a foreign value. Create a new identity.
     BuildWrite({Hex(random_), response.cluster, 0, response.values.empty() ? 0 : response.values.front().mod_revision});
     return true;
   }
@@ -264,7 +264,7 @@ bool BeginCall::OnResponse(const StoreResponse& response) {
     return false;
   }
   std::vector<Entry> entries = ParseEntries(response.values);
-  if (entries.empty()) return true;  // it went in between: once more
+  if (entries.empty()) return true;  // The entry was deleted in the meantime. Try again.
   Entry& last = entries.back();
   if (last.databases != arguments_.databases) {
     result_ = Status(StatusCode::kAlreadyExists, "transaction " + last.id + " was begun with other databases (" +
@@ -311,20 +311,21 @@ void DecideCall::BuildRequest() {
   next_request_.with_client_txn = arguments_.with_client_txn;
   next_request_.writes = {{outcome, text(arguments_.requested, arguments_.reason)}};
   if (!arguments_.by_operator)
-    next_request_.writes.push_back(delete_open_key);  // recovery does it, when it has seen the branches
+    next_request_.writes.push_back(delete_open_key);  // For an operator, recovery deletes it after seeing the branches.
   if (arguments_.with_client_txn)
     next_request_.abort_writes = {{outcome, text(Outcome::kAbort, "its compares did not hold")}, delete_open_key};
   if (arguments_.begin_next) AddBeginWrites(*arguments_.begin_next, 1, &next_request_);
   next_request_.reads = {{ServiceKey(), ""}, EntryRangeOf(arguments_.id)};
 }
 
-// A branch of it came back with a restored database: recovery ends that as the person says, and then forgets it.
+// Creates an entry for an operator's decision on an unknown transaction, such as one whose branch came back with a
+// restored database. Recovery ends the branch as decided, and later forgets the entry.
 void DecideCall::BuildAdoptRequest() {
   adopted_ = true;
   const std::string now = std::to_string(arguments_.now_ms);
   next_request_.conditions = {IdentityUnchanged(identity_),
                               {Condition::Type::kAbsent, EntryKey(arguments_.id, arguments_.attempt)}};
-  next_request_.writes.resize(1);  // the outcome
+  next_request_.writes.resize(1);  // Keeps only the write of the outcome.
   next_request_.writes.push_back(
       {EntryKey(arguments_.id, arguments_.attempt), "begun=" + now + " limit=" + now + " databases="});
 }
@@ -350,7 +351,7 @@ bool DecideCall::OnResponse(const StoreResponse& response) {
   }
   if (entry == entries.end()) {
     result_ = Outcome::kExpired;
-  } else if (entry->outcome == Outcome::kOpen && arguments_.begin_next) {  // it may be the next one's id that is taken
+  } else if (entry->outcome == Outcome::kOpen && arguments_.begin_next) {  // The next id may be taken.
     arguments_.begin_next.reset();
     BuildRequest();
     return true;
@@ -368,7 +369,7 @@ bool DecideCall::OnResponse(const StoreResponse& response) {
   return false;
 }
 
-// ---- The rest
+// ---- Single transactions
 
 StoreTransaction DeleteUnusedEntry(const std::string& id) {
   const std::string key = EntryKey(id, 1);

@@ -1,3 +1,4 @@
+// Tests the ledger's calls and Recovery against ModelStore, and the encodings of reports and branch names.
 #include "txn/sql/ledger.h"
 
 #include <gmock/gmock.h>
@@ -73,7 +74,7 @@ TEST_F(LedgerTest, DecisionCanBeginNextTransaction) {
   EXPECT_FALSE(decide(kId, another).began_next()) << "it was decided before";
   EXPECT_FALSE(decide(next, another, false).began_next()) << "its compares did not hold";
   EXPECT_THAT(open(), testing::IsEmpty());
-  // An id that is taken is no reason not to decide.
+  // The decision succeeds even if the next id is already taken.
   ASSERT_TRUE(Start(another).result().ok());
   const DecideCall taken = decide(another, kId);
   EXPECT_EQ(*taken.result(), Outcome::kCommit);
@@ -97,7 +98,7 @@ TEST_F(LedgerTest, RepeatingACallChangesNothing) {
   EXPECT_EQ(Start(kId).result()->begin_ms, 100);
   ASSERT_TRUE(Commit().result().ok());
   const std::string before = store.Describe();
-  const DecideCall again = Commit("d1", false);  // its own write has made its compares false
+  const DecideCall again = Commit("d1", false);  // The first commit has made its own compares false.
   EXPECT_EQ(*again.result(), Outcome::kCommit);
   EXPECT_TRUE(again.repeated());
   EXPECT_EQ(*Abort().result(), Outcome::kCommit);
@@ -150,7 +151,7 @@ TEST_F(LedgerTest, RetryAbortsOpenAttemptAndStartsNewOneUnlessCommitted) {
   EXPECT_FALSE(store.Has(kClientKey));
   EXPECT_EQ(*Commit("d1", true, 2).result(), Outcome::kCommit);
   EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->outcome, Outcome::kCommit);
-  // What was open when the store was restored may have been committed in its former life.
+  // A transaction that is open in a restored store may have been committed after the backup was taken.
   const std::string other = "1766327211124-b";
   ASSERT_TRUE(Start(other).result().ok());
   store.cluster = 8;
@@ -191,7 +192,7 @@ TEST_F(LedgerTest, TransactionBegunBeforeRestoreIsNotDecidedUntilAccepted) {
   EXPECT_EQ(
       *::quorate::txn::Run(&store, DecideCall(identity(), {fresh, 1, Outcome::kCommit, true, "d", "", 300})).result(),
       Outcome::kCommit);
-  // Until somebody has looked.
+  // The old transaction can be decided once an operator accepts the restore.
   store.Run(AcceptRestored(identity()));
   EXPECT_EQ(identity().restore_revision, 0);
   EXPECT_EQ(*Commit().result(), Outcome::kCommit);
@@ -205,7 +206,7 @@ TEST_F(LedgerTest, CallWithOldIdentityReportsStale) {
   EXPECT_TRUE(::quorate::txn::Run(&store, DecideCall(old, {kId, 1, Outcome::kCommit, true, "d", "", 1})).stale());
 }
 
-// ---- Recovery, where a person is needed
+// ---- Recovery
 
 struct RecoveryTest : LedgerTest {
   static constexpr std::size_t kPage = 3;
@@ -218,7 +219,8 @@ struct RecoveryTest : LedgerTest {
     const BranchName name{identity().service, id, 1, "a"};
     return {PostgresName(name), "", name};
   }
-  // One look at the databases, of which a holds `prepared`.
+  // Answers recovery's requests until it has none left, and returns the branches that it asked to end. Database "a"
+  // lists `prepared`, and the other databases list nothing.
   std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<PreparedBranch>& prepared,
                                             std::uint64_t now_ms) {
     std::vector<EndBranchRequest> ends;
@@ -259,9 +261,9 @@ struct RecoveryTest : LedgerTest {
     }
     return ends;
   }
-  bool databases_down = false;       // the databases
-  std::uint64_t wall_ahead_ms = 0;   // of the monotonic clock
-  std::vector<std::string> expired;  // ids that recovery has asked to abort
+  bool databases_down = false;
+  std::uint64_t wall_ahead_ms = 0;   // How far the wall clock is ahead of the monotonic clock.
+  std::vector<std::string> expired;  // The ids that recovery has asked to abort.
 };
 
 TEST_F(RecoveryTest, UnknownBranchIsReportedAndNotEnded) {
@@ -277,7 +279,7 @@ TEST_F(RecoveryTest, AfterRestoreCommitsAreFinishedAndRollbacksAreDeferred) {
   ASSERT_TRUE(Start(aborted).result().ok());
   store.cluster = 8;
   Recovery recovery(identity().service, identity().restore_revision, {"a"}, {});
-  RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // starts their timers
+  RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // Starts the limit timers.
   const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 10'000);
   ASSERT_EQ(ends.size(), 1);
   EXPECT_TRUE(ends[0].commit);
@@ -300,8 +302,8 @@ TEST_F(RecoveryTest, MissingBranchOfOperatorDecisionIsReported) {
   ASSERT_EQ(resolve(kId), Outcome::kAbort);
   ASSERT_EQ(resolve(single_database_id), Outcome::kAbort);
   Recovery first(identity().service, 0, {"a", "b"}, {});
-  RunRecovery(&first, {Branch(kId), Branch(single_database_id)}, 5'000);  // starts their timers
-  // That it was there is noted before it goes, so that one who follows knows it, too.
+  RunRecovery(&first, {Branch(kId), Branch(single_database_id)}, 5'000);  // Starts the limit timers.
+  // Recovery records that it found the branch before it ends the branch, so that a successor knows this too.
   EXPECT_THAT(RunRecovery(&first, {Branch(kId), Branch(single_database_id)}, 10'000), testing::IsEmpty());
   EXPECT_THAT(Read().found_in, testing::ElementsAre("a"));
   Recovery another(identity().service, 0, {"a", "b"}, {});
@@ -323,7 +325,7 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   ASSERT_TRUE(Commit("d1", true, 2).result().ok());
   const BranchName name{identity().service, kId, 2, "a"};
   Recovery recovery(identity().service, 0, {"a"}, {});
-  RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
+  RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // Starts the limit timers.
   const std::vector<EndBranchRequest> ends =
       RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
   ASSERT_EQ(ends.size(), 2);

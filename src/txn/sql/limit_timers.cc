@@ -5,7 +5,8 @@
 namespace quorate::txn {
 namespace {
 
-// Callers poll an unfinished transaction every few seconds, so one that is unused for this long has finished.
+// Callers poll an unfinished transaction every few seconds. If a timer is unused for this long, its transaction has
+// ended.
 constexpr std::uint64_t kUnusedTimerMs = 600'000;
 
 }  // namespace

@@ -8,7 +8,7 @@
 namespace quorate::txn {
 namespace {
 
-constexpr std::size_t kTimeDigits = 13;  // until the year 2286
+constexpr std::size_t kTimeDigits = 13;  // Enough until the year 2286.
 constexpr std::size_t kServiceDigits = 16;
 
 bool IsIdCharacter(char c) {
@@ -77,7 +77,7 @@ std::optional<BranchName> ParseXaName(std::int64_t format, std::string_view glob
   const auto attempt = ParseInteger<std::uint32_t>(global.substr(last + 1));
   if (!IdTimeMs(id) || !attempt || *attempt < 1 || *attempt > kAttemptsMax) return std::nullopt;
   BranchName branch{std::string(global.substr(0, kServiceDigits)), std::string(id), *attempt, std::string(qualifier)};
-  // One spelling alone is ours: "01" would be ended under a name that the database does not have.
+  // Accept only the canonical spelling. A branch with attempt "01" would be ended under a name that does not exist.
   if (XaGlobalId(branch) != global) return std::nullopt;
   return branch;
 }

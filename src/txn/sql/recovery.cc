@@ -12,8 +12,8 @@
 namespace quorate::txn {
 namespace {
 
-constexpr std::size_t kPagesMax = 50;             // of what waits to be forgotten
-constexpr std::size_t kUnknownDatabasesMax = 32;  // bounds the report, because clients choose the names
+constexpr std::size_t kPagesMax = 50;             // Limits the pages of entries that wait to be deleted.
+constexpr std::size_t kUnknownDatabasesMax = 32;  // Bounds the report, because clients choose the names.
 
 bool Contains(const std::vector<std::string>& names, const std::string& name) {
   return std::find(names.begin(), names.end(), name) != names.end();
@@ -69,7 +69,7 @@ void Recovery::OnResponse(std::uint64_t request_id, const RecoveryResponse& resp
                           std::uint64_t wall_ms) {
   wall_ms_ = wall_ms;
   const auto found = pending_.find(request_id);
-  if (found == pending_.end()) return;  // answered twice
+  if (found == pending_.end()) return;  // A duplicate response.
   const Pending request = std::move(found->second);
   pending_.erase(found);
   ++sequence_;
@@ -87,7 +87,7 @@ void Recovery::OnResponse(std::uint64_t request_id, const RecoveryResponse& resp
   } else if (std::holds_alternative<ReadEntriesRequest>(request.body) && entries != nullptr) {
     OnEntriesRead(request.database, &poll, *entries, now_ms);
   } else if (std::holds_alternative<ReadEntriesRequest>(request.body)) {
-    poll.report.in_doubt = poll.listed;  // the ledger did not answer
+    poll.report.in_doubt = poll.listed;  // The ledger did not respond.
   } else if (const auto* expire = std::get_if<ExpireEntryRequest>(&request.body)) {
     Entry entry;
     entry.id = expire->id;
@@ -114,15 +114,15 @@ bool Recovery::LimitExpired(const Entry& entry, std::uint64_t now_ms, std::uint6
   if (entry.outcome != Outcome::kOpen && wall_ms_ > entry.deadline_ms + kIdClockSkewMaxMs) return true;
   const std::uint64_t remaining_ms = limit_timers_.RemainingMs(entry, now_ms);
   if (remaining_ms == 0) return true;
-  const std::uint64_t pause_ms = std::max(remaining_ms, options_.interval_ms / 10);  // tiny limits cause no busy loop
+  const std::uint64_t pause_ms = std::max(remaining_ms, options_.interval_ms / 10);  // Avoids a busy loop.
   *next_poll_ms = std::min(*next_poll_ms, now_ms + pause_ms);
   return false;
 }
 
-// ---- A look at a database
+// ---- Database polls
 
 void Recovery::OnBranchesListed(const std::string& database, DatabasePoll* poll, const RecoveryResponse& response) {
-  poll->outstanding = 1;  // this answer
+  poll->outstanding = 1;  // Counts this response, which OnResponse subtracts.
   const auto* prepared = std::get_if<std::vector<PreparedBranch>>(&response);
   if (prepared == nullptr) {
     const auto* status = std::get_if<Status>(&response);
@@ -163,7 +163,7 @@ void Recovery::OnEntriesRead(const std::string& database, DatabasePoll* poll, co
 
 void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch,
                              const Entry& entry, std::uint64_t now_ms) {
-  if (!LimitExpired(entry, now_ms, &poll->expiry_ms)) {  // its program is at it, and would find nothing to end
+  if (!LimitExpired(entry, now_ms, &poll->expiry_ms)) {  // The client may still end the branch itself.
     poll->report.in_doubt.push_back(branch);
     return;
   }
@@ -173,7 +173,7 @@ void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, co
     found.found_in.push_back(database);
     std::erase(found.missing_in, database);
     ++poll->outstanding;
-    return Enqueue(RecordEndedRequest{std::move(found)}, database);  // the next look ends it
+    return Enqueue(RecordEndedRequest{std::move(found)}, database);  // The next poll ends the branch.
   }
   if (entry.outcome == Outcome::kCommit) return EndBranch(database, poll, branch, entry, true);
   if (PredatesRestore(entry) && !(entry.by_operator && entry.decision_revision > restore_revision_)) {
@@ -190,7 +190,7 @@ void Recovery::EndBranch(const std::string& database, DatabasePoll* poll, const 
                          const Entry& entry, bool commit) {
   ++poll->outstanding;
   Enqueue(EndBranchRequest{database, branch, commit}, database);
-  // Its outcome is kept for a while from now on, not from the decision on.
+  // Record the end time, so that the retention period counts from now and not from the decision.
   if (entry.ended_ms == 0 && !entry.id.empty()) {
     ++poll->outstanding;
     Enqueue(RecordEndedRequest{entry}, database);
@@ -205,7 +205,7 @@ void Recovery::FinishPoll(const std::string& database, DatabasePoll* poll, std::
   ForgetEndedEntries();
 }
 
-// ---- The ledger's own round
+// ---- Ledger polls
 
 void Recovery::OnOpenEntries(const std::vector<Entry>& entries, std::uint64_t now_ms) {
   oldest_open_ms_ = 0;
@@ -235,12 +235,12 @@ void Recovery::TrackOperatorDecision(const Entry& entry, std::uint64_t now_ms) {
     const auto poll = polls_.find(name);
     const bool unconfirmed =
         poll == polls_.end() || poll->second.listed_seq <= first_read_seq || HasBranchOf(poll->second.listed, entry);
-    // An entry that is older than the list: a newer one tells whether recovery has ended it.
+    // Trust an absence only if `entry` was requested after it was seen. An older read may lack a newer `found_in`.
     if (unconfirmed || absent_since.emplace(name, sequence_).first->second >= open_requested_seq_) {
       ended_everywhere = false;
     } else if (!Contains(entry.found_in, name) && !Contains(entry.missing_in, name) &&
                entry.decided_ms >= entry.deadline_ms) {
-      updated.missing_in.push_back(name);  // until the limit its program may have ended it, as decided
+      updated.missing_in.push_back(name);  // Had it been decided within the limit, the client could have ended it.
     }
   }
   for (const std::string& name : updated.missing_in) missing_[name].push_back(entry.id);
@@ -273,8 +273,8 @@ void Recovery::ReportUnknownDatabases(const Entry& entry) {
 }
 
 void Recovery::OnOldestEntries(const std::vector<Entry>& entries) {
-  // What cannot go, since its database is away, holds up nothing behind it.
-  // Ids begin with their time: behind a young one nothing is old.
+  // Paging moves past entries that cannot be deleted, so an unreachable database does not block later entries. Ids
+  // start with their creation time, so paging stops at the first page that ends with a recent id.
   const bool more = entries.size() >= options_.page_size &&
                     IdTimeMs(entries.back().id).value_or(0) + options_.retention_ms <= wall_ms_;
   oldest_after_ = more ? entries.back().id : "";
@@ -285,14 +285,14 @@ void Recovery::OnOldestEntries(const std::vector<Entry>& entries) {
       continue;
     candidates_.push_back({entry, sequence_});
   }
-  // Programs may decide many pages between two looks, and as many have to go.
+  // Clients may decide many pages of entries between two polls, and deletion must keep up.
   if (more && candidates_.size() > before && candidates_.size() < kPagesMax * options_.page_size)
     Enqueue(ListOldestRequest{oldest_after_});
 }
 
 bool Recovery::HasEnded(const ForgetCandidate& candidate) const {
   const Entry& entry = candidate.entry;
-  // Of a database that is not configured any more nobody can say it: a person resolves it.
+  // If a database is not configured, recovery cannot confirm that its branch has ended. An operator must resolve that.
   if (!std::ranges::all_of(entry.databases, [this](const std::string& name) { return polls_.contains(name); }))
     return false;
   return std::ranges::all_of(polls_, [&](const auto& named) {
@@ -313,7 +313,7 @@ void Recovery::ForgetEndedEntries() {
     return true;
   });
   if (!ended.empty()) Enqueue(ForgetEntriesRequest{std::move(ended)});
-  // What every database that answers has been asked about since, and is not forgotten, is read again later.
+  // Once every reachable database has been listed again, drop the remaining candidates. A later poll rereads them.
   if (std::all_of(polls_.begin(), polls_.end(), [this](const auto& poll) {
         return !poll.second.report.problem.empty() || candidates_.empty() ||
                poll.second.listed_seq > candidates_.back().read_seq;
@@ -328,7 +328,7 @@ std::string Recovery::Describe() const {
     text += "|" + database + (poll.in_flight ? "+" : "-") + std::to_string(poll.due_ms) + "," +
             std::to_string(poll.outstanding) + poll.report.problem;
     for (const PreparedBranch& branch : poll.listed) text += " " + branch.raw_name;
-    // Of the counts only their order matters.
+    // Only the order of the sequence numbers matters.
     for (const ForgetCandidate& candidate : candidates_) {
       text += poll.listed_seq > candidate.read_seq ? "<" : poll.requested_seq > candidate.read_seq ? "=" : ">";
     }

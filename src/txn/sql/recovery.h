@@ -1,19 +1,21 @@
-// Recovery: who looks after transactions whose program has gone. It turns what is open past its limit into aborts, ends
-// what databases still hold prepared as the ledger says, and forgets what has ended.
+// Recovery finishes transactions with SQL databases whose client has gone away. It aborts the transactions that are
+// open past their time limit, commits or rolls back prepared branches as the ledger (txn/sql/ledger.h) says, and
+// deletes old entries from the ledger.
 //
-// Driven by quorate-drivers, one at a time in a cluster (two would do no harm). It says what to ask of the ledger and
-// of the databases; each question gets one answer, late, in any order, or an error. The clocks are arguments, and
-// decide only how soon something is asked. `now_ms` is monotonic. Plain values; no thread rule.
+// The class does no I/O. Its caller, quorate-drivers, sends each request to the ledger or a database and passes back
+// one response or an error, with any delay and in any order. One instance runs per cluster, but a second one would be
+// harmless. The clocks are arguments and affect only when a request is made. `now_ms` is monotonic. Not thread-safe.
 //
 // Invariants:
-//  1. A branch is ended only as an outcome in the ledger says, which was read after the branch was seen.
-//  2. That a branch has ended is believed of a list that began later and lacks it, never of an error.
-//  3. A database that does not answer holds up no other.
-//  4. Until its limit a transaction is its program's: whoever ends its own branches finds them there.
-//  5. Of what was begun before the store was restored nothing is rolled back, unless a person has decided it since: its
-//     former life may have committed it.
-//  6. Where a person has decided, a branch is noted in the ledger before it is ended, so that one that is missing is
-//     known to have been ended by somebody else.
+// 1. A branch is ended only according to an outcome that was read from the ledger after the branch was listed.
+// 2. A branch counts as ended only if a later listing of its database lacks it. An error never proves that it has
+//    ended.
+// 3. A database that does not respond delays no other database.
+// 4. Until its time limit expires, a transaction belongs to its client, and recovery does not end its branches.
+// 5. A transaction that began before the store was restored is not rolled back, unless an operator has decided it
+//    since. The store may have committed it after the backup was taken.
+// 6. If an operator has decided a transaction, each branch is recorded in the ledger before it is ended. A branch that
+//    is missing and not recorded is therefore known to have been ended by someone else.
 #pragma once
 
 #include <cstdint>
@@ -32,36 +34,36 @@
 
 namespace quorate::txn {
 
-// What a database holds prepared, of any program.
+// A prepared transaction in a database. It may belong to any program.
 struct PreparedBranch {
-  std::string raw_name;            // as the database calls it
-  std::string owner;               // who may end it; empty: anybody
-  std::optional<BranchName> name;  // nothing: not ours
+  std::string raw_name;            // The name in the database.
+  std::string owner;               // The role needed to end it. Empty if no role change is needed.
+  std::optional<BranchName> name;  // nullopt if it is not a Quorate branch.
   friend bool operator==(const PreparedBranch&, const PreparedBranch&) = default;
 };
 
 struct RecoveryOptions {
-  std::uint64_t interval_ms = 5'000;        // between looks at a database and at the ledger
-  std::uint64_t retention_ms = 86'400'000;  // how long an outcome is kept after its last branch has ended
-  std::size_t page_size = 1'000;            // entries that are looked at together
+  std::uint64_t interval_ms = 5'000;        // The time between polls of each database and of the ledger.
+  std::uint64_t retention_ms = 86'400'000;  // How long an outcome is kept after its last branch has ended.
+  std::size_t page_size = 1'000;            // The number of ledger entries per read.
 };
 
-// What is asked. `ticket` comes back with the answer.
+// ---- Requests. The caller passes RecoveryRequest::id back with the response.
 struct ListPreparedRequest {
   std::string database;
 };
-struct ReadEntriesRequest {  // all attempts of these
+struct ReadEntriesRequest {  // Reads all attempts of these transactions.
   std::vector<std::string> ids;
 };
-struct ListOpenRequest {};  // entries without an outcome, or with a person's that is not carried out everywhere
-struct ListOldestRequest {  // the first `page` entries, of ids behind `after`
+struct ListOpenRequest {};  // Reads the entries that are undecided, or whose operator decision is not yet complete.
+struct ListOldestRequest {  // Reads the first `page_size` entries with ids after `after`.
   std::string after;
 };
-struct ExpireEntryRequest {  // to be aborted, because its limit is over
+struct ExpireEntryRequest {  // Aborts an attempt whose time limit has expired.
   std::string id;
   std::uint32_t attempt = 1;
 };
-struct EndBranchRequest {  // COMMIT PREPARED, XA ROLLBACK and their like
+struct EndBranchRequest {  // Runs COMMIT PREPARED, XA ROLLBACK or the like.
   std::string database;
   PreparedBranch branch;
   bool commit = false;
@@ -69,7 +71,7 @@ struct EndBranchRequest {  // COMMIT PREPARED, XA ROLLBACK and their like
 struct RecordEndedRequest {
   Entry entry;
 };
-struct CloseEntryRequest {  // a person's outcome is carried out everywhere
+struct CloseEntryRequest {  // Marks an operator's decision as carried out in every database.
   Entry entry;
 };
 struct ForgetEntriesRequest {
@@ -83,21 +85,24 @@ struct RecoveryRequest {
   RecoveryRequestBody body;
 };
 
-using RecoveryResponse = std::variant<Status,          // it could not be asked, or nobody knows what came of it
-                                      std::monostate,  // done
-                                      std::vector<PreparedBranch>,  // of AskPrepared
-                                      std::vector<Entry>,           // of AskEntries, AskOpen, AskOldest
-                                      Outcome>;                     // of AskExpire: what holds
+// The response to a RecoveryRequest is one of:
+// - Status if the request failed or its result is unknown.
+// - The prepared branches, for ListPreparedRequest.
+// - The entries, for ReadEntriesRequest, ListOpenRequest and ListOldestRequest.
+// - The recorded Outcome, for ExpireEntryRequest.
+// - std::monostate for any other request that succeeded.
+using RecoveryResponse = std::variant<Status, std::monostate, std::vector<PreparedBranch>, std::vector<Entry>, Outcome>;
 
-// What people are to see.
+// The state of one database, for operators.
 struct DatabaseReport {
-  std::string problem;  // why it could not be asked; the branches are then those of the last list. Empty: all is well
-  std::string refusal;  // what it said when a branch was to be ended
-  std::vector<PreparedBranch> in_doubt;  // ours, without a final outcome yet
-  std::vector<PreparedBranch>
-      unknown_branches;  // ours, but the ledger does not know them: the database was restored, perhaps
-  std::vector<PreparedBranch> awaiting_operator;  // to be rolled back once a person has looked at the restored store
-  // Transactions that a person has decided, and of which it held no branch: it may not agree.
+  std::string problem;  // Why the last listing failed, or empty. If set, the branches are from an earlier listing.
+  std::string refusal;  // The database's error when recovery tried to end a branch.
+  std::vector<PreparedBranch> in_doubt;  // Branches of this ledger that cannot be ended yet.
+  // Branches that name this ledger but have no entry in it, for example because the database was restored.
+  std::vector<PreparedBranch> unknown_branches;
+  std::vector<PreparedBranch> awaiting_operator;  // Not rolled back until an operator accepts the restored store.
+  // Transactions that an operator has decided, but that had no branch in this database. The database may disagree with
+  // the decision.
   std::vector<std::string> missing;
 };
 
@@ -105,41 +110,40 @@ class Recovery {
  public:
   Recovery(std::string service, Revision restore_revision, std::vector<std::string> databases, RecoveryOptions options);
 
-  // What to ask now. Call it after each answer, and when due() has come.
+  // Returns the requests to send now. Call it after each response, and when due_ms() is reached.
   std::vector<RecoveryRequest> TakeRequests(std::uint64_t now_ms);
   void OnResponse(std::uint64_t request_id, const RecoveryResponse& response, std::uint64_t now_ms,
                   std::uint64_t wall_ms);
-  std::uint64_t due_ms() const;  // when Next has something to ask without an answer
-  void SetRestoreRevision(Revision restore_revision) {
-    restore_revision_ = restore_revision;
-  }  // 0: a person has looked
+  std::uint64_t due_ms() const;  // When TakeRequests will next have a request, if no response arrives before.
+  // Pass 0 once an operator has accepted the restore.
+  void SetRestoreRevision(Revision restore_revision) { restore_revision_ = restore_revision; }
 
-  // Has the configured databases, and those that transactions name although they are not configured.
+  // Returns a report for each configured database, and for each unconfigured database that a transaction names.
   const std::map<std::string, DatabaseReport>& reports() const { return reports_; }
-  std::uint64_t oldest_open_ms() const { return oldest_open_ms_; }  // when it was begun; 0: none is open
-  std::string Describe() const;                                     // equal where the future is: for models
+  std::uint64_t oldest_open_ms() const { return oldest_open_ms_; }  // The earliest begin time of an open entry, or 0.
+  std::string Describe() const;                                     // Serializes the state, for model checking.
 
  private:
-  // One look at a database: list, read what the ledger has on them, end them.
+  // The state of one database. A poll lists its prepared branches, reads their ledger entries, and ends the branches.
   struct DatabasePoll {
     std::uint64_t due_ms = 0;
     bool in_flight = false;
-    std::uint64_t listed_seq = 0;        // by count_, of the last whole list
-    std::uint64_t requested_seq = 0;     // by count_, of the list that is under way
-    std::vector<PreparedBranch> listed;  // ours, of the last whole list
-    std::size_t outstanding = 0;         // branches that are being ended, and what they wait for
-    std::uint64_t expiry_ms = 0;         // when the first limit of a listed branch expires
+    std::uint64_t listed_seq = 0;        // The requested_seq of the last successful listing.
+    std::uint64_t requested_seq = 0;     // The value of sequence_ when the latest listing was requested.
+    std::vector<PreparedBranch> listed;  // This ledger's branches in the last successful listing.
+    std::size_t outstanding = 0;         // The responses that the current poll still needs.
+    std::uint64_t expiry_ms = 0;         // When the first time limit of a listed branch expires.
     DatabaseReport report;
   };
-  struct ForgetCandidate {  // to be forgotten, once its databases lack it
+  struct ForgetCandidate {  // An old entry that is deleted once later listings show no branch of it.
     Entry entry;
-    std::uint64_t read_seq = 0;  // by count_
+    std::uint64_t read_seq = 0;  // The value of sequence_ when the entry was read.
   };
   struct Pending {
     RecoveryRequestBody body;
-    std::string database;   // of a look; empty: of the ledger's own round
-    PreparedBranch branch;  // that an AskExpire of a look is about
-    bool audit = false;     // an AskOldest that looks for unknown databases
+    std::string database;   // The polled database. Empty for a request of the ledger poll.
+    PreparedBranch branch;  // The branch that an ExpireEntryRequest of a database poll is for.
+    bool audit = false;     // Marks a ListOldestRequest that searches for unknown databases.
   };
 
   void Enqueue(RecoveryRequestBody body, std::string database = {}, PreparedBranch branch = {});
@@ -166,23 +170,23 @@ class Recovery {
   std::string service_;
   Revision restore_revision_;
   RecoveryOptions options_;
-  std::uint64_t sequence_ = 0;  // orders what is asked and answered
+  std::uint64_t sequence_ = 0;  // A logical clock that orders requests and responses.
   std::uint64_t last_request_id_ = 0;
   std::map<std::string, DatabasePoll> polls_;
   std::map<std::uint64_t, Pending> pending_;
   std::vector<RecoveryRequest> requests_;
   std::vector<ForgetCandidate> candidates_;
-  std::uint64_t open_requested_seq_ = 0;  // by count_
-  // What people have decided: by count_, when it was first read (under ""), and since when a list of each database
-  // lacks it.
+  std::uint64_t open_requested_seq_ = 0;  // The value of sequence_ at the latest ListOpenRequest.
+  // For each attempt that an operator has decided, maps "" to the sequence_ at which the decision was first read, and
+  // each database to the sequence_ at which a listing was first seen to lack the branch.
   std::map<std::pair<std::string, std::uint32_t>, std::map<std::string, std::uint64_t>> operator_decisions_;
-  std::map<std::string, std::vector<std::string>> missing_;  // for the reports
+  std::map<std::string, std::vector<std::string>> missing_;  // DatabaseReport::missing, by database.
   std::string oldest_after_;
   LimitTimers limit_timers_;
-  std::uint64_t wall_ms_ = 0;  // at the last answer
+  std::uint64_t wall_ms_ = 0;  // The wall time of the last response.
   // The audit reads the whole ledger, one page per round, to find decided transactions that name unknown databases.
   std::string audit_after_;
-  std::set<std::string> unknown_databases_;  // seen since the audit last started from the beginning
+  std::set<std::string> unknown_databases_;  // Seen since the audit last started from the beginning.
   std::uint64_t ledger_due_ms_ = 0;
   std::uint64_t oldest_open_ms_ = 0;
   std::map<std::string, DatabaseReport> reports_;

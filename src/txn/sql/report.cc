@@ -8,7 +8,7 @@
 namespace quorate::txn {
 namespace {
 
-constexpr std::size_t kProblemBytesMax = 300;  // what a database says may be long
+constexpr std::size_t kProblemBytesMax = 300;  // A database's error message can be long.
 
 std::string OneLine(std::string text) {
   std::replace_if(

@@ -1,8 +1,9 @@
-// Report: what recovery tells everybody, as the text of one key of the store (kReportKey), which is there as long as
-// somebody recovers: what is left prepared, since when, and which database does not answer.
+// RecoveryReport summarizes the state of recovery for operators: how many branches are still prepared, since when, and
+// which databases do not respond.
 //
-// Written by quorate-drivers, read by each member for its metrics and its status page. Pure values; garbage gives an
-// empty report.
+// quorate-drivers stores it as text under kReportKey, which exists while a recovery process runs. Each member reads it
+// for its metrics and its status page. ParseReport ignores lines that it does not understand. The functions may be
+// called from any thread.
 #pragma once
 
 #include <cstdint>
@@ -19,17 +20,17 @@ inline constexpr std::string_view kReportKey = "quorate/dtx/recovering";
 
 struct DatabaseSummary {
   std::string name;
-  std::uint64_t prepared = 0;        // branches of ours that have not ended
-  std::uint64_t oldest_ms = 0;       // when the oldest of their transactions was made; 0: there is none
-  std::uint64_t needs_operator = 0;  // of those: what recovery does not end by itself, since something was restored
-  std::string problem;               // why the database, or a branch, does not do as it should
-  std::uint64_t missing = 0;         // transactions that a person has decided, and of which it held nothing
+  std::uint64_t prepared = 0;        // This ledger's branches that have not ended.
+  std::uint64_t oldest_ms = 0;       // The creation time of their oldest transaction, or 0.
+  std::uint64_t needs_operator = 0;  // Prepared branches that recovery will not end, as after a restore.
+  std::string problem;               // The error from listing the database or from ending a branch.
+  std::uint64_t missing = 0;         // Transactions that an operator has decided, but that had no branch here.
   friend bool operator==(const DatabaseSummary&, const DatabaseSummary&) = default;
 };
 struct RecoveryReport {
-  std::string reporter;  // who recovers
+  std::string reporter;  // Names the recovery process.
   std::vector<DatabaseSummary> databases;
-  std::uint64_t oldest_ms() const;  // of all; 0: none
+  std::uint64_t oldest_ms() const;  // The minimum over all databases, or 0 if no branch is prepared.
   friend bool operator==(const RecoveryReport&, const RecoveryReport&) = default;
 };
 

@@ -1,22 +1,25 @@
-// What the ledger asks (txn/sql/ledger.h) in the shape of etcd's transactions, whichever library's values hold them.
-//
-// Used by dtx/ledger_proto.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read`
-// know those. Pure functions.
+// Translates the ledger's StoreTransaction (txn/sql/ledger.h) into an etcd transaction, and the etcd response into a
+// StoreResponse. The functions are templates, so that they work both with protobuf messages and with the C++ client's
+// own types. They may be called from any thread.
 #pragma once
 
 #include "txn/sql/ledger.h"
 
 namespace quorate::txn {
 
-// Make: Add(Guard | Write | KeyRange, Request*), of which a KeyRange is read where a condition does not hold;
-// AddProgram(Request*); Nest(Request*), which gives a transaction that runs there, too.
+// Fills `request` from `transaction`. `builder` must provide:
+// - Add(Condition, Request*), which adds a compare.
+// - Add(Write, Request*), which adds a write to the success branch.
+// - Add(KeyRange, Request*), which adds a read to the failure branch.
+// - AddProgram(Request*), which adds the client's compares and operations.
+// - Nest(Request*), which adds a nested transaction to the failure branch and returns it.
 template <class Builder, class Request>
 void FillRequest(const StoreTransaction& transaction, const Builder& builder, Request* request) {
   for (const Condition& condition : transaction.conditions) builder.Add(condition, request);
   for (const Write& write : transaction.writes) builder.Add(write, request);
   if (transaction.with_client_txn) {
     builder.AddProgram(request);
-    // Either a guard does not hold or a compare of the program's. Only the store can tell which, in the same breath.
+    // On failure, a nested transaction determines atomically whether a condition or a client's compare failed.
     request = builder.Nest(request);
     for (const Condition& condition : transaction.conditions) builder.Add(condition, request);
     for (const Write& write : transaction.abort_writes) builder.Add(write, request);
@@ -24,7 +27,8 @@ void FillRequest(const StoreTransaction& transaction, const Builder& builder, Re
   for (const KeyRange& range : transaction.reads) builder.Add(range, request);
 }
 
-// Read: Succeeded(answer), Nested(answer), AddFound(answer, StoreAnswer*). Cluster and revision are left to the caller.
+// Parses the response to a request from FillRequest. `parser` must provide Succeeded(response), Nested(response) and
+// AddFound(response, StoreResponse*). The caller sets `cluster` and `revision` in the result.
 template <class Parser, class Response>
 StoreResponse ParseResponse(const StoreTransaction& transaction, const Parser& parser, const Response& response) {
   StoreResponse result;

@@ -1,6 +1,6 @@
-// Which ids may still begin a transaction: only those whose outcome, if they have one, cannot be forgotten yet.
-//
-// Asked by whoever begins one: the server's service, the client library, `quorate dtx run`. Pure.
+// CheckIdAge decides whether an id may still begin a transaction. It refuses an id that is so old that its outcome may
+// already have been deleted, because a retry could then run the transaction twice. It also refuses ids from the future.
+// The function may be called from any thread.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,8 @@
 
 namespace quorate::txn {
 
-inline constexpr std::uint64_t kIdAgeMaxMs = 23 * 3'600'000;   // recovery keeps outcomes for an hour longer
-inline constexpr std::uint64_t kIdClockSkewMaxMs = 3'600'000;  // by which the clock of who made it may be ahead
+inline constexpr std::uint64_t kIdAgeMaxMs = 23 * 3'600'000;   // Recovery keeps outcomes for one hour longer.
+inline constexpr std::uint64_t kIdClockSkewMaxMs = 3'600'000;  // How far the clock of the id's creator may be ahead.
 
 inline Status CheckIdAge(const std::string& id, std::uint64_t now_ms) {
   const std::uint64_t id_time_ms = IdTimeMs(id).value_or(0);

@@ -50,17 +50,17 @@ void TwoPhaseCommit::OnResult(const StepRequest& request, StepResult result) {
       }
       break;
     case Step::kPrepare:
-      // Without an answer it may be prepared, now or later: only the ledger's word ends it.
+      // Without a response the branch may be prepared, now or later, so only the ledger's outcome may end it.
       branch =
           result == StepResult::kOk || result == StepResult::kUnknown ? BranchState::kPrepared : BranchState::kFinished;
       if (result == StepResult::kRefused)
-        Enqueue(Step::kRollBack, request.database);  // its session may be somebody's who goes on
+        Enqueue(Step::kRollBack, request.database);  // The caller may keep using the database session.
       if (result == StepResult::kRefused ||
           (result == StepResult::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes)))
         Fail();
       break;
     default:
-      return;  // an end that failed is recovery's
+      return;  // If a commit or rollback fails, recovery ends the branch.
   }
   Advance();
 }
@@ -70,7 +70,7 @@ void TwoPhaseCommit::OnBeginResult(bool ok) {
   if (ok) {
     StartWork();
   } else {
-    outcome_ = Outcome::kAbort;  // nothing is prepared, nor will be
+    outcome_ = Outcome::kAbort;  // No branch is prepared, and none will be.
     Fail();
   }
   Advance();
@@ -133,7 +133,7 @@ void TwoPhaseCommit::Advance() {
 void TwoPhaseCommit::OnOutcome(const StepRequest& /*order*/, Outcome outcome) {
   --in_flight_;
   outcome_ = outcome;
-  // "Expired" says that nobody knows it any more: a person will have to look.
+  // kExpired means that the ledger no longer has the transaction. An operator must then resolve the branches.
   if (outcome == Outcome::kCommit || outcome == Outcome::kAbort) EndPreparedBranches(outcome == Outcome::kCommit);
 }
 

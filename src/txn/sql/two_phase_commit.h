@@ -1,17 +1,18 @@
-// TwoPhase: one transaction over databases and keys, from the side of the program that wants it.
+// TwoPhaseCommit is the client's state machine for one transaction over SQL databases and keys. It begins the
+// transaction in the ledger (txn/sql/ledger.h), runs and prepares a branch in each database, records the decision in
+// the ledger, and then ends the branches.
 //
-// Driven by the client library and by `quorate dtx run`, which carry out what it says and tell it what came of each
-// step. Steps of different databases go side by side. Plain values; no thread rule.
+// The class does no I/O. Its caller performs the requested steps and reports their results. Steps on different
+// databases may run concurrently. Not thread-safe.
 //
 // Invariants:
-//  1. The decision is asked for only when every database has said yes, and no database is told anything about it before
-//     the ledger has answered.
-//  2. What is prepared is rolled back only when the ledger says abort. What is not prepared goes at once: nobody can
-//     commit it.
-//  3. A decision whose answer is lost is asked for again, and never taken for a no. One that the ledger refuses to
-//  write
-//     becomes an abort, which tells what holds.
-//  4. Nothing is prepared before the ledger knows of the transaction: recovery would not know whose it is.
+// 1. The commit decision is requested only after every database has voted yes. No database is told to commit before the
+//    ledger has answered.
+// 2. A prepared branch is rolled back only if the ledger says abort. After a failure, an unprepared branch is rolled
+//    back at once, because nobody can commit it.
+// 3. If the response to a decision is lost, the decision is requested again, and is never assumed to be an abort. If
+//    the ledger refuses to commit, an abort is requested, and its response gives the recorded outcome.
+// 4. No branch is prepared before the ledger has the transaction, because recovery could not resolve that branch.
 #pragma once
 
 #include <cstdint>
@@ -24,42 +25,44 @@
 namespace quorate::txn {
 
 enum class Step : std::uint8_t {
-  kBegin,     // the ledger: the databases' branches get their names
-  kWork,      // a database: its branch begins, and its statements run
-  kPrepare,   // a database
-  kDecide,    // the ledger: commit, with the program's keys
-  kAbort,     // the ledger
-  kCommit,    // a database: what is prepared
-  kRollBack,  // a database: whatever there is
+  kBegin,     // Begin the transaction in the ledger, which determines the branch names.
+  kWork,      // Start a database's branch and run its statements.
+  kPrepare,   // Prepare a database's branch.
+  kDecide,    // Record a commit in the ledger, together with the client's keys.
+  kAbort,     // Record an abort in the ledger.
+  kCommit,    // Commit a database's prepared branch.
+  kRollBack,  // Roll back a database's branch, whether or not it is prepared.
 };
 enum class StepResult : std::uint8_t {
   kOk,
-  kRefused,   // of kDecide and kAbort: the ledger refuses, whoever asks
-  kReadOnly,  // of kPrepare: there is nothing to end
-  kUnknown,   // no answer: it may have happened
+  kRefused,   // The step definitely failed. For kDecide and kAbort, a retry would be refused too.
+  kReadOnly,  // For kPrepare: the branch needs no commit or rollback.
+  kUnknown,   // No response arrived. The step may have taken effect.
 };
 struct StepRequest {
   Step step = Step::kBegin;
-  std::string database;  // empty: the ledger
+  std::string database;  // Empty for a step on the ledger.
   friend bool operator==(const StepRequest&, const StepRequest&) = default;
 };
 
 class TwoPhaseCommit {
  public:
-  // `named`: the branches have their names without the ledger's answer, so that databases work while it is on its way.
+  // Set `names_known` if the branch names do not depend on the response to kBegin. The databases then start their work
+  // while kBegin is in flight.
   explicit TwoPhaseCommit(const std::vector<std::string>& databases, bool names_known = false);
 
-  std::vector<StepRequest> TakeRequests();  // what to do now; each is answered once
+  std::vector<StepRequest> TakeRequests();  // Returns the steps to start now. Report exactly one result for each.
   void OnResult(const StepRequest& request, StepResult result);
-  // Of kDecide and kAbort: what the ledger holds.
+  // Reports the outcome that the ledger returned for kDecide or kAbort. Call it instead of OnResult.
   void OnOutcome(const StepRequest& request, Outcome outcome);
-  // Nobody is to wait any longer: what is not decided is to be aborted, and a lost answer stays unknown.
+  // Stops retrying. If no decision has been requested yet, the transaction is aborted. If the response to a decision is
+  // lost, the outcome stays unknown.
   void GiveUp();
 
-  // kOpen: not told yet, or (when over) nobody knows: the ledger will.
+  // Returns kOpen until the outcome is known. If it is still kOpen when done() is true, only the ledger can tell.
   Outcome outcome() const { return outcome_; }
   bool done() const { return in_flight_ == 0 && requests_.empty(); }
-  std::string Describe() const;  // equal where the future is: for models
+  std::string Describe() const;  // Serializes the state, for model checking.
 
  private:
   enum class BranchState : std::uint8_t { kNew, kWorking, kWorked, kPreparing, kPrepared, kFinished };
@@ -76,8 +79,8 @@ class TwoPhaseCommit {
   std::size_t in_flight_ = 0;
   Outcome outcome_ = Outcome::kOpen;
   bool has_begun_ = false;
-  bool failed_ = false;    // it is not to commit
-  bool deciding_ = false;  // the ledger was asked to commit: only it knows now
+  bool failed_ = false;    // No commit may be requested any more.
+  bool deciding_ = false;  // kDecide was requested, so only the ledger knows the outcome.
   bool aborting_ = false;
   bool given_up_ = false;
 };

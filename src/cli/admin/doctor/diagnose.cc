@@ -19,7 +19,8 @@ using health::Remedy;
 using health::Severity;
 using health::ShellQuote;
 
-// Of several clusters one that has a leader: after a recovery the others are what was left behind.
+// Merges the health reports of one cluster, or returns nullopt if there are none. If the probes reached several
+// clusters, it prefers one that has a leader, because after a recovery the others are leftovers of the old cluster.
 std::optional<ClusterHealth> BuildClusterView(const std::vector<ProbeResult>& probes) {
   const health::HealthReport* reference = nullptr;
   for (const ProbeResult& probe : probes) {
@@ -76,8 +77,8 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
   }
 }
 
-// A member that fails in TLS or is too old to answer runs, whatever the others think: then no majority is known to be
-// lost.
+// A member that fails TLS, or whose version is too old to send a health report, is running even if its peers consider
+// it down. The majority may then still exist, so `quorate recover` must not be recommended.
 void RemoveRecoverAdvice(Findings* findings) {
   for (Finding& finding : *findings) {
     std::erase_if(finding.fixes, [](const Remedy& remedy) { return remedy.command.starts_with("quorate recover"); });
@@ -103,15 +104,16 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
   const auto member =
       std::find_if(members.begin(), members.end(), [&](const auto& entry) { return entry.client_url == probe.url; });
   const bool down = member != members.end() && !view.IsUp(member->id);
-  if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;  // told of as such
+  if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;  // Already reported as a down member.
   if (member != members.end() && !down && probe.kind == ProbeResult::Kind::kUnknownServer)
-    return;  // told of as an older version
+    return;  // Already reported as running an older version.
   if (down && probe.kind != ProbeResult::Kind::kStarting) RemoveRecoverAdvice(out);
-  // Who asks through a tunnel or an admin port does not reach the rest, and hears of them all the same.
+  // A user who connects through a tunnel or an admin port cannot reach the other members directly, but still gets their
+  // relayed reports. A failed probe therefore matters only if the user gave the URL or the member is down.
   if (probe.user_specified || down) out->push_back(UnreachableFinding(probe, Severity::kWarning));
 }
 
-// No member could be asked; their peer ports say who is there.
+// Used when no member returned a health report. Infers from the peer ports whether a majority is running.
 Finding DiagnosePeerPorts(const LocalMember& local) {
   std::vector<std::string> reachable;
   std::vector<std::string> unreachable;
@@ -198,7 +200,7 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
 
 void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
   if (std::optional<Finding> finding = DiagnoseDataDirectory(local, view)) {
-    // The others' advice is to come here and ask.
+    // The member-down finding only advises running the doctor on this machine, so the local finding replaces it.
     std::erase_if(*out, [&](const Finding& entry) {
       return entry.check == Check::kMemberDown && entry.member == finding->member;
     });
@@ -209,8 +211,8 @@ void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHe
 }
 
 void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
-  std::erase_if(
-      *out, [](const Finding& entry) { return entry.check == Check::kBackup; });  // files count for more than memory
+  // The files in the folder are better evidence than the members' memory of their last backup.
+  std::erase_if(*out, [](const Finding& entry) { return entry.check == Check::kBackup; });
   if (folder.newest.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kBackup,

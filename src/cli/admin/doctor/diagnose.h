@@ -1,7 +1,8 @@
-// Judging: what the facts mean. What members say is judged by monitor/health/diagnosis.h; here is what only somebody
-// outside can see: addresses that do not answer, a member that does not run, the folder of backups.
+// Turns the facts that `quorate doctor` has gathered into findings. monitor/health/diagnosis.h diagnoses the members'
+// health reports. This file adds the problems that are visible only from outside: unreachable addresses, a local member
+// that is not running, and missing or old backups.
 //
-// Called by `quorate doctor`. Thread rule: pure. Invariant: when no member could be asked, the verdict is critical.
+// If no member returned a health report, the verdict is critical. The code does no I/O and may run on any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +16,12 @@ namespace quorate::cli::doctor {
 
 struct DiagnoseOptions {
   std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
-  std::vector<std::string> ignored_checks = {};  // checks of which only what is critical is told
+  std::vector<std::string> ignored_checks = {};  // Only the critical findings of these checks are reported.
 };
 
 struct Diagnosis {
   std::string summary;
-  health::Findings findings;  // worst first
+  health::Findings findings;  // Most severe first.
 };
 
 Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options);

@@ -1,4 +1,4 @@
-// See gather.h.
+// Implements DiagnoseSpaces, which gather.h declares.
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/space/spaces_client.h"
 #include "coord/space/errors.h"
@@ -22,7 +22,7 @@ Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connect
 
 Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection) {
   const std::string selected_space = std::exchange(connection.space, {});
-  // Who hears the most knows the most.
+  // Query the member that relayed the most health reports, because it is in contact with the most peers.
   const ProbeResult* best = nullptr;
   for (const ProbeResult& probe : facts.probes) {
     if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
@@ -31,7 +31,8 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
       (best->reports.front().spaces == 0 && selected_space.empty()))
     return health::Findings();
   connection.endpoints = best->url;
-  for (const health::MemberStatus& member : best->reports.front().members) {  // that may be the admin port
+  // A URL that the user did not give may be the admin port, so use the member's client URL instead.
+  for (const health::MemberStatus& member : best->reports.front().members) {
     if (member.id == best->reports.front().id && !best->user_specified) connection.endpoints = member.client_url;
   }
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);

@@ -1,4 +1,4 @@
-// `quorate doctor`: its flags, whom they mean, and the exit status.
+// Implements `quorate doctor`: defines its flags, chooses the members and files to inspect, and sets the exit status.
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -31,7 +31,8 @@ struct DoctorArguments {
   std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
 };
 
-// The settings of this machine's member, as `quorate serve` would read them; nothing where there is no file.
+// Loads the local member's configuration as `quorate serve` would. If the command line names no target, the packaged
+// configuration file is used. Returns nullopt if there is no file to load.
 Result<std::optional<server::ServeConfig>> LoadLocalConfig(const DoctorArguments& arguments) {
   std::string file = arguments.config_file;
   const bool target_given = arguments.endpoints_given || !arguments.data_dir.empty() || !file.empty();
@@ -44,7 +45,7 @@ Result<std::optional<server::ServeConfig>> LoadLocalConfig(const DoctorArguments
   return std::optional(*std::move(config));
 }
 
-// The admin port answers whatever becomes of certificates.
+// Prefers the admin port, which has no TLS and therefore responds even if the certificates are broken.
 std::vector<std::string> LocalMemberUrls(const server::ServeConfig& config) {
   if (config.listen_admin.port == 0) return config.advertise_etcd;
   return {server::ClientAddress{config.listen_admin}.ToUrl()};
@@ -60,7 +61,8 @@ void InspectLocalMember(const DoctorArguments& arguments, const std::optional<se
   if (!arguments.endpoints_given && !AnyMemberResponded(facts->probes))
     ProbeDefaultClientPorts(local, arguments.connection, &facts->probes);
   const bool answered = AnyMemberResponded(facts->probes);
-  // Who is not root need not be, while the member speaks for itself.
+  // An unreadable data directory is no problem if a member responded and --data-dir was not given. The user does not
+  // need to be root in that case.
   if (answered && arguments.data_dir.empty() && local.state == LocalMember::State::kUnreadable) return;
   if (!answered) ProbePeerPorts(arguments.connection.timeout_seconds, &local);
   health::CertificateScanner scanner;
@@ -103,7 +105,8 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   return facts;
 }
 
-// An election is no reason to wake anybody.
+// Returns true if the cluster or a space may only be electing a leader. The caller then gathers the facts again after a
+// second, so that a routine election raises no alert.
 bool ElectionMayBeInProgress(const Facts& facts) {
   if (health::VerdictOf(facts.spaces) == "critical") return true;
   return std::any_of(facts.probes.begin(), facts.probes.end(), [](const ProbeResult& probe) {

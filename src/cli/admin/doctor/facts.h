@@ -1,6 +1,5 @@
-// Facts: all that `quorate doctor` has found out, before anything is made of it.
-//
-// Filled by gather.h, read by judge.h. Plain values, no thread rule.
+// Facts holds the raw observations of `quorate doctor`. The functions in gather.h fill it in, and diagnose.h interprets
+// it. All types are plain values.
 #pragma once
 
 #include <cstdint>
@@ -15,37 +14,38 @@ namespace quorate::cli::doctor {
 
 namespace health = server::health;
 
-// What came of asking at one address.
+// The result of requesting health reports from one URL.
 struct ProbeResult {
   enum class Kind : std::uint8_t { kHealthReport, kNoResponse, kTlsError, kStarting, kUnknownServer };
   std::string url;
-  bool user_specified = false;  // by the user; else by the member table, or by the settings of this machine's member
+  bool user_specified = false;  // False if the URL came from the member table or from the local member's files.
   Kind kind = Kind::kNoResponse;
-  std::string error = {};                          // there are no vitals
-  std::vector<health::HealthReport> reports = {};  // its own first
+  std::string error = {};                          // Explains why there are no reports.
+  std::vector<health::HealthReport> reports = {};  // The responding member's own report comes first.
 };
 
-// The member of this machine, by its files.
+// The state of this machine's member, as read from its data directory.
 struct LocalMember {
   enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack };
   State state = State::kIntact;
-  std::string error;            // it is unreadable or damaged
-  bool running = false;         // a process holds the directory
-  std::string root_owned_file;  // one that is root's in a directory that is not
-  health::HealthReport report;  // what files can say of them; a seat is reached if something listens on its peer port
+  std::string error;            // The reason for kUnreadable or kDamaged.
+  bool running = false;         // A process holds the directory's lock.
+  std::string root_owned_file;  // A file owned by root, if the directory itself is not.
+  // The fields that can be derived from files. A member counts as reachable if its peer port accepts connections.
+  health::HealthReport report;
 };
 
 struct BackupFolder {
   std::string path;
-  std::string error;   // why it cannot be read
-  std::string newest;  // empty: there is none
+  std::string error;   // Set if the folder cannot be read.
+  std::string newest;  // Path of the newest backup. Empty if there is none.
   std::int64_t age_seconds = 0;
 };
 
 struct Facts {
   std::int64_t wall_ms = 0;
   std::vector<ProbeResult> probes;
-  std::vector<health::Certificate> certificates;  // of the command itself
+  std::vector<health::Certificate> certificates;  // From the command's own --cert and --cacert.
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;
   health::Findings spaces;

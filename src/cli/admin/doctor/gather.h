@@ -1,7 +1,6 @@
-// Gathering: asks members and reads this machine's files, and judges nothing.
-//
-// Called by `quorate doctor`. Thread rule: blocks; each address is asked on a thread of its own. Invariants: nothing is
-// written; only hosts are asked that the user, the member's files or the member table name.
+// Gathers the facts for `quorate doctor` by querying members and reading local files. The functions block, and each
+// address is probed on its own thread. They write nothing, and they contact only hosts that are named by the user, by
+// the local member's files or by the member table.
 #pragma once
 
 #include <cstdint>
@@ -13,23 +12,25 @@
 
 namespace quorate::cli::doctor {
 
-// ask_members.cc: asks `named` and `own` (URLs; the second of this machine's member), then whom their answers name.
-// `how` has the files for TLS and the time limit of each of the two rounds.
+// Fetches health reports in two rounds: first from `user_urls` and `local_urls` (the local member's), then from the
+// members that those reports list and that have not responded yet. `connection` supplies the TLS files and the timeout
+// of each round.
 std::vector<ProbeResult> ProbeMembers(const std::vector<std::string>& user_urls,
                                       const std::vector<std::string>& local_urls,
                                       const ConnectionArguments& connection);
-// A directory knows only peer addresses; clients are mostly served one port below. What is not of its cluster is left
-// out.
+// Probes guessed client ports and appends the results to `probes`. A data directory records only peer addresses, and
+// the client port is usually one below the peer port. Responses from other clusters or unknown servers are dropped.
 void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& connection,
                              std::vector<ProbeResult>* probes);
-// Where something listens on the others' peer ports.
+// Tries to connect to the peer port of every other member, and records the results in `local->report.members`.
 void ProbePeerPorts(double timeout_seconds, LocalMember* local);
 
-// read_machine.cc
+// These two functions report errors in the value that they return.
 LocalMember ReadDataDirectory(const std::string& path);
 BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
-// What is wrong with the fleet's spaces, or with the one that `how` names.
+// Returns the findings for all spaces, or only for the space that `connection` selects. If the space list cannot be
+// fetched, the result is a single note. Fails if the selected space does not exist.
 Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection);
 
 }  // namespace quorate::cli::doctor

@@ -1,6 +1,5 @@
-// An opinion for people and for scripts.
-//
-// Called by `quorate doctor`. Thread rule: pure. Invariant: nothing that a member has said can steer a terminal.
+// Formats a Diagnosis as text or as JSON. Strings that came from members are escaped, so they cannot send control
+// sequences to the terminal. The functions may run on any thread.
 #pragma once
 
 #include <string>
@@ -9,7 +8,7 @@
 
 namespace quorate::cli::doctor {
 
-// The verdict in one line; then a paragraph for each finding, with each command on a line of its own.
+// Returns one line with the verdict, then a paragraph per finding. Each suggested command is on its own line.
 std::string FormatAsText(const Diagnosis& diagnosis);
 std::string FormatAsJsonLine(const Diagnosis& diagnosis);
 

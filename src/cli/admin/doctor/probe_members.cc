@@ -1,4 +1,4 @@
-// See gather.h.
+// Implements the network probes that gather.h declares.
 #include <algorithm>
 #include <future>
 #include <set>
@@ -11,7 +11,7 @@ namespace quorate::cli::doctor {
 namespace {
 
 constexpr std::size_t kAddressesMax = 64;
-constexpr std::size_t kExcerptBytesMax = 200;  // of an answer that is no vitals
+constexpr std::size_t kExcerptBytesMax = 200;  // Limits the quoted part of a response that is not a health report.
 
 ProbeResult FetchHealthReports(const std::string& url, bool user_specified, ConnectionArguments connection) {
   using Kind = ProbeResult::Kind;
@@ -30,14 +30,14 @@ ProbeResult FetchHealthReports(const std::string& url, bool user_specified, Conn
   const std::string excerpt(body.substr(0, kExcerptBytesMax));
   if (response->starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
   if (response->starts_with("HTTP/1.1 421"))
-    return {url, user_specified, Kind::kUnknownServer, excerpt};  // --host-whitelist
+    return {url, user_specified, Kind::kUnknownServer, excerpt};  // Rejected by --host-whitelist.
   if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
     return {url, user_specified, Kind::kTlsError, excerpt};
   return {url, user_specified, Kind::kUnknownServer,
           response->substr(0, std::min(response->find('\r'), kExcerptBytesMax))};
 }
 
-// The client addresses of the members that have not answered for themselves.
+// Returns the client URLs of the members that have not responded to a probe themselves.
 std::set<std::string> UrlsOfUnprobedMembers(const std::vector<ProbeResult>& probes) {
   std::set<ReplicaId> answered;
   for (const ProbeResult& probe : probes) {
@@ -84,8 +84,8 @@ void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments
   std::vector<std::string> urls;
   for (const health::MemberStatus& member : local.report.members) {
     const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
-    client::Endpoint default_endpoint =
-        default_endpoints->front();  // on this machine; a lone server has no peer address
+    // The default endpoint is on this machine. A standalone server has no peer address and keeps the default port.
+    client::Endpoint default_endpoint = default_endpoints->front();
     if (peer.ok()) default_endpoint.port = peer->front().port - 1;
     if (member.id == local.report.id) urls.push_back(default_endpoint.Url());
     if (peer.ok())
@@ -101,7 +101,7 @@ void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments
 }
 
 void ProbePeerPorts(double timeout_seconds, LocalMember* local) {
-  std::vector<std::future<void>> probes;  // waited for when they go
+  std::vector<std::future<void>> probes;  // The destructors of the futures wait for the probes.
   for (health::MemberStatus& member : local->report.members) {
     if (member.id == local->report.id) continue;
     probes.push_back(std::async(std::launch::async, [&member, timeout_seconds] {

@@ -1,4 +1,4 @@
-// See gather.h.
+// Implements ReadDataDirectory and ReadBackupFolder, which gather.h declares.
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -22,7 +22,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// By the lock itself: the process id in the file may be stale, or a container's.
+// Tests the lock itself, because the process id in the file may be stale or belong to a container.
 bool IsFileLocked(const std::string& path) {
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return false;
@@ -36,7 +36,8 @@ bool IsOwnedByRoot(const fs::path& path) {
   return ::stat(path.c_str(), &file) == 0 && file.st_uid == 0;
 }
 
-// What a start as root leaves behind.
+// Returns a root-owned file in a directory that root does not own, or an empty string. Such a file shows that the
+// member was once started as root.
 std::string FindRootOwnedFile(const std::string& directory) {
   if (IsOwnedByRoot(directory)) return "";
   std::error_code error;
@@ -82,7 +83,7 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
   return State::kDamaged;
 }
 
-// By its name where that says it: a copy is as old as what it is a copy of.
+// Prefers the time in the file name to the modification time, which changes when a backup is copied.
 std::int64_t BackupUnixTime(const fs::path& snapshot, const struct stat& file) {
   std::tm time{};
   const std::string name = snapshot.filename();

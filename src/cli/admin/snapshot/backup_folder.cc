@@ -31,7 +31,8 @@ std::vector<std::string> ListMatchingFiles(const std::string& folder, std::strin
   return paths;
 }
 
-// What is named later than `newest` comes of a wrong clock, then or now: it stays, and pushes nothing out.
+// A backup whose name is later than `newest` means that the clock is or was wrong. Such a backup is kept and does not
+// count toward `keep_count`.
 int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
   std::vector<std::string> old_backups = ListBackups(plan.folder);
   old_backups.erase(std::upper_bound(old_backups.begin(), old_backups.end(), newest), old_backups.end());
@@ -39,7 +40,7 @@ int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
   const std::string oldest_kept = old_backups[old_backups.size() - plan.keep_count];
   old_backups.resize(old_backups.size() - plan.keep_count);
   for (const std::string& part : ListMatchingFiles(plan.folder, std::string(kBackupNamePattern) + ".part")) {
-    if (part < oldest_kept) old_backups.push_back(part);  // of a run that was killed
+    if (part < oldest_kept) old_backups.push_back(part);  // Left by a run that was killed.
   }
   int exit = kExitGood;
   for (const std::string& path : old_backups) {
@@ -62,7 +63,7 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
   while (Interrupted() == 0) {
     const auto start = std::chrono::steady_clock::now();
     std::string time = FormatTime(env::PosixClock().WallNs());
-    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });  // not every file system takes a colon
+    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });  // Some file systems do not allow colons.
     const std::string file = std::filesystem::path(plan.folder) / ("quorate-" + time + ".snap");
     const int saved = save(file);
     const int exit = saved == kExitGood ? RemoveOldBackups(plan, file) : saved;

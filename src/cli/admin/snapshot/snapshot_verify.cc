@@ -1,4 +1,4 @@
-// `quorate snapshot verify`: proves that a backup can be restored and read.
+// Implements `quorate snapshot verify`, which restores a backup into a scratch directory and reads it back.
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <memory>

@@ -1,4 +1,5 @@
-// `quorate space save | restore | copy | recover | deleted`. Each finds a state, and all but save plant it.
+// Implements `quorate space save`, `restore`, `copy`, `recover` and `deleted`. Restore, copy and recover differ in
+// where they get the state from, and all create the space with RestoreAs.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -29,7 +30,7 @@ namespace {
 
 struct BackupArguments {
   std::string name;
-  std::string alternate_name;  // --of, --as
+  std::string alternate_name;  // The value of --of or --as.
   v1::SpaceRequest settings;
   std::string file;
   std::vector<std::string> files;
@@ -43,12 +44,12 @@ struct BackupArguments {
 
 struct RestoreSource {
   server::SourceState state;
-  v1::SpaceRequest settings;  // that it had
+  v1::SpaceRequest settings;  // The settings of the original space, if known.
 };
 
 v1::SpaceRequest OriginalSettings(const coord::Space& row) {
   v1::SpaceRequest settings = server::MakeSpaceInfo(row, {}, {}).settings();
-  if (row.version == 0) settings.clear_quota_bytes();  // only name and protocol were known
+  if (row.version == 0) settings.clear_quota_bytes();  // Only the name and the protocol are known.
   return settings;
 }
 
@@ -130,7 +131,8 @@ class BackupCommand {
   }
 
  private:
-  // A node that is only slow has no role in `space`, so the group itself is asked too.
+  // Returns OK only if the space has lost its majority. A node that is merely slow also reports no role in `space`, so
+  // this additionally tries a normal backup, which must fail.
   Status CheckMajorityLost(const v1::SpaceInfo& space) {
     const auto is_voting = [](const v1::SpaceInfo::Copy& replica) {
       return replica.role() == "leader" || replica.role() == "follower";
@@ -143,7 +145,8 @@ class BackupCommand {
 
   Status MakeScratch() const {
     env::AsioExecutor executor;
-    return env::PosixDisk::Open(scratch_.path(), executor).status();  // for its owner alone
+    // Creates a directory that only its owner can access.
+    return env::PosixDisk::Open(scratch_.path(), executor).status();
   }
   std::string NewScratchPath() { return scratch_.path() + "/" + std::to_string(++scratch_file_count_); }
   const std::string& AlternateName() const {
@@ -163,7 +166,8 @@ class BackupCommand {
     return RestoreSource{*std::move(state), row ? OriginalSettings(*row) : v1::SpaceRequest()};
   }
 
-  // `of` empty: the only one, or that of the new name.
+  // Reads one space from the snapshot at `path`. If `source_name` is empty, it selects the only space in the file, or
+  // else the space that has the target name.
   Result<RestoreSource> FromSnapshot(const std::string& path, const std::string& source_name) {
     const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(path);
     if (!parts.ok()) return parts.status();
@@ -241,7 +245,8 @@ class BackupCommand {
     request.set_replace(replace);
     const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), request, source.state, bump);
     if (!space.ok()) return space.status();
-    // Until it has closed, it takes writes through a node whose table is behind.
+    // Wait until the replaced space is deleted. Until it closes, it still accepts writes through nodes whose space
+    // table is stale.
     if (existing.ok() && !existing->leader().empty()) {
       const std::string replaced_name = spaces::ReplacedName(name, GroupId(existing->id()));
       if (!spaces.WaitForDeletion(replaced_name, existing->id()))
@@ -274,7 +279,7 @@ Status ListDeleted(SpacesClient& spaces) {
 }  // namespace
 
 void AddBackupCommands(CLI::App& space, Action* action) {
-  constexpr int kBackupTimeoutSeconds = 120;  // a large state is opened before its last piece is answered
+  constexpr int kBackupTimeoutSeconds = 120;  // The server opens a large state before it acknowledges the last chunk.
   const auto arguments = std::make_shared<BackupArguments>();
   arguments->destination.timeout_seconds = kBackupTimeoutSeconds;
   const auto add = [&](const char* name, const char* help, Status (BackupCommand::*run)()) -> CLI::App& {

@@ -19,12 +19,14 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse response;
   for (;; std::this_thread::sleep_for(kMovePollInterval)) {
     Status begin_status = spaces.Write("Move", move, &response);
-    // Not by its code: a full disk has the same, and does not pass.
+    // Retry while other moves are in progress. Match the message, because a full disk has the same status code and is
+    // not transient.
     if (begin_status.message().find("other copies are moving") == std::string::npos) return begin_status;
   }
 }
 
-// A large copy takes as long as it takes, while its leader and its node are there.
+// Waits until the move has finished. There is no overall deadline, because a large replica can take long. Fails after
+// kStalledPollsMax consecutive polls in which the space is not moving or the target is unreachable or broken.
 Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   for (int stalled_polls = 0; stalled_polls < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
     const Result<v1::SpaceInfo> space = spaces.Describe(move.name());
@@ -63,8 +65,8 @@ bool IsDeleted(const std::string& name, SpacesClient& spaces) {
   return space.ok() ? space->state() == "deleting" : space.status().code() == StatusCode::kNotFound;
 }
 
-// Leaders are planned when the copies have arrived: some have changed by then. The fleet lives on meanwhile, so a move
-// that is refused holds up no other.
+// Moves replicas first, then fetches a new plan that includes leaders, because moving replicas changes some leaders.
+// The cluster keeps changing meanwhile, so a rejected move is skipped and does not stop the others.
 Status RunBalance(SpacesClient& spaces) {
   v1::BalanceResponse started;
   int skipped = 0;

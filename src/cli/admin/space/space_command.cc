@@ -51,7 +51,7 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
   }
   v1::SpaceResponse response;
   RETURN_IF_ERROR(spaces.Write("Delete", request, &response));
-  if (!spaces.WaitForDeletion(request.name(), space->id())) {  // so that the next command can use the name
+  if (!spaces.WaitForDeletion(request.name(), space->id())) {  // Wait, so that the next command can reuse the name.
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
     return spaces.Print(response,

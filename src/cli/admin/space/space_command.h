@@ -1,5 +1,5 @@
-// `quorate space`: create, list, describe, update and delete in space_command.cc, where copies are in placing.cc.
-// Called by cli/commands.cc. Thread rule: one thread.
+// Registers `quorate space` and its subcommands. AddSpace adds create, list, describe, update and delete, and calls the
+// other two functions for the backup and replica placement commands. Not thread-safe.
 #pragma once
 
 #include "cli/common/action.h"

@@ -1,4 +1,4 @@
-// Spaces and nodes as people read them. Plain functions.
+// Formats spaces, nodes and moves as text for `quorate space`. The functions may run on any thread.
 #pragma once
 
 #include <string>
@@ -7,10 +7,10 @@
 
 namespace quorate::cli::space {
 
-std::string ReplicaNodeNames(const v1::SpaceInfo& space);  // "n1,n2,n3"
+std::string ReplicaNodeNames(const v1::SpaceInfo& space);  // For example "n1,n2,n3".
 std::string SpaceText(const v1::SpaceInfo& space);
 std::string SpacesTable(const v1::ListSpacesResponse& list);
-std::string NodesTable(const v1::ListSpacesResponse& list);  // with the policy
+std::string NodesTable(const v1::ListSpacesResponse& list);  // Ends with the replica repair policy.
 std::string MoveText(const v1::SpaceMove& move);
 
 }  // namespace quorate::cli::space

@@ -44,7 +44,7 @@ Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
   return response.space();
 }
 
-// A list is wanted most when the cluster has no leader.
+// Falls back to a serializable read, because operators need the list most when the cluster has no leader.
 Result<v1::ListSpacesResponse> SpacesClient::List() {
   const Result<etcdserverpb::StatusResponse> member = client_.MemberStatus();
   if (!member.ok()) return member.status();
@@ -79,7 +79,7 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   const auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
-  command.remove_option(command.get_option("--space"));  // these are asked in default, whatever QUORATE_SPACE says
+  command.remove_option(command.get_option("--space"));  // Spaces are administered through `default`.
   const Action run_action = [arguments, run = std::move(run), command_name = std::string("space ") + name] {
     arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);

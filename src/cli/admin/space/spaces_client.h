@@ -1,5 +1,5 @@
-// What the commands of `quorate space` share: the calls of quorate.v1.Spaces, and the flags that say what a space is to
-// be. Thread rule: one thread.
+// SpacesClient calls the quorate.v1.Spaces service and prints the results for the `quorate space` commands. Its calls
+// block, and it is not thread-safe. This file also has the helpers that register those commands and their flags.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +16,16 @@ class SpacesClient {
  public:
   SpacesClient(client::EtcdClient& client, bool json) : client_(client), json_(json) {}
 
+  // Read and Write call the named method of the service. If the server does not implement it, the error says that
+  // spaces need a newer version or a client port.
   Status Read(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Status Write(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Result<v1::SpaceInfo> Describe(const std::string& name);
+  // If the cluster has no leader, List returns one member's possibly stale view and prints a warning.
   Result<v1::ListSpacesResponse> List();
-  // Until the space `id` no longer has that name. False: it still has it after ten seconds, or nobody tells.
+  // Waits until `name` no longer refers to the space `id`. Returns false after about ten seconds, or if a poll fails.
   bool WaitForDeletion(const std::string& name, std::uint64_t id);
-  // With --json the message as the gateway writes it, else the text.
+  // Prints `message` in the JSON gateway's format if --json is set, and `text` otherwise.
   Status Print(const google::protobuf::Message& message, const std::string& text) const;
 
   client::EtcdClient& client() { return client_; }
@@ -33,10 +36,10 @@ class SpacesClient {
   const bool json_;
 };
 
-// A command below `space`, with the flags of a connection.
+// Adds a subcommand of `space` that has the connection flags. Its action connects to the cluster and calls `run`.
 CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
                      std::function<Status(SpacesClient&)> run);
-// `request` outlives the command line.
+// Adds the flags for the settings of a space. Parsing writes them to `request`, which must outlive `command`.
 void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request);
 
 }  // namespace quorate::cli::space

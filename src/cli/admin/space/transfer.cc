@@ -23,7 +23,7 @@ Status CallBackupsService(client::EtcdClient& client, const char* method, const 
                        client::EtcdClient::Effect::kWrite);
 }
 
-// Under whatever name, and by the word of the cluster's majority.
+// Returns true if a linearizable read shows that no space has this id, under any name.
 bool IsSpaceGone(SpacesClient& spaces, std::uint64_t id) {
   v1::ListSpacesResponse list;
   return spaces.Read("List", v1::ListSpacesRequest(), &list).ok() &&
@@ -77,7 +77,7 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
   return file.Commit();
 }
 
-// Copies move, leaders change, and spaces are deleted meanwhile.
+// Retries, because replicas can move, leaders can change and spaces can be deleted during the download.
 Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequest& request, const std::string& path) {
   for (int attempts = 4;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
     v1::BackupParts parts;
@@ -92,7 +92,8 @@ Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client) {
   v1::BackupParts parts;
   RETURN_IF_ERROR(CallBackupsService(client, "Deleted", v1::DeletedRequest(), &parts));
   std::map<std::uint64_t, v1::BackupPart> best;
-  std::map<std::uint64_t, std::uint64_t> deleted;  // a node that was away has saved it later
+  // The earliest deletion time of each space. A node that was offline records a later time.
+  std::map<std::uint64_t, std::uint64_t> deleted;
   for (const v1::BackupPart& part : parts.parts()) {
     if (part.last_index() >= best[part.space_id()].last_index()) best[part.space_id()] = part;
     std::uint64_t& earliest = deleted.emplace(part.space_id(), UINT64_MAX).first->second;

@@ -1,6 +1,5 @@
-// States of spaces on their way out of a cluster and into one: the calls of quorate.v1.Backups.
-//
-// Called by backup_commands.cc and `quorate snapshot save`. Thread rule: one thread, blocking.
+// Downloads the state of spaces from a cluster and uploads it to one, using the quorate.v1.Backups service. The
+// functions block and are not thread-safe.
 #pragma once
 
 #include <string>
@@ -11,14 +10,17 @@
 
 namespace quorate::cli::space {
 
-// Each makes a file of spaces, checked and durable, or nothing.
+// SaveSpaces pins the requested spaces and downloads them. Download fetches parts that the cluster has already listed.
+// Both create the file at `path` only after its content is verified and durable.
 Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequest& request, const std::string& path);
 Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const std::string& path);
 
-// One for each space, from the node that has most of it; the last deleted first.
+// Returns one part per deleted space, from the node with the highest log index. The latest deletion comes first.
 Result<v1::BackupParts> ListDeletedSpaces(client::EtcdClient& client);
 
-// `first` has the settings. Done when the space serves and has all its copies, or they do not get on.
+// Creates a space with the settings in `first_request`, and uploads `state` with its revision raised by `bump`. Returns
+// when the space has a leader and all its replicas. It returns with fewer replicas after 30 seconds, or if no other
+// node is up to hold them.
 Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first_request,
                                    const server::SourceState& state, Revision bump);
 

@@ -49,7 +49,7 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
   return client.MemberList(request);
 }
 
-// Not ok: what is wrong with it.
+// Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
 Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments connection, Rollout::Member* member,
                          Rollout* rollout) {
   if (listed.clienturls().empty()) return Status::Unavailable("has never started, or has no port for clients");
@@ -67,7 +67,7 @@ Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments
     return Status::Unavailable("is not who answers at " + connection.endpoints);
   member->host = client.current().host;
   member->is_leader = status->leader() == listed.id();
-  // It passes the barrier only with all that was decided.
+  // A linearizable read succeeds only after the member has applied all committed entries.
   const Status caught_up = status->islearner() ? Status::Ok() : ListMembersLinearizable(client).status();
   RETURN_IF_ERROR(FetchBuildInfo(client.current(), member, rollout));
   if (status->leader() == 0) return Status::Unavailable("knows no leader");

@@ -1,7 +1,5 @@
-// Rollout: how far an upgrade has come, and whether a member may be stopped now. Every member of the table is asked at
-// its own client address.
-//
-// Called by `quorate upgrade`. Thread rule: one thread, blocking.
+// Rollout describes the progress of a rolling upgrade and the health of each member, from which `quorate upgrade`
+// decides whether a member may be stopped. FetchRollout blocks and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -18,24 +16,24 @@ struct Rollout {
   struct Member {
     std::string name;
     std::string host;
-    std::string problem;  // empty: it is well
+    std::string problem;  // Empty if the member is healthy.
     std::string version;
     bool is_leader = false;
     bool is_voter = false;
     bool needed_by_spaces = false;
-    std::uint32_t max_feature_level = 0;  // feature levels up to this; 0: its build does not say
-    std::uint64_t incarnation = 0;        // the same
+    std::uint32_t max_feature_level = 0;  // The highest supported level. Zero if the build does not report it.
+    std::uint64_t incarnation = 0;        // Zero if the build does not report it.
   };
-  std::vector<Member> members;                  // in the order to take them in: by name, the leader last
-  std::uint32_t feature_level = 0;              // of the cluster; 0: no member says
-  std::optional<double> level_rise_in_seconds;  // at the earliest
+  std::vector<Member> members;                  // In upgrade order: by name, with the leader last.
+  std::uint32_t feature_level = 0;              // The cluster's level. Zero if no member reports it.
+  std::optional<double> level_rise_in_seconds;  // Time until the earliest automatic level rise.
 
-  const Member* FirstUnhealthy() const;  // the first; null: none is
-  const Member* FirstOutdated() const;   // the first whose build is older than another's
-  std::uint32_t CommonFeatureLevel() const;
+  const Member* FirstUnhealthy() const;      // Null if all members are healthy.
+  const Member* FirstOutdated() const;       // The first member whose build is older than another's, or null.
+  std::uint32_t CommonFeatureLevel() const;  // The highest level that every member supports.
 };
 
-// Fails when no majority says who the members are.
+// Queries every member at its own client URLs. Fails if the linearizable read of the member list fails.
 Result<Rollout> FetchRollout(const ConnectionArguments& connection);
 
 }  // namespace quorate::cli

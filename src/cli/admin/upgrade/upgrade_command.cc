@@ -1,4 +1,5 @@
-// `quorate upgrade`: a new build for one member at a time, and the end of the way back.
+// Implements `quorate upgrade`, which checks and runs a rolling upgrade. `finish` raises the feature level, after which
+// builds that do not support that level no longer start.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
@@ -29,8 +30,8 @@ struct UpgradeArguments : ConnectionArguments {
   const std::vector<std::string>* command = nullptr;
 };
 
-// Until all are well, or --wait is over. `restarting` is not well in its former life: a command may return before the
-// member has even stopped.
+// Polls until all members are healthy or --wait expires. `restarting` counts as unhealthy until its incarnation
+// changes, because the restart command may return before the member has even stopped.
 Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
   for (;;) {
@@ -147,7 +148,7 @@ int RunUpgrade(const UpgradeArguments& arguments) {
   }
 }
 
-// An alarm does not stand in its way. That every member is there, the one that is asked checks again.
+// An alarm does not block this command. The server that handles the request checks again that every member is up.
 int FinishUpgrade(const UpgradeArguments& arguments) {
   const Result<Rollout> rollout = WaitUntilHealthy(arguments);
   if (!rollout.ok()) return Fail("upgrade finish", rollout.status());

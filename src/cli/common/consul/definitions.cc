@@ -32,7 +32,7 @@ Status ErrorAtLine(const std::string& file, std::string_view text, const char* a
   return Status::InvalidArgument(file + ":" + std::to_string(1 + std::count(text.data(), at, '\n')) + ": " + message);
 }
 
-// `part` of `text` is one of `kind`, or a list of them.
+// `part` is a substring of `text` that holds one definition of `kind`, or an array of them.
 Status AddDefinitions(const std::string& file, std::string_view text, std::string_view part, const std::string& kind,
                       std::vector<AgentDefinition>* definitions) {
   Input input(part);
@@ -62,7 +62,7 @@ Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>
   }
   if (nodes[0].kind != json::Kind::kObject)
     return ErrorAtLine(file, *text, text->data(), R"(write it like {"service": {...}})");
-  // Key by key, since people write "service" several times.
+  // Iterate over the keys, because a file may repeat the key "service".
   for (std::size_t at = 1; at < nodes.size(); at = nodes[at + 1].next) {
     const std::string key = coord::consul::Lower(json::Unescape(document.TextOf(nodes[at])));
     const std::string kind = key.ends_with('s') ? key.substr(0, key.size() - 1) : key;

@@ -1,7 +1,8 @@
-// Definitions of services and checks in files: as people write them for Consul's agent, and as that keeps the checks
-// which came through its API, whose definitions it tells nobody.
+// Reads service and check definitions from the JSON configuration files of a Consul agent, and from its data directory.
+// The data directory is the only source for checks that were registered through the API, because Consul does not return
+// their definitions.
 //
-// Read by the agent and by the import. Thread rule: blocks. A failure names the file, and the line where it can.
+// The functions block on file I/O. An error names the file and, if possible, the line. Any thread.
 #pragma once
 
 #include <string>
@@ -13,7 +14,7 @@
 
 namespace quorate::cli::consul {
 
-// What /v1/agent/KIND/register is sent.
+// A service or check definition. `body` is the request body for /v1/agent/KIND/register.
 struct AgentDefinition {
   std::string kind;  // "service" or "check"
   std::string body, token;
@@ -23,10 +24,11 @@ struct AgentDefinition {
 };
 Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token);
 
-// Of files, and of the *.json in folders; services first. What else they have is logged as passed over.
+// Reads the given files, and the *.json files in the given directories. Returns services before checks. Logs a warning
+// for any other setting in a file, and skips it.
 Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths);
 
-// Of a data directory of Consul. These checks know their node.
+// Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.
 Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory);
 
 }  // namespace quorate::cli::consul

@@ -15,7 +15,7 @@ constexpr std::size_t kErrorBodyBytesMax = 500;
 Result<std::shared_ptr<env::TlsContext>> ForHttp1(const std::shared_ptr<env::TlsContext>& tls) {
   if (tls == nullptr) return tls;
   env::TlsOptions options = tls->options();
-  options.http = false;  // it would agree on HTTP/2
+  options.http = false;  // Otherwise ALPN would negotiate HTTP/2.
   return env::TlsContext::Open(std::move(options));
 }
 
@@ -44,7 +44,7 @@ Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string&
   }
   token_ = *token;
   node_ = node;
-  if (!node.empty()) current_ = StableHash(node) % clients_.size();  // agents have the same list
+  if (!node.empty()) current_ = StableHash(node) % clients_.size();  // Spreads agents over the servers.
   return Status::Ok();
 }
 

@@ -1,8 +1,9 @@
-// Servers: Consul's HTTP API at several addresses. One is asked as long as it answers, then the next.
+// ServerPool sends Consul HTTP API requests to one of several servers. It uses a server until that server fails or has
+// no leader, and then moves to the next. It runs on the executor's thread.
 //
-// Used by the agent and by the import. Thread rule: the executor's thread. Invariants:
-//  1. A request goes to another server only if the first cannot have had it, or if it does no harm twice.
-//  2. When a server is given up, such requests leave it too: no blocking query waits out its time on a dead host.
+// Invariants:
+// 1. A request is retried on another server only if it is idempotent, or if the first server cannot have received it.
+// 2. On a failover, the pending idempotent requests move too, so that no blocking query waits for a dead server.
 #pragma once
 
 #include <cstddef>
@@ -20,17 +21,18 @@
 namespace quorate::cli::consul {
 
 struct ServerPoolArguments {
-  ConnectionArguments connection;  // its endpoints and TLS
+  ConnectionArguments connection;  // The endpoints and TLS settings.
   std::string token_file;
 };
 
 struct ServerRequest {
   net::HttpRequest http;
-  std::uint64_t timeout_ns = 15 * kNsPerSecond;  // at each server
+  std::uint64_t timeout_ns = 15 * kNsPerSecond;  // Applies to each attempt.
   bool idempotent = true;
 };
 
-// The body of a 200. Any other answer fails with the server's words: a 4xx as INVALID_ARGUMENT or PERMISSION_DENIED.
+// Returns the body of a 200 response. Any other status becomes an error with the server's message: PERMISSION_DENIED
+// for 403, INVALID_ARGUMENT for another 4xx, and INTERNAL otherwise.
 Result<std::string> BodyOf(Result<net::HttpReply> reply);
 
 class ServerPool {
@@ -38,16 +40,18 @@ class ServerPool {
   using Id = std::uint64_t;
 
   ServerPool(env::AsioExecutor& executor, net::Reactor& reactor) : executor_(executor), reactor_(reactor) {}
-  // Once. `node`, if there is one, is the agent in whose name all is asked.
+  // Call once, before any other method. If `node` is not empty, all requests are made on behalf of that agent's node.
   Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
-  // Of what follows /v1/. The empty token is that of the file.
+  // `path` is relative to /v1/. Unless `token` is given, the request uses the token from the token file.
   ServerRequest MakeGet(const std::string& path) const;
   ServerRequest MakePut(const std::string& path, std::string body, const std::string& token = {}) const;
 
+  // Calls `done` once with the final result, unless the request is cancelled first.
   Id Send(ServerRequest request, net::HttpClient::Done done);
   void Cancel(Id id) { pending_.erase(id); }
-  Result<net::HttpReply> SendAndWait(ServerRequest request);  // turns the loop meanwhile; not from a handler
+  // Runs the event loop until the result arrives. Do not call it from a handler.
+  Result<net::HttpReply> SendAndWait(ServerRequest request);
 
  private:
   struct PendingRequest {

@@ -51,7 +51,7 @@ Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
 Client::~Client() {
   if (session_timeout_.count() <= 0 || pending_replies_ != 0) return;
   BeginRequest(Op::kCloseSession);
-  (void)NextReply();  // else it expires
+  (void)NextReply();  // On failure, the session simply expires.
 }
 
 Status Client::Handshake(const std::string& login) {
@@ -62,7 +62,7 @@ Status Client::Handshake(const std::string& login) {
   const Result<std::string> connect_response = connection_->Receive();
   RETURN_IF_ERROR(connect_response.status());
   JuteReader in(*connect_response);
-  in.Int();  // the protocol's version
+  in.Int();  // The protocol version.
   session_timeout_ = Milliseconds(in.Int());
   if (session_timeout_.count() <= 0) return MalformedReplyError();
   if (login.empty()) return Status::Ok();
@@ -102,7 +102,7 @@ Result<bool> Client::ReadFrame(Reply* reply) {
   reply->code = static_cast<Code>(in.Int());
   if (is_event) {
     const std::int32_t type = in.Int();
-    in.Int();  // the connection's state
+    in.Int();  // The connection state.
     events_.push_back({type, std::string(in.String())});
   } else {
     reply->body = in.rest();

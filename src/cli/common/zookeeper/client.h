@@ -1,7 +1,7 @@
-// Client: one session with a server of ZooKeeper's protocol, over one connection. Requests may be pipelined.
+// Client is a minimal blocking ZooKeeper client, with one session on one connection. Requests may be pipelined. It has
+// no background thread, so it does nothing between calls. Not thread-safe.
 //
-// For `quorate znode` and `quorate import zookeeper`. Thread rule: one thread; nothing happens between its calls.
-// Invariant: it sends nothing twice. After a failure it is of no more use, and its owner makes another.
+// Client never retries or reconnects. After an error it is unusable, and the owner must create a new one.
 #pragma once
 
 #include <chrono>
@@ -24,7 +24,7 @@ using frontend::zookeeper::Op;
 
 struct Ensemble {
   std::vector<client::Endpoint> servers;
-  std::string login;  // NAME:PASSWORD of the scheme digest, or empty
+  std::string login;  // NAME:PASSWORD for digest authentication, or empty.
   Milliseconds timeout{};
 };
 Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments);
@@ -40,24 +40,26 @@ class Client {
     std::string path;
   };
 
-  static Result<std::unique_ptr<Client>> Open(const Ensemble& ensemble);  // with the first that serves
+  // Uses the first server that grants a session.
+  static Result<std::unique_ptr<Client>> Open(const Ensemble& ensemble);
   explicit Client(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
-  ~Client();  // ends the session
+  ~Client();  // Closes the session.
 
-  // Begins a request, whose fields the caller appends. It is sent when an answer is asked for.
+  // Starts a request, and returns a writer for its fields. The request is buffered until the next NextReply.
   JuteWriter BeginRequest(Op op);
-  Result<Reply> NextReply();  // to the oldest request without one
+  Result<Reply> NextReply();  // Blocks for the reply to the oldest unanswered request.
   Result<Reply> AddWatch(const std::string& path, bool recursive);
-  // Those that have come, or come within a moment; keeps the session alive. REQUIRES that all is answered.
+  // Returns the watch events that have arrived, and waits briefly if there are none. Sends a ping when one is due.
+  // REQUIRES that no reply is outstanding.
   Result<std::vector<Event>> PollEvents();
 
-  Revision last_zxid() const { return last_zxid_; }  // the highest zxid
+  Revision last_zxid() const { return last_zxid_; }  // The highest zxid seen in a reply.
   Status MalformedReplyError() const { return connection_->Failure("its answer cannot be read"); }
 
  private:
   Status Handshake(const std::string& login);
   void EndRequest();
-  Result<bool> ReadFrame(Reply* reply);  // false: it was an event
+  Result<bool> ReadFrame(Reply* reply);  // Returns false if the frame was a watch event.
 
   const std::unique_ptr<Connection> connection_;
   std::string request_, output_;
@@ -65,7 +67,7 @@ class Client {
   std::int32_t xid_ = 0;
   int pending_replies_ = 0;
   Revision last_zxid_ = 0;
-  Milliseconds session_timeout_{};  // of the session; 0: there is none
+  Milliseconds session_timeout_{};  // Zero if there is no session.
   std::chrono::steady_clock::time_point last_send_;
 };
 

@@ -18,7 +18,7 @@ namespace {
 using TlsState = env::TlsSession::State;
 using frontend::zookeeper::kLengthBytes;
 
-constexpr std::size_t kReplyBytesMax = 1 << 30;  // text, as of an HTTP server, reads as more
+constexpr std::size_t kReplyBytesMax = 1 << 30;  // ASCII letters, such as "HTTP", decode to a larger length.
 
 env::TlsWire::Outcome OutcomeOf(ssize_t bytes) {
   using State = env::TlsWire::State;
@@ -26,7 +26,7 @@ env::TlsWire::Outcome OutcomeOf(ssize_t bytes) {
   return {bytes < 0 && errno == EAGAIN ? State::kWouldBlock : State::kClosed, 0};
 }
 
-// As TLS would say it.
+// Converts the result of plaintext I/O to the TLS form, so that callers handle both alike.
 env::TlsSession::Outcome AsTlsOutcome(env::TlsWire::Outcome outcome, TlsState next) {
   return {outcome.state == env::TlsWire::State::kClosed ? TlsState::kEnded : next, outcome.bytes};
 }

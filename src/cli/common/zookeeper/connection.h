@@ -1,6 +1,5 @@
-// Link: frames to and from one of ZooKeeper's client ports, in the clear or over TLS. Its calls wait.
-//
-// Used by Client. Thread rule: one thread. Invariant: no call waits longer for a byte than it was told to.
+// Connection is a blocking connection to a ZooKeeper client port, in plaintext or over TLS. A call fails if the socket
+// makes no progress within the timeout. Not thread-safe.
 #pragma once
 
 #include <chrono>
@@ -19,15 +18,15 @@ using Milliseconds = std::chrono::milliseconds;
 
 class Connection final : private env::TlsWire {
  public:
-  // Every failure is UNAVAILABLE, and names the server.
+  // Every error of this class is UNAVAILABLE and names the server.
   static Result<std::unique_ptr<Connection>> Dial(const client::Endpoint& server, Milliseconds timeout);
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
   ~Connection() override;
 
   Status Send(std::string_view bytes);
-  Result<std::string> Receive();     // a frame without its length
-  bool Readable(Milliseconds wait);  // something has come, if only the end
+  Result<std::string> Receive();     // Returns the next frame, without its length prefix.
+  bool Readable(Milliseconds wait);  // Returns whether data arrived or the connection ended within `wait`.
   Status Failure(const std::string& reason) const { return Status::Unavailable(name_ + ": " + reason); }
 
  private:
@@ -46,7 +45,7 @@ class Connection final : private env::TlsWire {
   int descriptor_ = -1;
   std::unique_ptr<env::TlsSession> tls_;
   std::string input_;
-  std::size_t consumed_ = 0;  // of input_
+  std::size_t consumed_ = 0;  // Bytes at the start of input_ that were already returned.
   env::TlsSession::State read_state_ = env::TlsSession::State::kWantRead;
 };
 

@@ -18,14 +18,14 @@
 namespace quorate::cli {
 namespace {
 
-// FORCED_WRITE as forced-write.
+// Converts for example FORCED_WRITE to forced-write.
 std::string EnumToKebabCase(std::string name) {
   for (char& c : name) c = c == '_' ? '-' : static_cast<char>(std::tolower(c));
   return name;
 }
 
 std::string FormatTimeSpan(std::uint64_t ms) {
-  const std::uint64_t seconds = (ms + 500) / 1000;  // an idle cluster's time moves by seconds
+  const std::uint64_t seconds = (ms + 500) / 1000;  // An idle cluster's time advances in steps of seconds.
   if (seconds < 60) return std::to_string(seconds) + "s";
   if (seconds < 3600) return std::to_string(seconds / 60) + "m" + std::to_string(seconds % 60) + "s";
   return std::to_string(seconds / 3600) + "h" + std::to_string(seconds / 60 % 60) + "m";
@@ -40,7 +40,7 @@ std::string OwnerText(const std::string& text, const std::string& user) {
   return Printable((text.empty() ? "-" : text) + (user.empty() ? "" : " (user " + user + ")"));
 }
 
-// Empty: it guards keys.
+// Returns the path of the znode that `prefix` guards, or an empty string if it guards ordinary keys.
 std::string GuardedZnode(std::string_view prefix) {
   if (!prefix.starts_with(coord::GuardedKeyOf("/")) || !prefix.ends_with('/')) return {};
   return std::string(coord::ParentOf(prefix.substr(coord::kZnodeGuardPrefix.size())));
@@ -86,13 +86,13 @@ struct LockEdge {
   std::string owner() const { return OwnerText(ticket->owner(), ticket->user()); }
 };
 
-// What each holds comes before what it waits for.
+// In each actor's list, the locks that it holds come before the locks that it waits for.
 std::map<std::string, std::vector<LockEdge>> GroupEdgesByActor(const v1::ListLocksResponse& list) {
   std::map<std::string, std::vector<LockEdge>> actors;
   for (const bool holding : {true, false}) {
     for (const v1::Lock& lock : list.locks()) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
-        if (ticket.ticket() == 0) continue;  // of Consul's port, where nobody queues
+        if (ticket.ticket() == 0) continue;  // A Consul lock, which has no queue.
         actors[ticket.thread() != 0 ? "thread " + Hex(ticket.thread()) : "session " + LeaseHex(ticket.session())]
             .push_back({&lock, &ticket});
       }
@@ -126,7 +126,7 @@ void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   for (const v1::Lock& lock : list.locks()) {
     const bool held = !lock.holders().empty();
     const v1::Ticket& first = held ? lock.holders(0) : v1::Ticket::default_instance();
-    const bool has_token = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
+    const bool has_token = first.token() != 0;  // A key held by a Consul session has neither token nor age.
     table.Add({Printable(lock.name()), held ? ModeText(first) : "free", std::to_string(lock.holder_count()),
                std::to_string(lock.waiter_count()), has_token ? std::to_string(first.token()) : "-",
                has_token ? FormatTimeSpan(first.age_ms()) : "-",
@@ -193,7 +193,7 @@ void PrintLockGraph(const v1::ListLocksResponse& list, bool json) {
 void PrintLockGraphAsDot(const v1::ListLocksResponse& list) {
   PrintLine("digraph locks {");
   for (const auto& [actor, edges] : GroupEdgesByActor(list)) {
-    const std::string node = JsonString(actor);  // of printable text, dot's quoting is JSON's
+    const std::string node = JsonString(actor);  // For printable text, JSON quoting is also valid in dot.
     std::printf("  %s [shape=box, label=%s];\n", node.c_str(), JsonString(edges.front().owner()).c_str());
     for (const LockEdge& edge : edges) {
       const std::string lock = JsonString("lock " + Printable(edge.lock->name()));

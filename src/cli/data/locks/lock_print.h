@@ -1,5 +1,5 @@
-// How `quorate locks ls`, `show` and `graph` print. Thread rule: writes to standard output. Invariant: names and texts
-// are other people's, and reach the terminal as plain text on one line.
+// Prints the results of `quorate locks ls`, `show` and `graph` to standard output. Lock names, owners and reasons come
+// from other clients, so control characters in them are escaped. Not thread-safe.
 #pragma once
 
 #include <string>
@@ -8,13 +8,14 @@
 
 namespace quorate::cli {
 
-// A guard's prefix for people: "znode:/a" if it stands for a subtree.
+// Formats a guarded prefix for display, for example as "znode:/a" if it stands for a znode subtree.
 std::string GuardText(const std::string& prefix);
 
-void PrintLocks(const v1::ListLocksResponse& list, bool json);   // a line for each lock
-void PrintQueues(const v1::ListLocksResponse& list, bool json);  // a line for each ticket
+void PrintLocks(const v1::ListLocksResponse& list, bool json);   // One line per lock.
+void PrintQueues(const v1::ListLocksResponse& list, bool json);  // One line per ticket.
 void PrintIncidents(const v1::ListLocksResponse& list, bool json);
-// Who holds and who waits for what, with the tickets of one thread as one actor.
+// Prints the locks that each actor holds and waits for. An actor is a client thread, or a session if the ticket names
+// no thread.
 void PrintLockGraph(const v1::ListLocksResponse& list, bool json);
 void PrintLockGraphAsDot(const v1::ListLocksResponse& list);
 

@@ -1,4 +1,5 @@
-// `quorate locks`: the lock service (proto/quorate/locks.proto) for people and scripts. run.cc has `run`.
+// Implements `quorate locks`, the command-line client of the lock service (proto/quorate/locks.proto). `locks run` is
+// implemented in run.cc.
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -24,25 +25,25 @@ namespace {
 
 using Effect = client::EtcdClient::Effect;
 
-constexpr std::uint32_t kTicketsShownMax = 1'000;  // the server's most
+constexpr std::uint32_t kTicketsShownMax = 1'000;  // The server's limit.
 constexpr double kLockWaitSecondsMax = 365 * 86400.0;
 
 struct LocksArguments : ConnectionArguments, LockRequestArguments {
-  std::string command;  // "locks ls"
+  std::string command;  // For error messages, such as "locks ls".
   std::string prefix;
-  std::string handle;  // TICKET@SESSION, as acquire prints it
+  std::string handle;  // TICKET@SESSION, as printed by `locks acquire`.
   std::int64_t token = 0;
   std::uint64_t ticket = 0;
   std::string author = UserAtHost();
   std::string reason;
   bool incidents = false;
   bool dot = false;
-  bool znode = false;  // the prefix is a path
+  bool znode = false;  // `prefix` is a znode path.
   bool consul = false;
   bool require_write = false;
 };
 
-// One call. `print` gives the exit status of its answer.
+// Sends one request. On success, `print` prints the response and returns the exit status.
 template <class Response, class Printer>
 int CallLocks(const LocksArguments& arguments, std::string_view path, Effect effect,
               const google::protobuf::MessageLite& request, Printer print) {
@@ -59,7 +60,7 @@ int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, con
   return success ? kExitGood : kExitRefused;
 }
 
-// All pages, with so many `tickets` of each lock.
+// Fetches all pages of the lock list, with up to `tickets` tickets per lock, and passes the merged list to `print`.
 template <class Printer>
 int FetchAllLocks(const LocksArguments& arguments, std::uint32_t tickets, bool incidents, Printer print) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
@@ -173,7 +174,7 @@ int AcquireTicket(const LocksArguments& given) {
       });
 }
 
-// Renew and Release, which may be repeated as a read may.
+// Sends a Renew or Release request. Both are safe to repeat, so they are retried like reads.
 template <class Response, class Printer>
 int CallOnTicket(const LocksArguments& arguments, std::string_view path, Printer print) {
   const std::string& handle = arguments.handle;
@@ -209,7 +210,8 @@ struct LocksCommands {
 
   CLI::App* Add(const std::string& name, const char* help, const Runner& run) const {
     CLI::App* const command = locks.add_subcommand(name, help);
-    // Of this command alone: what a variable says for another must not replace what a flag says here.
+    // Each command has its own connection arguments. If they were shared, an environment variable bound to another
+    // command could overwrite a flag of this one.
     const auto connection = std::make_shared<ConnectionArguments>();
     AddConnectionOptions(*command, connection.get());
     command->callback([action_out = action, args = arguments, connection, name, run] {

@@ -21,10 +21,11 @@ namespace quorate::cli {
 namespace {
 
 constexpr char kLocksRunCommand[] = "locks run";
-constexpr int kGracesPerTtl = 5;
-constexpr int kDeadlineUpdateIntervalMs = 100;  // a renewal reaches the warden within a twentieth of the least TTL
+constexpr int kGracesPerTtl = 5;                // The time between SIGTERM and SIGKILL is the TTL divided by this.
+constexpr int kDeadlineUpdateIntervalMs = 100;  // A renewal reaches the supervisor within 5% of the minimum TTL.
 
-// What the main thread sleeps on: the signals that are passed on, and a bell for the client's thread.
+// EventWaiter lets the main thread sleep until a signal that must be forwarded arrives, or until the client's thread
+// calls Wake. It blocks those signals and reads them from a signalfd.
 class EventWaiter {
  public:
   EventWaiter() {
@@ -33,10 +34,10 @@ class EventWaiter {
     for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2}) {
       struct sigaction current = {};
       ::sigaction(signal, nullptr, &current);
-      if (current.sa_handler != SIG_IGN) sigaddset(&forwarded, signal);  // nohup's stays ignored
+      if (current.sa_handler != SIG_IGN) sigaddset(&forwarded, signal);  // Respect nohup.
     }
     signal_fd_ = ::signalfd(-1, &forwarded, SFD_NONBLOCK | SFD_CLOEXEC);
-    sigaddset(&forwarded, SIGPIPE);  // a message that nobody reads must not end this
+    sigaddset(&forwarded, SIGPIPE);  // A write to a closed pipe must not kill this process.
     ::sigprocmask(SIG_BLOCK, &forwarded, &original_mask_);
   }
   EventWaiter(const EventWaiter&) = delete;
@@ -48,7 +49,7 @@ class EventWaiter {
 
   const sigset_t& original_mask() const { return original_mask_; }
   void Wake() const { ::eventfd_write(wake_fd_, 1); }
-  // True: `fd` is readable.
+  // Waits for at most kDeadlineUpdateIntervalMs. Returns true if `fd` is readable.
   bool Wait(int fd = -1) const {
     pollfd fds[] = {{fd, POLLIN, 0}, {signal_fd_, POLLIN, 0}, {wake_fd_, POLLIN, 0}};
     ::poll(fds, 3, kDeadlineUpdateIntervalMs);
@@ -62,7 +63,7 @@ class EventWaiter {
     if (signal.ssi_signo == SIGINT) got_interrupt_ = true;
     return signal;
   }
-  // A shell leaves its loop or script after Ctrl-C only if the child has died of it.
+  // Re-raises SIGINT, because a shell aborts its loop or script after Ctrl-C only if the child died from the signal.
   void DieIfInterrupted() const {
     if (got_interrupt_) std::raise(SIGINT);
     ::sigprocmask(SIG_SETMASK, &original_mask_, nullptr);
@@ -91,7 +92,8 @@ Result<quorate::ClientOptions> MakeLibraryClientOptions(const ConnectionArgument
                                 .space = connection.space};
 }
 
-// A run inside a run is the same actor: the outer one releases nothing while the inner one waits.
+// A nested `locks run` inherits the outer run's thread id, so the server treats both as one actor. This matches their
+// behavior: the outer run releases nothing while the inner run waits.
 std::uint64_t InheritLockThreadId() {
   constexpr char kVariable[] = "QUORATE_LOCK_THREAD";
   const char* const outer = std::getenv(kVariable);
@@ -112,12 +114,12 @@ TakeLock BuildTakeLockRequest(const LockRequestArguments& arguments, const Event
   return request;
 }
 
-// Until the warden is done.
+// Keeps the supervisor's deadline in step with the lock and forwards signals, until the supervisor has finished.
 void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaiter& waiter) {
   using State = quorate::Grant::State;
   State reported_state = State::kHeld;
   do {
-    const auto current = client::BootTime();  // first, so that a pause here makes the deadline earlier
+    const auto current = client::BootTime();  // Read first, so that a pause here only makes the deadline earlier.
     const auto remaining = grant.left();
     if (remaining.count() > 0) {
       supervisor.AllowUntil(grant.token().number, current + remaining);
@@ -125,7 +127,7 @@ void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
       supervisor.Stop();
     }
     while (const auto signal = waiter.TakeSignal()) {
-      // A terminal sends Ctrl-C to the command as well, and for many a second one means more than the first.
+      // The terminal already sends Ctrl-C to the command, and many programs treat a second one as a forced stop.
       const bool from_terminal = signal->ssi_code == SI_KERNEL && signal->ssi_signo != SIGHUP;
       if (!from_terminal) supervisor.Signal(static_cast<int>(signal->ssi_signo));
     }

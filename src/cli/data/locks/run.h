@@ -1,5 +1,5 @@
-// `quorate locks run`: a command under a lock. Called by locks_command.cc. Thread rule: the process has one thread when
-// it begins. Invariant: the lock is released only when the command and all that it started have ended.
+// Implements `quorate locks run`, which runs a command while holding a lock. The lock is released only after the
+// command and all its descendants have exited.
 #pragma once
 
 #include <chrono>
@@ -12,25 +12,27 @@
 
 namespace quorate::cli {
 
-// Away from those that commands mostly have.
+// Exit statuses of the lock commands, chosen to be unlikely to collide with those of the user's command.
 inline constexpr int kExitLockBusy = 75;  // EX_TEMPFAIL
 inline constexpr int kExitLockLost = 76;
 inline constexpr int kExitDeadlock = 77;
 
-// What `run` and `acquire` ask for.
+// The lock options that `locks run` and `locks acquire` share.
 struct LockRequestArguments {
   std::string name;
   bool shared = false;
-  std::uint32_t places = 0;
+  std::uint32_t places = 0;  // If nonzero, the lock is a semaphore with this capacity.
   std::int64_t ttl_seconds = 10;
-  std::optional<std::chrono::milliseconds> wait;
+  std::optional<std::chrono::milliseconds> wait;  // If absent, waits without a limit.
   std::string owner;
 };
 
+// Returns the command's exit status, or kExitLockLost if the command was terminated because the lock was lost.
+// REQUIRES: the process has only one thread, because this function forks and blocks signals.
 int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments,
                  const std::vector<std::string>& command);
 
-// As Fail, with the exit statuses above.
+// Prints the error like Fail, but returns kExitLockBusy or kExitDeadlock where they apply.
 int ReportLockFailure(const std::string& command, const Status& status);
 
 }  // namespace quorate::cli

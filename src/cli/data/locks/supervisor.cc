@@ -22,15 +22,16 @@
 namespace quorate::cli {
 namespace {
 
-// What the warden is sent. The end of these means Stop.
+// A message from the parent to the supervisor process. End of file on the socket means Stop.
 struct SupervisorMessage {
   std::int64_t token = 0;
   std::chrono::nanoseconds deadline{0};
   std::int64_t signal = 0;
 };
-constexpr int kCommandTerminated = -1;  // its answer in the place of an exit status
+constexpr int kCommandTerminated = -1;  // Sent to the parent in place of an exit status.
 
-// By descent and not by process group, which anybody can leave. Orphans come to a subreaper, so none gets away.
+// Finds processes by ancestry, because any process can leave its process group. The caller is a subreaper, so orphans
+// are reparented to it and none escapes.
 void SignalDescendants(int signal) {
   std::multimap<pid_t, pid_t> children;
   std::error_code error;
@@ -50,7 +51,7 @@ void SignalDescendants(int signal) {
   }
 }
 
-// Again and again: one may have forked since the list was made.
+// Repeats until no child is left, because a descendant may fork after the process list was read.
 void KillDescendants() {
   for (pid_t exited = 0; exited >= 0; exited = ::waitpid(-1, nullptr, WNOHANG)) {
     if (exited != 0) continue;
@@ -74,7 +75,8 @@ pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
   ::_exit(error == ENOENT ? 127 : 126);
 }
 
-// Until no descendant is left. What the command leaves behind is ended like a command whose time is up.
+// Runs until no descendant is left, and returns the command's exit status or kCommandTerminated. Processes that outlive
+// the command get SIGTERM, and SIGKILL after the grace period.
 int SuperviseCommand(int socket, pid_t command, std::chrono::nanoseconds deadline, std::chrono::nanoseconds grace) {
   sigset_t sigchld_set;
   sigemptyset(&sigchld_set);
@@ -118,13 +120,13 @@ int SuperviseCommand(int socket, pid_t command, std::chrono::nanoseconds deadlin
   sigfillset(&all);
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  ::prctl(PR_SET_NAME, "lock-warden");  // `killall quorate` leaves it to clean up
+  ::prctl(PR_SET_NAME, "lock-warden");  // Survive `killall quorate`, in order to clean up.
   int outcome = kCommandTerminated;
   SupervisorMessage first;
   if (::recv(socket, &first, sizeof first, 0) > 0 && client::BootTime() < first.deadline - grace) {
     ::setenv("QUORATE_FENCING_TOKEN", std::to_string(first.token).c_str(), 1);
     const pid_t pid = StartChild(command, mask);
-    ::setsid();  // what stops or kills the whole job does not reach this
+    ::setsid();  // Signals that suspend or kill the whole job must not reach the supervisor.
     outcome = SuperviseCommand(socket, pid, first.deadline, grace);
   }
   ::send(socket, &outcome, sizeof outcome, MSG_NOSIGNAL);
@@ -146,7 +148,7 @@ Status Supervisor::Fork(const std::vector<std::string>& command, std::chrono::na
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) != 0) {
     return Status::Internal(std::string("socketpair: ") + std::strerror(errno));
   }
-  std::signal(SIGCHLD, SIG_DFL);  // where it is ignored there are no exit statuses
+  std::signal(SIGCHLD, SIG_DFL);  // If SIGCHLD is ignored, exit statuses are discarded.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   socket_ = sockets[0];
   pid_ = ::fork();
@@ -181,8 +183,8 @@ std::optional<int> Supervisor::Finish() {
   ssize_t received = 0;
   do {
     received = ::recv(socket_, &outcome, sizeof outcome, 0);
-  } while (received < 0 && errno == ECONNRESET);  // said once, of orders that it has not read
-  if (received <= 0) KillDescendants();           // it was killed, and its orphans are ours
+  } while (received < 0 && errno == ECONNRESET);  // Reported once if the supervisor left messages unread.
+  if (received <= 0) KillDescendants();           // The supervisor was killed, and its orphans are our children.
   return outcome == kCommandTerminated ? std::nullopt : std::optional(outcome);
 }
 

@@ -1,9 +1,10 @@
-// Warden: a process between `quorate locks run` and its command, which ends the command and all that it has started
-// when the lock's time is up. A process of its own, so that it does so also when its parent is stopped or killed.
+// Supervisor controls a helper process that sits between `quorate locks run` and the user's command. When the lock's
+// deadline passes, the helper terminates the command and all its descendants. It is a separate process so that it
+// enforces the deadline even if its parent is suspended or killed.
 //
-// Owned by run.cc. Thread rule: one thread, and Fork before the process has a second. Invariants:
-//  1. Nothing that descends from the command runs after the last deadline given, or after Finish.
-//  2. The command stays in its caller's process group and session: terminal and job control work as without us.
+// Not thread-safe. Call Fork while the process still has only one thread. Invariants:
+//  1. No descendant of the command runs after the last deadline given, or after Finish returns.
+//  2. The command stays in the caller's process group and session, so the terminal and job control work as usual.
 #pragma once
 
 #include <sys/types.h>
@@ -26,15 +27,18 @@ class Supervisor {
   Supervisor& operator=(const Supervisor&) = delete;
   ~Supervisor();
 
-  // `grace`: between TERM and KILL. `mask`: the signals that are blocked in the command.
+  // Starts the helper process, but not yet the command. `grace` is the time between SIGTERM and SIGKILL. `mask` is the
+  // signal mask that the command starts with.
   Status Fork(const std::vector<std::string>& command, std::chrono::nanoseconds grace, const sigset_t& mask);
-  // The command may run until this client::BootTime. The first call starts it, with the token in its environment.
+  // Lets the command run until `deadline`, measured by client::BootTime. It gets SIGTERM one grace period earlier. The
+  // first call starts the command, with `token` in QUORATE_FENCING_TOKEN.
   void AllowUntil(std::int64_t token, std::chrono::nanoseconds deadline);
-  void Signal(int signal);  // to the command itself
-  void Stop();              // TERM now, KILL after the grace or at the deadline
+  void Signal(int signal);  // Signals only the command, not its descendants.
+  void Stop();              // Sends SIGTERM now, and SIGKILL after the grace period or at the deadline.
 
-  int fd() const { return socket_; }  // readable when Finish will not wait
-  // The command's exit status as shells say it; nothing if it was not let run to its end.
+  int fd() const { return socket_; }  // Becomes readable when the helper has finished.
+  // Waits for the helper. Returns the command's exit status as a shell would report it, or nullopt if the command was
+  // terminated by the helper or never started.
   std::optional<int> Finish();
 
  private:

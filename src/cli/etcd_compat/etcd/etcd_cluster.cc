@@ -13,7 +13,7 @@
 namespace quorate::cli {
 namespace {
 
-// The first eight bytes of a SHA-1.
+// Returns the first eight bytes of the SHA-1 digest, as a big-endian number.
 std::uint64_t EtcdHash(std::string_view text) {
   std::array<unsigned char, SHA_DIGEST_LENGTH> digest{};
   SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
@@ -22,7 +22,7 @@ std::uint64_t EtcdHash(std::string_view text) {
   return id;
 }
 
-// etcd looks names up to compare them; here a name may stand for any address.
+// etcd resolves host names to compare URLs. This code does not, and assumes that a name can match any address.
 bool MayBeSameAddress(const EtcdUrl& a, const EtcdUrl& b) {
   const bool both_are_ips = CheckBindUrls({a, b}).ok();
   return a.address.port == b.address.port && (a.address.host == b.address.host || !both_are_ips ||
@@ -41,7 +41,7 @@ Status CheckAdvertised(const EtcdInitialMember& self, const std::vector<EtcdUrl>
   return Status::Ok();
 }
 
-// Who they are is for the running cluster to say.
+// Keeps only the other members' addresses. The running cluster supplies the ids and the membership.
 void ConfigureJoin(server::ServeConfig* config) {
   config->join.emplace();
   for (const server::Member& member : config->members) {
@@ -135,7 +135,7 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, Etc
   std::sort(config->members.begin(), config->members.end(),
             [](const server::Member& a, const server::Member& b) { return a.id < b.id; });
   if (has_data) {
-    config->join.emplace();  // asks nobody: the directory knows
+    config->join.emplace();  // An empty list, because the data directory has the membership.
   } else if (settings->Get("initial-cluster-state") == "existing") {
     ConfigureJoin(config);
   }

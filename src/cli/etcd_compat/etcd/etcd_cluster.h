@@ -1,7 +1,6 @@
-// EtcdCluster: the members that --initial-cluster names, with the ids that etcd computes. Who replaces an etcd finds
-// its members under the same numbers, and all of them agree whatever the order of the list.
-//
-// Thread rule: pure.
+// Derives the initial membership from etcd's --initial-cluster flag. Member and cluster ids are computed as etcd
+// computes them, so a cluster that replaces etcd has the same ids, and all members agree on them regardless of the
+// order of the list. The functions do no I/O and may run on any thread.
 #pragma once
 
 #include <string>
@@ -18,17 +17,18 @@ namespace quorate::cli {
 
 struct EtcdInitialMember {
   std::string name;
-  std::vector<EtcdUrl> peers;  // sorted; not empty
+  std::vector<EtcdUrl> peers;  // Sorted and not empty.
 };
 
-// "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380"; a name that comes again adds an address.
+// Parses for example "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380". A repeated name adds a URL to that member.
 Result<std::vector<EtcdInitialMember>> ParseEtcdCluster(std::string_view text);
 
 ReplicaId EtcdMemberId(const EtcdInitialMember& initial_member, std::string_view token);
 ClusterId EtcdClusterId(std::vector<ReplicaId> members);
 
-// Members, identities and whom to ask for admission, in `config`, whose name, token and TLS are set. `used`: the data
-// directory says who the members are, and the flags no longer count. INVALID_ARGUMENT: in etcd's words.
+// Sets the members, the ids and the peers to join through in `config`, whose name, token and TLS options must already
+// be set. `has_data` means that the data directory already records the membership, which then overrides the flags.
+// Returns INVALID_ARGUMENT for inconsistent flags, with etcd's message where it has one.
 Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, EtcdSettings* settings,
                       server::ServeConfig* config);
 

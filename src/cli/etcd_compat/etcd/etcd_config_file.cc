@@ -15,17 +15,18 @@
 namespace quorate::cli {
 namespace {
 
-// A map in the file, and how its keys begin as flags.
+// A nested mapping in the YAML file, with the prefix that turns its keys into flag names.
 struct YamlSection {
   std::string_view name;
   std::string_view prefix;
-  std::string_view allowed_prefix;  // of "allowed-cn" and "allowed-hostname"
+  std::string_view allowed_prefix;  // Replaces `prefix` for "allowed-cn" and "allowed-hostname".
 };
 constexpr std::array kYamlSections = {YamlSection{"client-transport-security", "", "client-cert-"},
                                       YamlSection{"peer-transport-security", "peer-", "peer-cert-"}};
 constexpr YamlSection kRootSection{};
 
-// YAML has more words for a switch than Go's flags, and etcd's times are nanoseconds there.
+// Converts a YAML scalar to flag syntax. YAML also allows yes, no, on and off for booleans, and etcd reads a bare
+// number as a duration in nanoseconds.
 std::string ToFlagValue(const EtcdOption& option, std::string text) {
   if (option.type == EtcdValueType::kSwitch) {
     std::string word = text;
@@ -61,7 +62,7 @@ class YamlConfigParser {
 
   Status SyntaxError(const yaml_parser_t& parser, const std::string& text) const {
     std::string message = parser.problem != nullptr ? parser.problem : "this is not YAML";
-    if (parser.error == YAML_READER_ERROR) {  // without a mark
+    if (parser.error == YAML_READER_ERROR) {  // Has a byte offset, but no line number.
       const auto error_pos = text.begin() + static_cast<std::ptrdiff_t>(std::min(parser.problem_offset, text.size()));
       return ErrorAt({0, static_cast<std::size_t>(std::count(text.begin(), error_pos, '\n')), 0},
                      message + ": save it as UTF-8");
@@ -102,7 +103,7 @@ class YamlConfigParser {
     const bool is_allow_list = key.starts_with("allowed-");
     const std::string name = std::string(is_allow_list ? section.allowed_prefix : section.prefix) + key;
     const EtcdOption* const option = FindEtcdOption(name);
-    if (option == nullptr || name == "enable-v2") {  // the latter is in etcd's sample; etcd 3.6 knows it no more
+    if (option == nullptr || name == "enable-v2") {  // etcd's sample file sets enable-v2, which 3.6 ignores.
       settings_.warnings.push_back(key + " in " + path_ + " is unknown and ignored, as in etcd 3.6");
       return Status::Ok();
     }

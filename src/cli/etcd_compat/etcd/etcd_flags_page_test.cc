@@ -1,5 +1,5 @@
-// docs/reference/etcd-flags.md is made from the options: this test says when it is outdated, and writes it anew where
-// QUORATE_WRITE_DOCS is set. Runs in the root of the tree.
+// Checks the table of etcd's flags, and that docs/reference/etcd-flags.md matches it. If QUORATE_WRITE_DOCS is set, the
+// test regenerates the page first. Run it from the root of the source tree.
 #include <gtest/gtest.h>
 
 #include <cstdlib>

@@ -1,6 +1,5 @@
-// EtcdHelp: what `etcd` says of itself, made from its options.
-//
-// Used by EtcdMain; the table is docs/reference/etcd-flags.md, which a test compares. Thread rule: pure.
+// Generates the usage, help and version texts of `etcd`, and its page of documentation. The flag descriptions come from
+// EtcdOptionGroups. The functions may run on any thread.
 #pragma once
 
 #include <string>
@@ -8,8 +7,8 @@
 namespace quorate::cli {
 
 std::string EtcdUsage();
-std::string EtcdHelp();         // every flag with its default
-std::string EtcdVersionText();  // in the lines that scripts read
-std::string EtcdFlagsPage();    // Markdown
+std::string EtcdHelp();         // Lists every flag with its default.
+std::string EtcdVersionText();  // Uses etcd's layout, which scripts parse.
+std::string EtcdFlagsPage();    // Returns the content of docs/reference/etcd-flags.md.
 
 }  // namespace quorate::cli

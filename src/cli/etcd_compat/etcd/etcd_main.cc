@@ -22,10 +22,10 @@
 namespace quorate::cli {
 namespace {
 
-constexpr int kEtcdExitBadCommandLine = 2;  // Go's
+constexpr int kEtcdExitBadCommandLine = 2;  // As in Go's flag package.
 constexpr int kEtcdExitNotStarted = 1;
 
-// What the server says names the flags of `quorate serve`.
+// The server's errors name the flags of `quorate serve`. This replaces them with the etcd flags that the user gave.
 std::string TranslateFlagNamesToEtcd(std::string text) {
   constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kNames{
       {{"--listen-etcd:", "--listen-client-urls:"},
@@ -47,7 +47,7 @@ void PutText(const std::string& text, std::FILE* stream) {
   std::fputs(text.c_str(), stream);
 }
 
-// As etcd, which dies of the signal that stopped it, unless it is the first process of a container.
+// Like etcd, exits by the signal that stopped the server, unless this is the init process of a container.
 int ReraiseSignal(int signal) {
   if (signal == 0 || ::getpid() == 1) return 0;
   std::signal(signal, SIG_DFL);
@@ -71,7 +71,7 @@ int RunEtcdMember(const EtcdMember& member) {
 }  // namespace
 
 int EtcdMain(int argc, char** argv) {
-  // As etcd's, until the flags have been read.
+  // Log in etcd's default format until the flags have been read.
   const Status log_status = SetUpLog({.append_json = frontend::json::AppendString});
   if (!log_status.ok()) return RejectEtcdFlags(log_status.message());
   const std::vector<std::string> args(argv + 1, argv + argc);

@@ -1,6 +1,5 @@
-// The program under the name of etcd's server: its flags, environment, configuration file, URLs and defaults.
-//
-// Called by main.cc for a link called `etcd` and for `quorate etcd`. argv[0] is the name.
+// Runs Quorate as a replacement for the etcd server, with etcd's flags, environment variables, configuration file and
+// defaults. This is the entry point for a link named `etcd` and for `quorate etcd`. argv[0] is the program name.
 #pragma once
 
 namespace quorate::cli {

@@ -28,7 +28,7 @@ constexpr std::array<std::string_view, 8> kPeerTlsFlags{
     "peer-cert-file", "peer-key-file", "peer-client-cert-auth", "peer-trusted-ca-file",
     "peer-crl-file",  "peer-auto-tls", "peer-cert-allowed-cn",  "peer-cert-allowed-hostname"};
 
-// etcd takes any number, the server has bounds.
+// etcd accepts any number for these flags. The server has limits, so values outside them are clamped with a warning.
 struct FlagLimits {
   std::string_view flag;
   std::uint64_t min;
@@ -98,7 +98,8 @@ Status ValidateRaftTimeouts(const EtcdSettings& settings) {
   return Status::Ok();
 }
 
-// The scheme of a URL decides whether its port speaks TLS: where none does, certificates do not count.
+// The scheme of a URL determines whether its port uses TLS. If no URL does, the TLS `flags` are dropped from
+// `settings`.
 Status ValidateTlsFlags(const std::string& prefix, const std::vector<EtcdUrl>& urls,
                         std::span<const std::string_view> flags, EtcdSettings* settings) {
   const bool has_certificate =

@@ -1,6 +1,5 @@
-// EtcdMember: the member that etcd's settings describe, as `quorate serve` would run it.
-//
-// Called by EtcdMain before the server starts; looks whether the data directory has been used. Thread rule: none.
+// Translates etcd's settings into the ServeConfig that `quorate serve` would run. The result also depends on whether
+// the data directory is already initialized. Any thread may call it.
 #pragma once
 
 #include <string>
@@ -14,10 +13,11 @@ namespace quorate::cli {
 
 struct EtcdMember {
   server::ServeConfig config;
-  std::vector<std::string> warnings;  // what is taken without effect, and why
+  std::vector<std::string> warnings;  // To be logged, such as flags that were ignored or adjusted.
 };
 
-// INVALID_ARGUMENT: in etcd's words where people know them, else the flag by name and what to do instead.
+// Returns INVALID_ARGUMENT for bad settings. Well-known errors use etcd's message. The others name the flag and say
+// what to do instead.
 Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings);
 
 }  // namespace quorate::cli

@@ -43,7 +43,7 @@ TEST(EtcdMemberTest, NoFlagsGiveEtcdDefaults) {
   const server::ServeConfig& config = member->config;
   EXPECT_EQ(config.name, "default");
   EXPECT_EQ(config.data_dir, "default.etcd");
-  EXPECT_EQ(config.self, ReplicaId(0x8e9e05c52164694d));  // what etcd computes, and tutorials show
+  EXPECT_EQ(config.self, ReplicaId(0x8e9e05c52164694d));  // The id that etcd computes for its defaults.
   EXPECT_EQ(config.cluster, ClusterId(0xcdf818194e3a8c32));
   EXPECT_EQ(config.listen_etcd, (std::vector<server::ClientAddress>{{{"localhost", 2379}, false}}));
   EXPECT_EQ(config.listen_peer, (server::HostPort{"localhost", 2380}));

@@ -241,7 +241,7 @@ std::vector<EtcdOption> StartupAndV2Options() {
   };
 }
 
-// Flags of etcd 0.4, which the newer ones take and ignore.
+// Flags of etcd 0.4, which later etcd versions accept and ignore.
 std::vector<EtcdOption> IgnoredOptions() {
   std::vector<EtcdOption> all;
   for (const std::string_view name :

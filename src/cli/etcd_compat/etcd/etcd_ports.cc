@@ -19,7 +19,8 @@ Status ReadBindUrls(const EtcdSettings& settings, std::string_view flag, std::ve
   return CheckBindUrls(*urls);
 }
 
-// etcd's default is of no use to other machines where every address is listened on.
+// etcd's default of localhost is useless to other machines. So if `flag` is unset and the member listens on 0.0.0.0,
+// this advertises DefaultHost instead.
 Status ReadAdvertisedUrls(const EtcdSettings& settings, std::string_view flag, const std::vector<EtcdUrl>& listen,
                           std::vector<EtcdUrl>* urls) {
   RETURN_IF_ERROR(ReadUrls(settings, flag, urls));

@@ -1,6 +1,5 @@
-// EtcdPorts: where etcd's flags have a member listen, and what it tells others to dial.
-//
-// Thread rule: plain values.
+// EtcdPorts holds the URLs that a member listens on and the URLs that it advertises, as given by etcd's flags. It is a
+// plain value.
 #pragma once
 
 #include <vector>
@@ -12,17 +11,18 @@
 namespace quorate::cli {
 
 struct EtcdPorts {
-  std::vector<EtcdUrl> client;  // those for HTTP alone too
+  std::vector<EtcdUrl> client;  // Includes --listen-client-http-urls.
   std::vector<EtcdUrl> metrics;
   std::vector<EtcdUrl> peer;
   std::vector<EtcdUrl> advertised_client;
   std::vector<EtcdUrl> advertised_peer;
 };
 
-// INVALID_ARGUMENT: in etcd's words.
+// Returns INVALID_ARGUMENT for bad URLs, with etcd's message where it has one.
 Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings);
 
-// The one of `ports.peer` that the other members are told of, if it can be told.
+// A member has only one peer port. This returns the URL in `ports.peer` that matches the advertised address, or else
+// the advertised port, or else the first URL.
 const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports);
 
 }  // namespace quorate::cli

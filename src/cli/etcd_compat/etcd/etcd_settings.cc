@@ -25,7 +25,7 @@ std::string GoQuoted(const std::string& text) {
   return "\"" + text + "\"";
 }
 
-// The flag of one word, and the word behind it where it takes one.
+// Parses the flag at `*pos`, and the next argument if that is its value. Advances `*pos` past them.
 Status ParseEtcdFlag(const std::vector<std::string>& args, std::size_t* pos, EtcdArguments* arguments) {
   const std::string& arg = args[(*pos)++];
   const std::string body = arg.substr(arg[1] == '-' ? 2 : 1);
@@ -63,15 +63,15 @@ Result<EtcdSettings> MergeEtcdEnvironment(const EtcdArguments& arguments, const 
     const auto option = std::find_if(all.begin(), all.end(), [&](const EtcdOption& candidate) {
       return EtcdEnvVariableName(candidate.name) == variable;
     });
-    if (option == all.end() || variable == "ETCD_VERSION") {  // images set that one
+    if (option == all.end() || variable == "ETCD_VERSION") {  // Container images set ETCD_VERSION.
       settings.warnings.push_back("unrecognized environment variable " + variable);
     } else if (const auto flag = arguments.flags.find(option->name); flag != arguments.flags.end()) {
-      if (value == flag->second) continue;  // units of etcd 3.3 pass variables on as flags
+      if (value == flag->second) continue;  // Service units for etcd 3.3 repeat variables as flags.
       return Status::InvalidArgument(
           "conflicting environment variable is shadowed by corresponding command-line flag (either unset environment "
           "variable or disable flag): " +
           variable);
-    } else if (option->name == "enable-v2") {  // as in etcd 3.6, which knows the variable no more
+    } else if (option->name == "enable-v2") {  // etcd 3.6 ignores this variable too.
       settings.warnings.push_back(variable + " is ignored: there is no v2 API");
     } else if (!value.empty()) {
       const Status status = CheckEtcdValue(*option, value);
@@ -85,7 +85,7 @@ Result<EtcdSettings> MergeEtcdEnvironment(const EtcdArguments& arguments, const 
   return settings;
 }
 
-// Empty: it is not there, or says nothing.
+// Returns an empty string if the variable is unset or empty.
 std::string FindEnvValue(const std::vector<std::string>& environment, const std::string& variable) {
   std::string value;
   for (const std::string& line : environment) {

@@ -1,7 +1,6 @@
-// EtcdSettings: what etcd's flags, its environment or its configuration file say, with etcd's precedence: a
-// configuration file beats all else, and a flag and its variable must not differ.
-//
-// Read once by EtcdMain. Thread rule: plain values.
+// Reads etcd's settings from the command line, the environment or a configuration file, with etcd's precedence. If a
+// configuration file is given, other flags and ETCD_ variables are ignored. Otherwise a flag and its variable must not
+// have different values. The structs are plain values.
 #pragma once
 
 #include <map>
@@ -14,30 +13,30 @@
 namespace quorate::cli {
 
 struct EtcdSettings {
-  std::map<std::string, std::string, std::less<>> etcd_flags;  // by the flag's name
-  std::map<std::string, std::string, std::less<>>
-      quorate_flags;                  // flags of `quorate serve` that etcd lacks, from QUORATE_...
-  std::vector<std::string> warnings;  // for the log
+  std::map<std::string, std::string, std::less<>> etcd_flags;  // Keyed by flag name.
+  // Flags of `quorate serve` that etcd lacks, read from QUORATE_ variables.
+  std::map<std::string, std::string, std::less<>> quorate_flags;
+  std::vector<std::string> warnings;  // To be logged.
   bool from_file = false;
 
   bool Has(std::string_view name) const { return etcd_flags.find(name) != etcd_flags.end(); }
-  // What was given, else etcd's default. `name` is a flag of etcd's.
+  // Returns the value that was given, or else etcd's default. REQUIRES: `name` is an etcd flag.
   std::string Get(std::string_view name) const;
 };
 
 struct EtcdArguments {
   std::map<std::string, std::string, std::less<>> flags;
-  std::vector<std::string> positional;  // what is no flag, and what follows it
+  std::vector<std::string> positional;  // The first argument that is not a flag, and all after it.
   bool help = false;
 };
-// The words behind the program's name by the rules of Go's flags. INVALID_ARGUMENT: in Go's words.
+// Parses the arguments after the program name like Go's flag package. Returns INVALID_ARGUMENT with Go's message.
 Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args);
 
-// `environment` holds "NAME=VALUE". INVALID_ARGUMENT: in etcd's words, where it has some.
+// Each entry of `environment` is "NAME=VALUE". Returns INVALID_ARGUMENT, with etcd's message where it has one.
 Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const std::vector<std::string>& environment);
 
-// etcd's YAML file: the flags by their names, those of TLS below client- and peer-transport-security. INVALID_ARGUMENT
-// begins with the file's name.
+// Reads etcd's YAML configuration file. Its keys are flag names, except that the TLS flags are nested under
+// client-transport-security and peer-transport-security. Errors are INVALID_ARGUMENT and name the file.
 Result<EtcdSettings> ReadEtcdConfigFile(const std::string& path);
 
 }  // namespace quorate::cli

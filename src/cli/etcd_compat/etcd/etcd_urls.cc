@@ -47,7 +47,7 @@ bool IsIpAddress(const std::string& host) {
          inet_pton(AF_INET6, without_zone.c_str(), address.data()) == 1;
 }
 
-// The kernel's table names the interface; its default route has neither destination nor mask.
+// Finds the interface of the default route, which has a zero destination and mask in the kernel's routing table.
 std::string DefaultInterface() {
   std::ifstream routes("/proc/net/route");
   std::string line;

@@ -1,6 +1,4 @@
-// EtcdUrls: the lists of URLs in etcd's flags, by its rules and in its words when they are broken.
-//
-// Thread rule: pure.
+// Parses the URL lists in etcd's flags, with etcd's rules and error messages. The functions may run on any thread.
 #pragma once
 
 #include <string>
@@ -13,21 +11,21 @@
 namespace quorate::cli {
 
 struct EtcdUrl {
-  std::string text;       // as etcd lists it
-  env::HostPort address;  // a socket file has no port
-  bool tls = false;       // https, unixs
+  std::string text;       // The URL as written.
+  env::HostPort address;  // A Unix socket has no port.
+  bool tls = false;       // True for https and unixs.
   bool is_socket() const { return address.port == 0 && address.host.starts_with(env::kSocketFileScheme); }
   bool is_wildcard() const { return address.host == "0.0.0.0" || address.host == "::"; }
   friend bool operator==(const EtcdUrl&, const EtcdUrl&) = default;
 };
 
-// Sorted, each once, as etcd has them; of an empty list none.
+// Returns the URLs sorted and without duplicates, as etcd does. An empty list is valid.
 Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list);
-// INVALID_ARGUMENT: not an address that a port can be opened on.
+// Returns INVALID_ARGUMENT unless each URL names an IP address, localhost or a Unix socket.
 Status CheckBindUrls(const std::vector<EtcdUrl>& urls);
 std::string JoinUrls(const std::vector<EtcdUrl>& urls);
 
-// The address by which other machines reach this one, of the interface with the default route; empty: there is none.
+// Returns the IPv4 address of the interface that has the default route, or an empty string if there is none.
 std::string DefaultHost();
 
 }  // namespace quorate::cli

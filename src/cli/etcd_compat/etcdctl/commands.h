@@ -1,5 +1,5 @@
-// What etcdctl's commands do, for the table in etcdctl_main.cc; those about keys are in kv.h. Thread rule: one thread;
-// each returns the exit status.
+// Declares the handlers for the command tables in etcdctl_main.cc, except for the key commands, which are in kv.h. Each
+// handler blocks, prints its result and returns the exit status. Not thread-safe.
 #pragma once
 
 #include "cli/etcd_compat/etcdctl/program.h"
@@ -21,7 +21,7 @@ int UpdateMember(Invocation& call);
 int PromoteMember(Invocation& call);
 int MoveLeader(Invocation& call);
 
-// endpoints.cc: each endpoint is asked for itself
+// endpoints.cc. These query each endpoint separately.
 int ShowEndpointHealth(Invocation& call);
 int ShowEndpointStatus(Invocation& call);
 int ShowEndpointHashKv(Invocation& call);
@@ -47,7 +47,7 @@ int ListRoles(Invocation& call);
 int GrantPermission(Invocation& call);
 int RevokePermission(Invocation& call);
 
-// others.cc
+// delegated_commands.cc
 int LockCommand(Invocation& call);
 int ElectCommand(Invocation& call);
 int MakeMirror(Invocation& call);

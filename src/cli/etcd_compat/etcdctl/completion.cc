@@ -1,4 +1,4 @@
-// `etcdctl completion`: the commands and flags of the table, for bash, zsh and fish.
+// Implements `etcdctl completion`, which generates scripts for bash, zsh and fish from the command table.
 #include <string>
 #include <vector>
 
@@ -9,7 +9,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-// What may follow the words `path`: commands, or flags.
+// Returns the subcommands and flags that may follow `command`, separated by spaces. Null means the top level.
 std::string CompletionCandidates(const Program& program, const Command* command) {
   const std::string path = command == nullptr ? "" : std::string(command->name) + " ";
   std::string words;
@@ -27,7 +27,7 @@ std::string CompletionCandidates(const Program& program, const Command* command)
 std::string BashScript(const Program& program) {
   const std::string name(program.name);
   std::string cases;
-  for (const bool nested : {true, false}) {  // the longer path is looked for first
+  for (const bool nested : {true, false}) {  // Nested commands must match before their parents.
     for (const Command& command : program.commands) {
       if ((command.name.find(' ') != std::string_view::npos) != nested) continue;
       cases.append("    \"")

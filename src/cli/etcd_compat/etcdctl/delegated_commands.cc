@@ -1,5 +1,5 @@
-// etcdctl's commands that `quorate` has in the same form: lock, elect, make-mirror and check. They read the command
-// line as etcdctl does and leave the rest to those.
+// Implements etcdctl's lock, elect, make-mirror and check. The handlers parse the command line as etcdctl does, and
+// then call the implementation of the matching `quorate` command.
 #include <string>
 
 #include "cli/admin/check.h"

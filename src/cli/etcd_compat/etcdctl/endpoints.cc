@@ -1,4 +1,5 @@
-// `etcdctl endpoint` and `defrag`: each endpoint asked for itself, and named as it was written.
+// Implements `etcdctl endpoint` and `etcdctl defrag`. Each endpoint is queried separately, and appears in the output as
+// the user wrote it.
 #include <chrono>
 #include <cstdio>
 #include <functional>
@@ -17,7 +18,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-// With --cluster the client addresses of all members.
+// Returns the configured endpoints, or with --cluster the client URLs of all members.
 Result<std::vector<std::string>> TargetEndpoints(const Invocation& call) {
   std::vector<std::string> endpoints;
   if (!call.flags.GetBool("cluster")) {
@@ -43,7 +44,7 @@ struct EndpointResponse {
   Result<Response> response;
 };
 
-// One after another.
+// Runs `query` against each target endpoint, sequentially.
 template <class Response>
 Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(
     Invocation& call, const std::function<Result<Response>(client::EtcdClient& client)>& query) {
@@ -66,7 +67,8 @@ struct EndpointHealth {
   std::string error;
 };
 
-// A read that needs a quorum, or its refusal for want of permission; then the alarms.
+// Returns an empty string if a linearizable read succeeds and no alarm is active. A read that is denied for lack of
+// permission also counts as healthy.
 std::string FindHealthProblem(client::EtcdClient& client) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
@@ -124,12 +126,12 @@ int PrintHealthResults(const std::string& format, const std::vector<EndpointHeal
   return 0;
 }
 
-// {"Endpoint":"...","Status":{...}}
+// Returns for example {"Endpoint":"...","Status":{...}}.
 std::string NamedJson(const std::string& endpoint, const char* field_name, const google::protobuf::Message& response) {
   return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + field_name + "\":" + EtcdJson(response) + "}";
 }
 
-// What a client of etcd 3.5 does not know it does not show.
+// etcdctl 3.5 does not know these fields, so it does not print them.
 etcdserverpb::StatusResponse StripEtcd36Fields(etcdserverpb::StatusResponse status) {
   status.clear_storageversion();
   status.clear_dbsizequota();
@@ -195,7 +197,7 @@ int ShowEndpointHashKv(Invocation& call) {
     etcdserverpb::HashKVRequest request;
     request.set_revision(call.flags.GetInt("rev"));
     Result<etcdserverpb::HashKVResponse> hash = client.HashKv(request);
-    if (hash.ok()) hash->clear_hash_revision();  // etcd 3.6's
+    if (hash.ok()) hash->clear_hash_revision();  // etcdctl 3.5 does not know this field.
     return hash;
   });
   if (!responses.ok()) return ReportError(kExitError, responses.status().message());

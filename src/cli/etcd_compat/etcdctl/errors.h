@@ -1,4 +1,4 @@
-// How etcdctl says that something went wrong, and its exit statuses. Thread rule: writes to standard error.
+// Defines etcdctl's exit statuses and its error output.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@ inline constexpr int kExitBadFeature = 4;
 inline constexpr int kExitInterrupted = 5;
 inline constexpr int kExitBadArguments = 128;
 
-// Prints "Error: ..." behind what standard output has, and returns `exit`.
+// Flushes standard output, prints "Error: ..." to standard error, and returns `exit`.
 int ReportError(int exit, const std::string& reason);
 
 }  // namespace quorate::cli::etcdctl

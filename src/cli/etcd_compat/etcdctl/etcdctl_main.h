@@ -1,6 +1,5 @@
-// The program under the names of etcd's clients: what they take, print and end with.
-//
-// Called by main.cc for links called `etcdctl` and `etcdutl`, and for `quorate etcdctl`. argv[0] is the name.
+// Runs Quorate as a replacement for etcdctl or etcdutl, with their flags, output and exit statuses. These are the entry
+// points for links with those names, and for `quorate etcdctl` and `quorate etcdutl`. argv[0] is the program name.
 #pragma once
 
 namespace quorate::cli {

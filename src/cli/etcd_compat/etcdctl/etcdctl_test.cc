@@ -1,5 +1,5 @@
-// How the command line of the program called etcdctl is read; what it prints is compared with the real one's by
-// tests/compat/called_etcdctl_test.py.
+// Tests the flag and text parsing of the etcdctl replacement. tests/compat/called_etcdctl_test.py compares its output
+// with that of the real etcdctl.
 #include <gtest/gtest.h>
 
 #include <string>

@@ -1,8 +1,8 @@
-// The flags of etcdctl's commands, read as the library pflag reads them: anywhere among the arguments, `--name value`,
-// `--name=value`, `-wjson`, `-w=json`, switches without a value, and "--" before what is no flag.
+// Flags parses and holds the flags of one etcdctl command, following the rules of Go's pflag library. Flags may appear
+// anywhere among the arguments, as `--name value`, `--name=value`, `-wjson` or `-w=json`. A switch needs no value, and
+// "--" ends the flags.
 //
-// Called by program.cc; commands ask the values. Thread rule: one thread. Invariant: every value has been checked
-// against its flag's kind, so that reading it cannot fail.
+// Each value is validated against its flag's type when it is set, so the getters return no errors. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ enum class FlagType { kSwitch, kText, kInt, kUint, kTime, kList };
 struct Flag {
   std::string_view name;
   FlagType type;
-  std::string_view default_value;  // unless another is given
+  std::string_view default_value;
   std::string_view help;
   char shorthand = 0;
 };
@@ -29,20 +29,21 @@ class Flags {
  public:
   explicit Flags(std::vector<Flag> definitions);
 
-  // What is no flag goes to `arguments`. The failure's words are pflag's.
+  // Appends the words that are not flags to `arguments`. Errors use pflag's messages.
   Status Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments);
+  // Validates and stores `value`. A list flag accumulates its values, and any other flag keeps the last one.
   Status Set(const Flag& flag, const std::string& value);
 
   const std::vector<Flag>& definitions() const { return definitions_; }
   const Flag* Find(std::string_view name) const;
   const Flag* Find(char shorthand) const;
 
-  // REQUIRES a known name, and the kind.
+  // The getters require that the flag is defined and has the matching type. GetString works for every type.
   const std::string& GetString(std::string_view name) const;
   bool GetBool(std::string_view name) const;
   std::int64_t GetInt(std::string_view name) const;
   double GetSeconds(std::string_view name) const;
-  bool IsSet(std::string_view name) const;  // by a flag or a variable
+  bool IsSet(std::string_view name) const;  // True if set on the command line or by an environment variable.
 
  private:
   struct Value {

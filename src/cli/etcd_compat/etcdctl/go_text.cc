@@ -10,7 +10,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-// strconv's base 0: takes the prefix that says the base.
+// Consumes the base prefix, as strconv does for base 0, and returns the base.
 int TakeBasePrefix(std::string_view* digits) {
   constexpr std::array<std::pair<std::string_view, int>, 3> kPrefixes{{{"xX", 16}, {"oO", 8}, {"bB", 2}}};
   if (digits->size() < 2 || digits->front() != '0') return 10;
@@ -59,7 +59,7 @@ void AppendUtf8(std::uint32_t code, std::string* out) {
   }
 }
 
-// What stands behind a backslash. False: Go does not know it.
+// Consumes the escape sequence that follows a backslash and appends its value. Returns false if Go would reject it.
 bool TakeEscape(std::string_view* rest, std::string* out) {
   constexpr std::string_view kLetters = "abfnrtv\\\"";
   constexpr std::string_view kUnescaped = "\a\b\f\n\r\t\v\\\"";
@@ -116,7 +116,7 @@ Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text) {
 std::string FormatGoDuration(std::chrono::nanoseconds time) {
   const auto ns = static_cast<std::uint64_t>(time.count());
   if (ns == 0) return "0s";
-  // `count` of a unit of `unit` nanoseconds, without zeros at the end.
+  // Formats `count / unit` as a decimal without trailing zeros.
   const auto format = [](std::uint64_t count, std::uint64_t unit) {
     std::string out = std::to_string(count / unit);
     if (count % unit == 0) return out;

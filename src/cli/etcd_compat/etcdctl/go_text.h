@@ -1,6 +1,5 @@
-// Numbers, times and quoted words as Go reads, refuses and writes them: etcdctl's flags, arguments and output are Go's.
-//
-// Called everywhere in this folder. Pure functions. Invariant: a failure's message is what Go's library says.
+// Parses and formats numbers, durations and quoted strings as Go's standard library does, including its error messages,
+// because etcdctl's flags and output follow Go's conventions. The functions may run on any thread.
 #pragma once
 
 #include <chrono>
@@ -13,17 +12,18 @@
 
 namespace quorate::cli::etcdctl {
 
-// In base 0 a number may begin with 0x, 0o or 0b.
+// With base 0, a prefix of 0x, 0o, 0b or 0 selects the base.
 Result<std::int64_t> ParseInt(std::string_view text, int base);
 Result<std::uint64_t> ParseUint(std::string_view text, int base);
 Result<bool> ParseBool(std::string_view text);
-// "1.5s", "2m"; a number needs its unit.
+// Accepts for example "1.5s" or "2m". The unit is required.
 Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text);
 
-// "2s", "1m30s", "12.997617ms".
+// Returns for example "2s", "1m30s" or "12.997617ms".
 std::string FormatGoDuration(std::chrono::nanoseconds time);
 
-// Takes a word in "..." with Go's escapes, or in `...`, off the front of `rest`; nothing when there is none.
+// Consumes a "..." string with Go's escapes, or a raw `...` string, from the front of `rest`, and returns its content.
+// Returns nullopt if `rest` does not start with a valid quoted string.
 std::optional<std::string> TakeQuoted(std::string_view* rest);
 
 }  // namespace quorate::cli::etcdctl

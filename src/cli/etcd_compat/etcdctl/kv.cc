@@ -17,7 +17,7 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 
-const std::string kOpenEnd(1, '\0');  // also the least key
+const std::string kOpenEnd(1, '\0');  // Also the smallest key.
 
 struct KeyInterval {
   std::string key;
@@ -51,7 +51,7 @@ std::string ToUpper(std::string text) {
   return text;
 }
 
-// A flag's value that is one of `words`, in any case; the first stands for none.
+// Looks up `given` in `choices`, ignoring case. The entry for the empty string is the default.
 template <class Value, std::size_t kCount>
 Result<Value> ParseSortChoice(const char* choice_name, const std::string& given,
                               const std::array<std::pair<const char*, Value>, kCount>& choices) {

@@ -1,5 +1,5 @@
-// etcdctl's commands about keys. get, put and del are also the lines of a transaction, so their flags stand here once.
-// Thread rule: one thread.
+// Implements etcdctl's key commands. The flags and request builders of get, put and del are exposed because `txn`
+// parses its input lines with them. Not thread-safe.
 #pragma once
 
 #include <optional>
@@ -16,13 +16,14 @@ std::vector<Flag> GetFlags();
 std::vector<Flag> PutFlags();
 std::vector<Flag> DelFlags();
 
-// INVALID_ARGUMENT: the arguments are wrong; UNIMPLEMENTED: a flag's value is. See RefuseRequest.
+// The builders return INVALID_ARGUMENT for bad arguments, and UNIMPLEMENTED for an unknown sort or consistency option.
 Result<etcdserverpb::RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments);
 Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags,
                                                             const std::vector<std::string>& arguments);
-// `value`: what stands for one that is not among the arguments.
+// `value` is used if `arguments` contains only the key.
 Result<etcdserverpb::PutRequest> BuildPutRequest(const Flags& flags, const std::vector<std::string>& arguments,
                                                  const std::string& value);
+// Prints an error from one of the builders, and returns the matching exit status.
 int FailInvalidRequest(const Status& status);
 
 int GetKeys(Invocation& call);
@@ -32,8 +33,8 @@ int CompactKeys(Invocation& call);
 int RunTxn(Invocation& call);     // txn.cc
 int WatchKeys(Invocation& call);  // watch.cc
 
-// A line's words, as txn and an interactive watch split it: "..." with escapes, '...', and what has no blanks.
-// Nothing: a word in "..." cannot be read.
+// Splits an input line of `txn` or of an interactive watch into words. A word is a "..." string with escapes, a '...'
+// string, or a run of non-blank characters. Returns nullopt if a "..." string has an invalid escape.
 std::optional<std::vector<std::string>> SplitIntoWords(std::string_view line);  // txn.cc
 
 }  // namespace quorate::cli::etcdctl

@@ -1,4 +1,4 @@
-// `etcdctl lease`.
+// Implements `etcdctl lease`.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -13,7 +13,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-// Runs `ask` with the one argument as a lease's id.
+// Parses the single argument as a hexadecimal lease id, connects, and calls `handler`.
 template <class Handler>
 int WithLeaseId(Invocation& call, const char* usage_error, Handler handler, double timeout_seconds = 0) {
   if (call.arguments.size() != 1) return ReportError(kExitBadArguments, usage_error);
@@ -25,7 +25,7 @@ int WithLeaseId(Invocation& call, const char* usage_error, Handler handler, doub
       call, [&](client::EtcdClient& client) { return handler(client, *id); }, timeout_seconds);
 }
 
-// etcdctl's JSON of most of these is not that of the message.
+// Like PrintResponse, but uses etcdctl's own JSON for leases, which differs from the JSON of the protobuf message.
 template <class Response, class SimplePrinter>
 int ShowLease(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple,
               int exit = kExitError, const std::string& error_prefix = {}) {
@@ -85,7 +85,7 @@ int ShowLeaseTimeToLive(Invocation& call) {
   return WithLeaseId(call, "lease timetolive command needs lease ID as argument", handler);
 }
 
-// Without --once three times in each TTL, until the lease has ended.
+// Without --once, renews the lease three times per TTL until it expires or is revoked.
 int KeepLeaseAlive(Invocation& call) {
   const bool once = call.flags.GetBool("once");
   const auto handler = [&](client::EtcdClient& client, std::int64_t id) {

@@ -1,4 +1,4 @@
-// `etcdctl member` and `move-leader`.
+// Implements `etcdctl member` and `etcdctl move-leader`.
 #include <string>
 #include <vector>
 
@@ -33,7 +33,7 @@ std::string JsonStringArray(const google::protobuf::RepeatedPtrField<std::string
   return strings.empty() ? "null" : "[" + list + "]";
 }
 
-// --hex is about ids here, and has a form of its own.
+// For `member list -w json`, --hex selects a separate layout with hexadecimal ids.
 std::string MemberListHexJson(const etcdserverpb::MemberListResponse& response) {
   std::string members;
   for (const etcdserverpb::Member& member : response.members()) {
@@ -46,7 +46,7 @@ std::string MemberListHexJson(const etcdserverpb::MemberListResponse& response) 
          "}" + (members.empty() ? "" : ",\"members\":[" + members + "]") + "}";
 }
 
-// "Member ID removed from cluster ID", each id in sixteen places.
+// Prints for example "Member ID removed from cluster ID", with each id padded to 16 characters.
 void PrintMemberChange(std::uint64_t id, const char* action, const etcdserverpb::ResponseHeader& header) {
   const auto padded = [](std::uint64_t number) {
     const std::string hex = Hex(number);
@@ -55,7 +55,7 @@ void PrintMemberChange(std::uint64_t id, const char* action, const etcdserverpb:
   PrintLine("Member " + padded(id) + " " + action + " cluster " + padded(header.cluster_id()));
 }
 
-// Runs `ask` with the one argument as a member's id.
+// Parses the single argument as a hexadecimal member id, and calls `handler`.
 template <class Handler>
 int WithMemberId(Invocation& call, Handler handler) {
   if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "member ID is not provided");
@@ -90,7 +90,7 @@ Status AddPeerUrls(const std::string& urls, Request* request) {
   return Status::Ok();
 }
 
-// What an etcd's start script reads.
+// Prints the ETCD_ variables with which the new member is to be started.
 void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
                                const etcdserverpb::MemberAddResponse& added) {
   std::vector<std::string> cluster;
@@ -187,7 +187,7 @@ int PromoteMember(Invocation& call) {
   });
 }
 
-// Only the leader takes the request, so the endpoints are asked which of them it is.
+// Only the leader accepts the request, so this first searches the endpoints for the leader.
 int MoveLeader(Invocation& call) {
   if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "move-leader command needs 1 argument");
   const Result<std::uint64_t> target = ParseUint(call.arguments[0], 16);

@@ -12,7 +12,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-// Where the first word stands that is neither a flag nor the value of one; the end when there is none.
+// Returns the index of the first word that is neither a flag nor a flag's value, or words.size() if there is none.
 std::size_t FirstArgument(const std::vector<std::string>& words, const Flags& flags) {
   for (std::size_t pos = 0; pos < words.size(); ++pos) {
     const std::string& word = words[pos];
@@ -25,7 +25,7 @@ std::size_t FirstArgument(const std::vector<std::string>& words, const Flags& fl
     const bool is_long = word.starts_with("--");
     if (!is_long && word.size() != 2) continue;
     const Flag* const flag = is_long ? flags.Find(std::string_view(word).substr(2)) : flags.Find(word[1]);
-    if (flag == nullptr || flag->type != FlagType::kSwitch) ++pos;  // its value
+    if (flag == nullptr || flag->type != FlagType::kSwitch) ++pos;  // Skip the flag's value.
   }
   return words.size();
 }
@@ -52,7 +52,7 @@ std::vector<const Command*> Subcommands(const Program& program, const Command* p
   return found;
 }
 
-// By its name, or by a beginning that only one has.
+// Returns the command with this name, or the only command that starts with `word`, or null.
 const Command* FindByNameOrPrefix(const std::vector<const Command*>& commands, std::string_view word) {
   std::vector<const Command*> prefix_matches;
   for (const Command* command : commands) {
@@ -62,7 +62,7 @@ const Command* FindByNameOrPrefix(const std::vector<const Command*>& commands, s
   return prefix_matches.size() == 1 ? prefix_matches.front() : nullptr;
 }
 
-// How many letters must be added, dropped or changed.
+// Returns the Levenshtein distance.
 std::size_t EditDistance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});

@@ -1,8 +1,8 @@
-// The command lines of etcdctl and etcdutl: which command the words mean, its flags, its help, and how it is refused.
-// Both are made with the library cobra, whose ways these are: a command may be shortened while it is the only one,
-// flags may stand before it, and a wrong flag prints the usage and says twice what is wrong.
+// Dispatches a command line of etcdctl or etcdutl to its handler, and produces help and usage errors. The command
+// tables are in etcdctl_main.cc. Not thread-safe.
 //
-// Called by etcdctl_main.cc with the tables of commands.cc and etcdutl.cc. Thread rule: one thread.
+// The behavior follows Go's cobra library, on which the originals are built. A command may be abbreviated to a unique
+// prefix, flags may precede the command, and an invalid flag prints the usage and then the error twice.
 #pragma once
 
 #include <string>
@@ -14,44 +14,44 @@
 
 namespace quorate::cli::etcdctl {
 
-// What was typed, for the command that it means.
+// The parsed command line that a handler receives.
 struct Invocation {
   Flags flags;
   std::vector<std::string> arguments;
-  std::vector<std::string> raw_arguments;  // as they were typed, without the program's name
-  ConnectionArguments connection;          // once Connect has read them
+  std::vector<std::string> raw_arguments;  // Unparsed, without the program and command names.
+  ConnectionArguments connection;          // Filled in by ReadConnectionFlags.
 };
 
 struct Command {
-  std::string_view name;       // "member add"
-  std::string_view arguments;  // as the usage shows them
+  std::string_view name;       // The full path, such as "member add".
+  std::string_view arguments;  // As shown in the usage line.
   std::string_view help;
-  int (*run)(Invocation& call) = nullptr;  // null: it only has others below it
-  std::vector<Flag> flags = {};            // those below it have them, too
+  int (*run)(Invocation& call) = nullptr;  // Null if the command only groups subcommands.
+  std::vector<Flag> flags = {};            // Inherited by subcommands.
   std::vector<std::string_view> required_flags = {};
 };
 
 struct Program {
   std::string_view name;
   std::string_view help;
-  bool cobra_usage = false;  // the usage is cobra's own, on standard error when it is about a mistake
-  std::vector<Flag> flags;   // of every command
+  bool cobra_usage = false;  // Use cobra's default usage layout, and print it to standard error on errors.
+  std::vector<Flag> flags;   // Inherited by every command.
   std::vector<Command> commands;
 };
 
-// The exit status.
+// Runs the command that `words` select, and returns the exit status. `words` excludes the program name.
 int Run(const Program& program, std::vector<std::string> words);
 
-// The help of a command, or of the program itself when that is null.
+// Returns the help text of `command`, or of the program if `command` is null.
 std::string UsageText(const Program& program, const Command* command);
-// By name: those of the command with --help, and those that it inherits.
+// Both lists are sorted by name. OwnFlags includes --help.
 std::vector<Flag> OwnFlags(const Program& program, const Command* command);
 std::vector<Flag> InheritedFlags(const Program& program, const Command* command);
 
-// Prints the script that lets a shell complete the program's words; the exit status.
+// Prints the completion script for `shell`, and returns the exit status.
 int PrintCompletion(const Program& program, std::string_view shell);
 
-// Which etcd the program is: that which the server says it speaks as.
+// Return the etcd version that the server reports, in full and as MAJOR.MINOR.
 std::string Version();
 std::string ApiVersion();
 

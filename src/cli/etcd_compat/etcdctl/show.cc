@@ -20,7 +20,8 @@ std::string EtcdctlVariableName(std::string_view flag) {
   return name;
 }
 
-// A variable stands for a flag that is not given; both together are refused. What a flag cannot take is passed over.
+// Sets flags from their ETCDCTL_ variables. Giving both a flag and its variable is an error. Invalid values are
+// ignored.
 int ReadEnvVariables(Flags& flags) {
   for (const Flag& flag : flags.definitions()) {
     const std::string name = EtcdctlVariableName(flag.name);
@@ -44,7 +45,7 @@ void PrintDebugSettings(const Flags& flags) {
   }
 }
 
-// As etcdctl: a certificate or --insecure-transport=false asks for TLS, and so does https://.
+// As in etcdctl, --insecure-transport=false selects TLS, so this adds https:// to endpoints that have no scheme.
 std::string EndpointsFromFlags(const Flags& flags) {
   std::string list = NormalizeList(flags.GetString("endpoints"));
   if (flags.GetBool("insecure-transport")) return list;

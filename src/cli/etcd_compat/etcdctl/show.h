@@ -1,5 +1,5 @@
-// A command's way to the server and back: the client that the flags and variables ask for, the calls, and the answer
-// in the form that --write-out wants. Used by every command that asks a server. Thread rule: one thread.
+// Helpers for the etcdctl commands that contact a server. They create a client from the flags and environment
+// variables, and print responses and errors in the format that --write-out selects. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -12,19 +12,22 @@
 
 namespace quorate::cli::etcdctl {
 
-// Reads ETCDCTL_* and the flags into call.connection. 0, or the exit status of a refusal, which has been said.
+// Reads the flags and the ETCDCTL_ variables into `call.connection`, and prompts for a password if one is needed.
+// Returns 0, or prints an error and returns the exit status.
 int ReadConnectionFlags(Invocation& call);
 
-// The exit status of `run`, or of why there is no client. `patience_seconds`: how long a call may take, in place of
-// --command-timeout; a watch goes on when a member is back, however long there was none.
+// A timeout for watches and keep-alives, which must resume after an outage of any length.
 inline constexpr double kNoTimeoutSeconds = 1e6;
+// Creates a client and returns the exit status of `run`, or reports why no client could be created. A positive
+// `timeout_seconds` overrides --command-timeout.
 int WithClient(Invocation& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds = 0);
 
-// What a call ended with; who is not let in at all ends with 2.
+// Prints the error in etcdctl's wording and returns `exit`. An authentication failure returns kExitBadConnection.
 int ReportRpcError(const Status& status, int exit = kExitError, const std::string& error_prefix = {});
 int FailUnsupportedFormat(const std::string& format);
 
-// The answer is printed by `simple` or as a whole message; a failure with `exit`, behind `failed` if that is not empty.
+// Prints the response in the selected format, using `print_simple` for the simple format, and returns the exit status.
+// An error goes to ReportRpcError with `exit` and `error_prefix`.
 template <class Response, class SimplePrinter>
 int PrintResponse(const Invocation& call, const Result<Response>& response, SimplePrinter print_simple,
                   int exit = kExitError, const std::string& error_prefix = {}) {
@@ -35,7 +38,7 @@ int PrintResponse(const Invocation& call, const Result<Response>& response, Simp
   return 0;
 }
 
-// In a box, numbers to the right.
+// Prints a table with ASCII borders, centered upper-case headings and right-aligned cells.
 void PrintTable(std::vector<std::string> header, const std::vector<std::vector<std::string>>& rows);
 
 }  // namespace quorate::cli::etcdctl

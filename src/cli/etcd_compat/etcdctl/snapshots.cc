@@ -1,5 +1,5 @@
-// `etcdctl snapshot` and what etcdutl does: snapshots are saved in etcd's format, and both formats are restored. What
-// would change or copy an etcd's own directory is refused.
+// Implements `etcdctl snapshot` and the etcdutl commands. Snapshots are saved in etcd's format, and can be restored
+// from either etcd's or Quorate's format. Commands that would modify or copy an etcd data directory are rejected.
 #include <sys/stat.h>
 
 #include <cerrno>
@@ -22,8 +22,8 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-constexpr double kSnapshotIdleTimeoutSeconds =
-    60;  // that a server may say nothing for, unless --command-timeout is given
+// How long the server may stay silent during a download, unless --command-timeout is given.
+constexpr double kSnapshotIdleTimeoutSeconds = 60;
 
 std::int64_t DecodeBigEndian64(std::string_view bytes) {
   std::uint64_t number = 0;
@@ -31,7 +31,7 @@ std::int64_t DecodeBigEndian64(std::string_view bytes) {
   return static_cast<std::int64_t>(number);
 }
 
-// etcd's own hash, over the names, keys and values of all buckets.
+// Computes the hash as etcd does, over the names, keys and values of all buckets.
 Result<SnapshotSummary> SummarizeEtcdFile(const std::string& path) {
   const auto file = server::etcd_file::EtcdFileReader::Open(path);
   if (!file.ok()) return file.status();
@@ -77,7 +77,7 @@ int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
   return 0;
 }
 
-// How the members speak to each other is said when they are started, not here.
+// Rewrites https:// to http://, because peer TLS is configured when the members start and not during a restore.
 std::string WithoutTls(std::string urls) {
   constexpr std::string_view kScheme = "https://";
   for (std::size_t at = 0; (at = urls.find(kScheme)) != std::string::npos;) urls.replace(at, kScheme.size(), "http://");
@@ -145,7 +145,7 @@ int RestoreSnapshot(Invocation& call) {
     std::fputs("--wal-dir is passed over: the log stands in the data directory\n", stderr);
   }
   std::error_code ignored;
-  std::filesystem::remove(serve.data_dir, ignored);  // an empty one; Restore makes it
+  std::filesystem::remove(serve.data_dir, ignored);  // Empty if it exists. Restore creates it again.
   server::RestoreOptions options;
   options.file = call.arguments[0];
   options.bump = bump;

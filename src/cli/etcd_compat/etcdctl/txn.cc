@@ -1,4 +1,5 @@
-// `etcdctl txn`: compares and requests, a line each, from standard input; a blank line ends each of the three parts.
+// Implements `etcdctl txn`. It reads the compares, the success requests and the failure requests from standard input,
+// one per line. A blank line ends each of the three sections.
 #include <array>
 #include <optional>
 #include <utility>
@@ -17,7 +18,7 @@ namespace {
 using etcdserverpb::Compare;
 using etcdserverpb::RequestOp;
 
-// Says what is wrong with standard input; the request's own mistakes have exit statuses of their own.
+// Uses a separate status code for malformed input, because its exit status differs from that of an invalid request.
 Status InputError(const std::string& reason) {
   return Status::FailedPrecondition(reason);
 }
@@ -39,7 +40,7 @@ std::string TakeWord(std::string_view* rest) {
   return word;
 }
 
-// True when there were any.
+// Consumes leading blanks, and returns true if there were any.
 bool TakeBlanks(std::string_view* rest) {
   const std::size_t before = rest->size();
   while (!rest->empty() && IsBlank(rest->front())) rest->remove_prefix(1);
@@ -53,7 +54,7 @@ struct Comparison {
   std::string value;
 };
 
-// TARGET("KEY") SIGN "VALUE"
+// Parses a line of the form TARGET("KEY") OPERATOR "VALUE".
 Result<Comparison> ParseComparison(const std::string& line) {
   const std::size_t open = line.find('(');
   if (open == std::string::npos) return InputError("malformed comparison: " + line);
@@ -142,7 +143,7 @@ Status ReadRequest(const std::string& line, RequestOp* op) {
   return AssignIfOk(BuildDeleteRequest(flags, arguments), op->mutable_request_delete_range());
 }
 
-// The lines of one part, up to its blank one.
+// Calls `read` for each input line up to the next blank line.
 template <class Read>
 Status ReadTxnSection(bool interactive, const char* prompt, Read read) {
   if (interactive) PrintLine(prompt);
@@ -183,7 +184,7 @@ std::optional<std::vector<std::string>> SplitIntoWords(std::string_view line) {
     std::size_t end = 1;
     while (end < line.size() && line[end] != first) end += first == '"' && line[end] == '\\' ? 2 : 1;
     if (end >= line.size()) {
-      line.remove_prefix(1);  // a quotation mark without another is passed over
+      line.remove_prefix(1);  // Skip an unmatched quote.
       continue;
     }
     std::string_view word = line.substr(0, end + 1);

@@ -1,4 +1,4 @@
-// What --help prints: for etcdctl in etcd's own form, with tabs; for etcdutl in cobra's.
+// Formats --help: in etcd's own tab-aligned layout for etcdctl, and in cobra's default layout for etcdutl.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -14,7 +14,7 @@ using Lines = std::vector<std::pair<std::string, std::string>>;
 
 constexpr std::size_t kTabWidth = 8;
 
-// Two columns with tabs between them, as Go's tabwriter sets them.
+// Aligns two columns with tabs, as Go's tabwriter does.
 std::string TabAlignedColumns(const Lines& lines, const std::string& indent) {
   std::size_t width = 0;
   for (const auto& [left, right] : lines) width = std::max(width, left.size() + 1);
@@ -88,7 +88,7 @@ bool IsSubcommandOf(const Command& command, std::string_view path) {
   return path.empty() || command.name.starts_with(std::string(path) + " ");
 }
 
-// Those that can be run, by their names below `path`.
+// Lists the commands under `path` by relative name: the direct children if `direct_only`, otherwise all runnable ones.
 Lines SubcommandLines(const Program& program, std::string_view path, bool direct_only) {
   Lines lines;
   for (const Command& command : program.commands) {

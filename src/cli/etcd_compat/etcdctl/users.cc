@@ -1,4 +1,4 @@
-// `etcdctl auth`, `user`, `role` and `alarm`.
+// Implements `etcdctl auth`, `user`, `role` and `alarm`.
 #include <cstdio>
 #include <string>
 #include <vector>
@@ -14,7 +14,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-const std::string kNoEnd(1, '\0');  // also the least key
+const std::string kNoEnd(1, '\0');  // Also the smallest key.
 
 template <class Response>
 Result<Response> InvokeAuth(client::EtcdClient& client, const char* method,
@@ -25,7 +25,7 @@ Result<Response> InvokeAuth(client::EtcdClient& client, const char* method,
   return response;
 }
 
-// Asks and says `done`.
+// Sends a request that changes the auth state, and prints `success_message` in the simple format.
 template <class Response>
 int RunAuthChange(Invocation& call, const char* method, const google::protobuf::MessageLite& request,
                   const std::string& success_message) {
@@ -35,7 +35,7 @@ int RunAuthChange(Invocation& call, const char* method, const google::protobuf::
   });
 }
 
-// Asks for what etcdctl does not print with `-w fields`.
+// Sends a read-only request whose response etcdctl cannot print with `-w fields`.
 template <class Response, class SimplePrinter>
 int RunAuthQuery(Invocation& call, const char* method, const google::protobuf::MessageLite& request,
                  SimplePrinter print_simple) {
@@ -59,7 +59,8 @@ struct PermissionRange {
   std::string end;
 };
 
-// Of the arguments from `at` on. The empty key stands for the least one: with --prefix or --from-key for all.
+// Parses the key at `key_index` and the optional end key after it. An empty key means the smallest key, so with
+// --prefix or --from-key it covers all keys.
 Result<PermissionRange> ParsePermissionRange(const Invocation& call, std::size_t key_index) {
   const bool prefix = call.flags.GetBool("prefix");
   const bool from_key = call.flags.GetBool("from-key");

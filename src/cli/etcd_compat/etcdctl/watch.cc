@@ -1,4 +1,5 @@
-// `etcdctl watch`: one watch, or with -i as many as lines of standard input begin; a command may be run on each change.
+// Implements `etcdctl watch`. It runs one watch, or with -i one for each `watch` line on standard input, and can run a
+// command on each event.
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,7 +27,7 @@ namespace {
 
 struct WatchSpec {
   etcdserverpb::WatchCreateRequest create;
-  std::vector<std::string> command;  // run on each event
+  std::vector<std::string> command;  // Runs once per event.
 };
 
 std::string GetEnvOrEmpty(const char* name) {
@@ -34,8 +35,8 @@ std::string GetEnvOrEmpty(const char* name) {
   return value == nullptr ? "" : value;
 }
 
-// What stands behind "--" is the command; the rest of `words` is flags and keys. ETCDCTL_WATCH_KEY stands for the keys,
-// and not beside them.
+// The words after "--" are the command, and the others are flags and keys. ETCDCTL_WATCH_KEY can replace the key
+// arguments, but giving both is an error.
 Result<WatchSpec> ParseWatchSpec(Flags flags, std::vector<std::string> words) {
   WatchSpec watch;
   const auto separator = std::find(words.begin(), words.end(), "--");
@@ -82,7 +83,7 @@ void RunOnEvents(const WatchSpec& watch, const etcdserverpb::WatchResponse& resp
   }
 }
 
-// One answer: shown first, then the command for each of its events.
+// Prints the response, and then runs the command for each of its events. Concurrent watches take turns.
 void HandleWatchResponse(const Invocation& call, const WatchSpec& watch, const etcdserverpb::WatchResponse& response) {
   static std::mutex print_mutex;
   const std::lock_guard<std::mutex> lock(print_mutex);
@@ -104,7 +105,7 @@ void HandleWatchResponse(const Invocation& call, const WatchSpec& watch, const e
   if (!watch.command.empty()) RunOnEvents(watch, response);
 }
 
-// Until the server or Ctrl-C ends it.
+// Runs until the server cancels the watch, the watch fails, or `stop` returns true.
 Status RunWatchStream(const Invocation& call, const WatchSpec& watch, client::EtcdClient& client,
                       const std::function<bool()>& stop) {
   const auto show = [&](const etcdserverpb::WatchResponse& response) {
@@ -114,7 +115,7 @@ Status RunWatchStream(const Invocation& call, const WatchSpec& watch, client::Et
   return client.Watch(watch.create, show, stop);
 }
 
-// Each watch has a thread and a client of its own.
+// Each watch gets its own thread and client.
 int RunInteractiveWatches(Invocation& call) {
   std::vector<std::shared_ptr<client::EtcdClient>> clients;
   for (;;) {
@@ -142,7 +143,7 @@ int RunInteractiveWatches(Invocation& call) {
       if (!client.ok()) ::_exit(ReportError(kExitBadArguments, client.status().message()));
       clients.emplace_back(*std::move(client));
       std::thread([&call, watch = *std::move(watch), client = clients.back()] {
-        // It asks often enough to pass RequestProgress on. What the server said has been shown.
+        // RequestProgress needs a `stop` callback. HandleWatchResponse has already printed any cancellation.
         (void)RunWatchStream(call, watch, *client, [] { return false; });
       }).detach();
     }

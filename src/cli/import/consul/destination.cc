@@ -14,7 +14,7 @@ constexpr char kMembersService[] = "consul";
 constexpr std::size_t kImportBatchBytes = 512 << 10;
 constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
 
-// The keys of those in `held` that have the same `field` as one in `wanted`.
+// Adds the keys of the `existing` records whose `field` equals that of a record in `desired`.
 template <class Record>
 void AddConflictingKeys(const Rows& existing, const Rows& desired, std::string Record::*field,
                         std::set<RowKey>* conflicts) {

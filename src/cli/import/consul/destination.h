@@ -1,10 +1,11 @@
-// Destination: the cluster that takes a Consul's records, through /v1/quorate/import.
+// Destination writes the records of a Consul import to the Quorate cluster, through /v1/quorate/import. Its calls
+// block, and may be repeated after a failure. Not thread-safe.
 //
-// Owned by the import, in its thread; its calls await the servers, and may be repeated after a failure. Invariants:
-//  1. The members' own nodes stay as they are.
-//  2. Of what the cluster had before, nothing is removed but what Claim has named, and ACLs that come again under the
-//  same secret or name.
-//  3. After each Write the copy can be used as it is: its TTLs run, and no index is below the source's.
+// Invariants:
+// 1. The catalog records that describe the cluster's own members are never changed.
+// 2. A record that existed before the import is removed only if ClaimExistingRecords claimed it, or if it is an ACL
+//    record with the same secret or name as an imported one.
+// 3. After each Write the cluster is usable: its TTLs are running, and no index is lower than the source's.
 #pragma once
 
 #include <cstddef>
@@ -21,16 +22,18 @@ class Destination {
  public:
   explicit Destination(ServerPool& servers) : servers_(servers) {}
 
-  Status Read();  // what it holds now
-  // What clients or an earlier import have put there is the import's to remove. How many records those are.
+  Status Read();  // Fetches the cluster's current records.
+  // Allows later writes to remove the keys, sessions, catalog entries and prepared queries that the cluster already
+  // has. Returns the number of such records.
   std::size_t ClaimExistingRecords();
   bool IsMember(const std::string& node) const { return members_.contains(coord::consul::Lower(node)); }
 
-  // Sends what differs from what it is known to hold.
+  // Sends the differences between `desired` and the cluster's known records, and raises the cluster's index to `index`.
   Status Write(const Rows& desired, coord::consul::Index index);
-  // Reads it back. Checks, which the members may run already, can have moved on.
+  // Reads the records back and compares them with `desired`. Ignores health checks, whose status the members may
+  // already have updated.
   Status Verify(const Rows& desired);
-  Status RenewTtls();  // their clients still renew them at the source
+  Status RenewTtls();  // Keeps TTL sessions and checks alive while their clients still use Consul.
 
  private:
   coord::consul::Operations Differences(const Rows& desired) const;
@@ -39,9 +42,9 @@ class Destination {
 
   ServerPool& servers_;
   Rows existing_;
-  bool existing_valid_ = false;  // held_ is what it holds
-  std::set<RowKey> imported_;
-  std::set<std::string> members_;
+  bool existing_valid_ = false;    // existing_ matches the cluster.
+  std::set<RowKey> imported_;      // Records that this import owns and may remove.
+  std::set<std::string> members_;  // The members' node names, in lower case.
 };
 
 }  // namespace quorate::cli::consul

@@ -22,7 +22,7 @@ namespace api = frontend::consul;
 constexpr char kImportConsul[] = "import consul";
 constexpr std::uint64_t kPollIntervalNs = 200'000'000;
 constexpr std::uint64_t kRenewIntervalNs = kNsPerSecond;
-constexpr std::uint64_t kQuietPeriodNs = 500'000'000;  // for so long nobody may write before a switch
+constexpr std::uint64_t kQuietPeriodNs = 500'000'000;  // Consul must see no writes for this long before a switchover.
 constexpr std::size_t kNamesShown = 10;
 
 void PrintNotice(const std::string& text) {
@@ -38,7 +38,7 @@ struct Datacenter {
   bool has_acls = false;
 };
 
-// Lists leave out in silence what a token may not read.
+// With ACLs enabled, this requires a management token, because Consul silently omits unreadable records from its lists.
 Result<Datacenter> InspectDatacenter(ServerPool& servers, const std::string& token_flag) {
   const Result<net::HttpReply> token = servers.SendAndWait(servers.MakeGet("acl/token/self?stale"));
   RETURN_IF_ERROR(token.status());
@@ -104,7 +104,7 @@ class ConsulImporter {
 
   void FollowUntilSwitch() {
     CatchInterrupts();
-    std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
+    std::signal(SIGTERM, SIG_DFL);  // Only Ctrl-C starts the switchover. SIGTERM just exits.
     PrintUnmanagedChecks();
     PrintNotice("Copied and checked " + FormatCounts() +
                 "; following. To switch: keep all clients from writing, press Ctrl-C.");
@@ -130,7 +130,7 @@ class ConsulImporter {
     PrintNotice("Trying again: " + status.message() + ".");
   }
 
-  // The lists are read one after the other: they are of one moment if a second reading finds them all unchanged.
+  // The lists are read one at a time. They form a consistent snapshot if a second read finds all of them unchanged.
   Status Switch() {
     RETURN_IF_ERROR(CopyAll());
     Pause(kQuietPeriodNs);
@@ -168,7 +168,7 @@ class ConsulImporter {
     return Status::Ok();
   }
 
-  // As those do that an agent of Consul runs.
+  // Consul's API does not return the definitions of checks that its agents run.
   static bool LacksDefinition(const api::Check& check) {
     return !check.type.empty() && check.type != "maintenance" && check.definition == api::CheckDefinition();
   }
@@ -228,7 +228,7 @@ class ConsulImporter {
   ServerPool from_{executor_, reactor_}, to_{executor_, reactor_};
   std::optional<Source> source_;
   Destination destination_{to_};
-  std::map<std::string, api::CheckDefinition> definitions_;  // by the keys of their checks
+  std::map<std::string, api::CheckDefinition> definitions_;  // From --from-dir, indexed by the check's key.
   Rows desired_;
   api::Index written_index_ = 0;
   std::uint64_t renewed_ns_ = 0;

@@ -1,7 +1,7 @@
-// `quorate import consul` (docs/guide/from-consul.md): copies a live Consul, follows it, and at the switch makes sure
-// that the copy is equal to a source which has come to rest.
+// Implements `quorate import consul` (docs/guide/from-consul.md). The command copies a running Consul and then follows
+// its changes. At the switchover, it verifies that writes to Consul have stopped and that the copy is identical.
 //
-// Called by commands.cc. Thread rule: one thread. Invariant: the source is only read, so it can be run again.
+// The import never writes to Consul, so it is safe to run again. It runs on the calling thread.
 #pragma once
 
 #include <string>
@@ -17,6 +17,6 @@ struct ImportArguments {
   bool once = false, replace = false, json = false;
 };
 
-int RunImport(const ImportArguments& arguments);  // the exit status
+int RunImport(const ImportArguments& arguments);  // Returns the exit status.
 
 }  // namespace quorate::cli::consul

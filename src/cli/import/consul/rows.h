@@ -1,4 +1,5 @@
-// Rows: records of any kind by kind and key, as an import compares them. Thread rule: plain values.
+// Rows holds encoded Consul records of all kinds, indexed by kind and key, so that the import can compare two sets of
+// them. Not thread-safe.
 #pragma once
 
 #include <map>

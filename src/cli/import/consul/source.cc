@@ -15,7 +15,7 @@ using api::RecordKind;
 
 constexpr std::uint64_t kListTimeoutNs = 120 * kNsPerSecond;
 
-// The old servers' own service is not taken, nor the proxies and gateways of a mesh.
+// Skips the "consul" service of the old servers, service mesh proxies and gateways, and the checks of those services.
 void AddServicesAndChecks(api::Value node, Rows* rows) {
   for (const api::Value& json : node["Services"].Items()) {
     api::Service service = api::ParseService(json);
@@ -52,7 +52,7 @@ Source::Source(ServerPool& servers, bool with_acls)
       lists_{{"keys", "kv/?recurse&", RecordKind::kEntry},
              {"sessions", "session/list?", RecordKind::kSession},
              {"nodes", "catalog/nodes?", RecordKind::kNode},
-             {"services", "internal/ui/nodes?", RecordKind::kService},  // the only list that has them all
+             {"services", "internal/ui/nodes?", RecordKind::kService},  // The only complete list.
              {"prepared queries", "query?", RecordKind::kPreparedQuery}} {
   if (!with_acls) return;
   lists_.push_back({"policies", "acl/policies?", RecordKind::kPolicy});
@@ -96,7 +96,8 @@ Result<std::string> Source::ReadAll() {
     const Result<bool> changed =
         ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency);
     RETURN_IF_ERROR(changed.status());
-    if (*changed && list.kind != RecordKind::kService) changed_list = list.name;  // checks change by themselves
+    // Checks change without client writes.
+    if (*changed && list.kind != RecordKind::kService) changed_list = list.name;
   }
   return changed_list;
 }
@@ -124,7 +125,7 @@ Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, co
   return std::exchange(list.index, index) != index;
 }
 
-// Their lists have neither rules nor secrets.
+// The lists of policies and tokens omit rules and secrets, so each changed record is fetched separately.
 Status Source::FetchAclRecord(const List& list, api::Value stub, const std::string& consistency, Rows* rows) {
   const bool is_token = list.kind == RecordKind::kToken;
   const std::string id = stub[is_token ? "AccessorID" : "ID"].Text();

@@ -1,8 +1,8 @@
-// Source: all that a live Consul holds, read list by list through its API. Nothing is written there.
+// Source reads the state of a running Consul through its HTTP API, one list at a time. It never writes to Consul. Its
+// calls may block. Not thread-safe.
 //
-// Owned by the import, in its thread; its calls await the servers. Invariants:
-//  1. It follows with stale reads, which a server that has lost its quorum still answers.
-//  2. No list is replaced by an older one, of a server that is behind.
+// Source follows changes with stale reads, which a server still answers after it has lost its quorum. It rejects a
+// stale reply that is older than the list it already has.
 #pragma once
 
 #include <optional>
@@ -19,23 +19,24 @@ class Source {
  public:
   Source(ServerPool& servers, bool with_acls);
 
-  // Takes in what blocking queries have brought since, and asks again. Whether anything has changed.
+  // Applies the replies of completed blocking queries, and starts new queries. Returns whether anything changed.
   Result<bool> PollChanges();
-  // Reads all anew, from the leader if there is one. The name of a list that clients have changed; empty: none.
+  // Reads every list again, from the leader if there is one. Returns the name of a list that has changed since the
+  // previous read, or an empty string. Changes to services and checks are not reported.
   Result<std::string> ReadAll();
 
   Rows rows() const;
-  coord::consul::Index index() const;              // the highest that it has seen
-  bool leaderless() const { return leaderless_; }  // at the last ReadAll
+  coord::consul::Index index() const;              // The highest index seen.
+  bool leaderless() const { return leaderless_; }  // As of the last ReadAll.
 
  private:
   struct List {
     const char* name;
-    const char* path;  // up to its parameters
+    const char* path;  // Ends in '?' or '&', so that parameters can be appended.
     coord::consul::RecordKind kind;
     coord::consul::Index index = 0;
     Rows rows = {};
-    ServerPool::Id watch = 0;
+    ServerPool::Id watch = 0;  // The outstanding blocking query, or zero.
     std::optional<Result<net::HttpReply>> pending_reply = {};
   };
 

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::int64_t kEpochMax = std::int64_t{1} << 30;
 
-// Of "host:2888:3888", or several with | between them.
+// Parses "host:2888:3888", or several such addresses separated by '|'. The last port is the election port.
 void AddElectionPorts(const std::string& addresses, Voters* voters) {
   std::istringstream stream(addresses);
   for (std::string address; std::getline(stream, address, '|');) {

@@ -1,7 +1,6 @@
-// Which of the old servers' directories is taken over: the one whose server would lead if they were started again.
-//
-// Called by the import. Plain functions. Invariant: the winner is the newest of a majority of the voters, so it has
-// every write that was acknowledged.
+// Chooses the ZooKeeper data directory to import: that of the server which would win the election if the ensemble were
+// restarted. The winner is the most up-to-date server among a majority of the voters, so it has every acknowledged
+// write. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -16,16 +15,17 @@ namespace quorate::cli::zookeeper {
 
 struct Voters {
   std::set<std::int64_t> ids;
-  bool grouped = false;  // then a majority by heads proves nothing, and all are needed
+  bool grouped = false;  // The ensemble uses hierarchical quorums, so all voters are required.
   std::vector<client::Endpoint> election_ports;
 };
-Voters ParseVotersFromConfig(const std::string& config);  // the data of /zookeeper/config
-Result<Voters> ParseVoterList(const std::string& list);   // "1,2,3"
+Voters ParseVotersFromConfig(const std::string& config);  // Parses the data of /zookeeper/config.
+Result<Voters> ParseVoterList(const std::string& list);   // Parses a list such as "1,2,3".
 
 struct ElectionResult {
   ServerFiles winner;
-  Revision next_epoch = 0;  // as a zxid
+  Revision next_epoch = 0;  // The first zxid of an epoch that no given server has seen.
 };
+// Fails unless `directories` belong to one standalone server, or to a quorum of `voters`.
 Result<ElectionResult> ElectServer(const std::vector<std::string>& directories, const Voters& voters);
 
 }  // namespace quorate::cli::zookeeper

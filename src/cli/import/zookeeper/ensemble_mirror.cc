@@ -6,7 +6,7 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-constexpr int kReadBatchSize = 64;  // their answers wait in the old server's heap
+constexpr int kReadBatchSize = 64;  // Limits the replies that are buffered in the source server's heap.
 
 }  // namespace
 
@@ -17,7 +17,7 @@ Status EnsembleMirror::Connect() {
     const Result<Client::Reply> watch = (*opened)->AddWatch("/", true);
     RETURN_IF_ERROR(watch.status());
     has_recursive_watch_ = watch->code == Code::kOk;
-    if (!has_recursive_watch_) return Connect();  // it hangs up after an operation that it does not know
+    if (!has_recursive_watch_) return Connect();  // An old server closes the connection after an unknown opcode.
   }
   client_ = *std::move(opened);
   round_.clear();
@@ -43,13 +43,13 @@ void EnsembleMirror::Enqueue(const std::string& path, bool list_children) {
 }
 
 Status EnsembleMirror::BeginRound() {
-  (void)writer_.Flush();  // it keeps its failure
+  (void)writer_.Flush();  // The writer keeps the error in status().
   const Result<std::vector<Client::Event>> events = client_->PollEvents();
   RETURN_IF_ERROR(events.status());
   for (const Client::Event& event : *events) {
     if (!coord::IsValidPath(event.path)) continue;
     Enqueue(event.path, false);
-    Enqueue(std::string(coord::ParentOf(event.path)), false);  // for its counters
+    Enqueue(std::string(coord::ParentOf(event.path)), false);  // The parent's stat may have changed too.
   }
   round_.swap(next_round_);
   return Status::Ok();
@@ -87,12 +87,12 @@ Status EnsembleMirror::ReceiveZnode(const std::string& path) {
   node.stat = data_in.Stat();
   node.acl = ReadAcl(acl_in);
   if (!data_in.ok() || !acl_in.ok()) return client_->MalformedReplyError();
-  // Clients are shown creations plus deletions, modulo 2^32.
+  // The cversion that clients see counts creations plus deletions, modulo 2^32. The stored one counts only creations.
   const auto doubled = static_cast<std::uint32_t>(std::int64_t{node.stat.cversion} + node.stat.children);
   node.stat.cversion = static_cast<std::int32_t>(doubled / 2);
   if (node.stat.ephemeral_owner != 0) node.lifetime = coord::Lifetime::kEphemeral;
   if (path == coord::kConfigZnode) config_ = node.data;
-  writer_.Put(node);  // without its parent: the walk or an event comes to it again
+  writer_.Put(node);  // If the parent is missing, the walk or an event returns to this znode later.
   return Status::Ok();
 }
 
@@ -103,7 +103,7 @@ Status EnsembleMirror::ReceiveChildren(const std::string& path) {
   if (reply->code != Code::kOk) return Status::Ok();
   JuteReader in(reply->body);
   for (const std::string_view name : in.Strings()) Enqueue(coord::ChildOf(path, name), true);
-  for (const std::string& child : writer_.ChildrenOf(path)) Enqueue(child, false);  // it may have gone unseen
+  for (const std::string& child : writer_.ChildrenOf(path)) Enqueue(child, false);  // Detects missed deletions.
   return in.ok() ? Status::Ok() : client_->MalformedReplyError();
 }
 

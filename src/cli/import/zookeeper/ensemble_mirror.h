@@ -1,8 +1,8 @@
-// Follower: keeps a Copy close to a live ensemble, as a client of it: it watches all, walks the tree, and reads again
-// what changes. That only shortens the switch. What no client is shown (sessions, containers, TTLs, a new ACL, what it
-// may not read) comes from the files then.
+// EnsembleMirror copies a running ZooKeeper ensemble into a TreeWriter, as an ordinary client. It sets a recursive
+// watch, walks the tree, and rereads each znode that changes. Not thread-safe.
 //
-// Used by the import. Thread rule: one thread.
+// The mirror only shortens the switchover. A client cannot see sessions, container and TTL flags, ACL changes or znodes
+// that it may not read, so the import takes those from the servers' files at the switchover.
 #pragma once
 
 #include <map>
@@ -21,17 +21,18 @@ class EnsembleMirror {
   EnsembleMirror(Ensemble source, TreeWriter& writer) : source_(std::move(source)), writer_(writer) {}
 
   Status Connect();
-  // Does a little. A failure is the source's; the next call connects again and walks anew.
+  // Performs one small step of the copy. An error always concerns the source. The next call then reconnects and
+  // restarts the walk.
   Status Advance();
 
   bool walk_complete() const { return client_ != nullptr && pending_listings_ == 0; }
-  bool has_recursive_watch() const { return has_recursive_watch_; }  // not before 3.6
+  bool has_recursive_watch() const { return has_recursive_watch_; }  // Requires ZooKeeper 3.6 or later.
   std::size_t unreadable_count() const { return unreadable_.size(); }
-  const std::string& config() const { return config_; }
+  const std::string& config() const { return config_; }  // The data of /zookeeper/config.
   Revision last_zxid() const { return last_zxid_; }
 
  private:
-  using Round = std::map<std::string, bool>;  // paths to read; true: and to list
+  using Round = std::map<std::string, bool>;  // Maps each path to read to whether to list its children too.
 
   void Enqueue(const std::string& path, bool list_children);
   Status BeginRound();
@@ -42,7 +43,7 @@ class EnsembleMirror {
   const Ensemble source_;
   TreeWriter& writer_;
   std::unique_ptr<Client> client_;
-  Round round_, next_round_;  // two, so that busy znodes keep no others waiting
+  Round round_, next_round_;  // Two rounds, so that frequently changing znodes cannot starve the others.
   std::size_t pending_listings_ = 0;
   bool has_recursive_watch_ = true;
   std::set<std::string> unreadable_;

@@ -12,10 +12,10 @@ namespace {
 
 using frontend::zookeeper::JuteReader;
 
-constexpr std::size_t kFileHeaderBytes = 16;  // these, and an id that nobody uses
+constexpr std::size_t kFileHeaderBytes = 16;  // The magic, the version and an unused database id.
 constexpr std::string_view kSnapshotMagic("ZKSN\0\0\0\2", 8);
 constexpr std::string_view kLogMagic("ZKLG\0\0\0\2", 8);
-constexpr std::string_view kSnappyMagic("\x82SNAPPY\0", 8);  // snappy-java's stream, with a header as long
+constexpr std::string_view kSnappyMagic("\x82SNAPPY\0", 8);  // snappy-java's header, also 16 bytes.
 constexpr char kEndOfRecord = 'B';
 
 std::int64_t Adler32(std::string_view bytes) {
@@ -26,12 +26,13 @@ std::string_view SkipHeader(std::string_view file) {
   return file.substr(std::min(file.size(), kFileHeaderBytes));
 }
 
-// As far as it is whole.
+// Stops at the first invalid block, and returns the output up to there.
 std::string DecompressSnappy(std::string_view file) {
   std::string output, decompressed;
   for (JuteReader in(SkipHeader(file)); !in.rest().empty(); output += decompressed) {
     const std::string_view block = in.String();
-    if (!snappy::IsValidCompressedBuffer(block.data(), block.size())) break;  // before its length is believed
+    // Do not trust its length before this check.
+    if (!snappy::IsValidCompressedBuffer(block.data(), block.size())) break;
     snappy::Uncompress(block.data(), block.size(), &decompressed);
   }
   return output;
@@ -51,7 +52,7 @@ std::optional<LogRecord> TakeRecord(std::string_view* rest) {
   return record;
 }
 
-// Tells damage in the middle from the end, behind which are zeros or a part of one record.
+// Distinguishes corruption in the middle of a log from its end, which is followed only by zeros or a partial record.
 bool ContainsIntactRecord(std::string_view rest) {
   for (std::size_t at = rest.find(kEndOfRecord); at != std::string_view::npos; at = rest.find(kEndOfRecord, at + 1)) {
     std::string_view tail = rest.substr(at + 1);
@@ -62,7 +63,7 @@ bool ContainsIntactRecord(std::string_view rest) {
 
 }  // namespace
 
-// zlib reads what is not gzip as it is.
+// zlib passes a file through unchanged if it is not in gzip format.
 Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
   gzFile in = ::gzopen(file.c_str(), "rbe");
   if (in == nullptr) return Status::NotFound(file.string() + ": " + std::strerror(errno));

@@ -1,6 +1,5 @@
-// ZooKeeper's two kinds of files: snapshots (plain, gzip, snappy) and logs of transactions.
-//
-// Called by ServerFiles. Thread rule: any thread. Files are only read, and every failure names its file.
+// Reads ZooKeeper's snapshot files (plain, gzip or snappy) and transaction logs. The files are never modified, and
+// every error names its file. Any thread.
 #pragma once
 
 #include <filesystem>
@@ -12,9 +11,11 @@
 
 namespace quorate::cli::zookeeper {
 
+// Returns the file's contents, decompressed if it is a gzip file.
 Result<std::string> ReadWholeFile(const std::filesystem::path& file);
 Result<Image> ReadSnapshotFile(const std::filesystem::path& file);
-// A last record that was not written to its end was never acknowledged, and is passed over.
+// Calls `visit` for each transaction in the log. Skips an incomplete last record, which was never acknowledged. Returns
+// DATA_LOSS for any other damage.
 Status ReadLogFile(const std::filesystem::path& file, const std::function<Status(const LoggedTxn&)>& visit);
 
 }  // namespace quorate::cli::zookeeper

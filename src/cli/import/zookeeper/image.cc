@@ -13,12 +13,13 @@ using coord::Lifetime;
 using frontend::zookeeper::JuteReader;
 using frontend::zookeeper::Op;
 
-// A snapshot writes its ACLs first. A znode may then get one that is not among them, and the log tells which.
+// A snapshot writes its ACL table first, so a znode may refer to an ACL that was added later. Such a znode gets this
+// placeholder until the log supplies the ACL.
 coord::Acl UnknownAcl() {
   return {coord::AclEntry{}};
 }
 
-// In a snapshot the owner also tells containers and TTLs.
+// In a snapshot, the ephemeral owner field also encodes container and TTL znodes.
 void SetOwner(std::int64_t owner, ImportedZnode* node) {
   constexpr std::uint64_t kTtlMark = std::uint64_t{0xff} << 56;
   constexpr std::uint64_t kTtlBits = (std::uint64_t{1} << 40) - 1;
@@ -34,7 +35,8 @@ void SetOwner(std::int64_t owner, ImportedZnode* node) {
   }
 }
 
-// ZooKeeper stores none: they are the first bytes of a java.util.Random, seeded with the id and a constant.
+// ZooKeeper does not store session passwords. It derives them from a java.util.Random that is seeded with the session
+// id and a constant.
 std::string PasswordOf(std::uint64_t session) {
   constexpr std::uint64_t kSecret = 0xb3415c00, kMultiplier = 0x5deece66d, kAddend = 11;
   Writer password;
@@ -142,7 +144,7 @@ void Image::ApplyCreate(const LoggedTxn& txn, JuteReader& in) {
   if (!node.path.starts_with('/')) return in.Fail();
   Delete(node.path, txn.zxid);
   ImportedZnode* const parent = Find(coord::ParentOf(node.path));
-  if (parent == nullptr) return;  // it was gone when the snapshot came by
+  if (parent == nullptr) return;  // The parent was deleted before the snapshot reached it.
   parent->stat.cversion = std::max(parent->stat.cversion, parent_cversion);
   Add(std::move(node));
 }
@@ -173,7 +175,7 @@ void Image::ApplyUpdate(const LoggedTxn& txn, JuteReader& in) {
 
 void Image::ApplyCloseSession(const LoggedTxn& txn) {
   JuteReader in(txn.body);
-  const std::vector<std::string_view> listed_paths = in.Strings();  // since 3.6
+  const std::vector<std::string_view> listed_paths = in.Strings();  // Logged since ZooKeeper 3.6.
   if (in.ok()) {
     for (const std::string_view path : listed_paths) Delete(path, txn.zxid);
   }
@@ -185,7 +187,7 @@ void Image::ApplyCloseSession(const LoggedTxn& txn) {
   session_timeouts_.erase(txn.session);
 }
 
-// One that failed is logged too, with the operations before the error.
+// A failed multi is logged too, including the operations before the error. None of them may be applied.
 bool Image::ApplyMulti(const LoggedTxn& txn) {
   JuteReader in(txn.body);
   std::vector<LoggedTxn> parts;
@@ -202,7 +204,7 @@ Status Image::Finalize() {
   for (auto& [path, node] : znodes_) {
     if (!coord::IsValidPath(path)) return Status::DataLoss("no znode may have the path " + path);
     if (node.acl == unknown) return Status::DataLoss("neither snapshot nor log has the ACL of " + path);
-    // What a quota has counted is in no transaction.
+    // Quota usage is not logged, so recompute it.
     if (path.starts_with("/zookeeper/quota/") && coord::BaseNameOf(path) == "zookeeper_stats") {
       node.data = QuotaUsage(coord::ParentOf(path).substr(coord::kQuotaZnode.size()));
       node.null_data = false;

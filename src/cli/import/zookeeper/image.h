@@ -1,8 +1,8 @@
-// Image: the state of a ZooKeeper server, made of a snapshot and the transactions after it.
+// Image rebuilds the state of a ZooKeeper server from a snapshot and the transactions after it. Not thread-safe.
 //
-// Filled by ServerFiles. Plain values. A snapshot is written while the server goes on, so it may hold effects of the
-// transactions after its zxid. Each of those states its result, and a creation begins its znode anew: applied in order
-// they end at the true state, whatever the snapshot had seen of them.
+// ZooKeeper's snapshots are fuzzy: the server keeps running while it writes one, so a snapshot may already contain
+// effects of later transactions. Replay is still correct, because each transaction records its result and a create
+// replaces any existing znode. Applying the transactions in order therefore always ends in the true state.
 #pragma once
 
 #include <cstdint>
@@ -20,14 +20,14 @@
 
 namespace quorate::cli::zookeeper {
 
-// The part of a map by paths that is below `path`.
+// Returns the iterator range of all descendants of `path`, in an ordered map that is indexed by path.
 template <class Map>
 auto DescendantRange(Map& map, std::string_view path) {
   const std::string stem(coord::ChildPrefixOf(path));
   return std::pair(map.upper_bound(stem + '/'), map.lower_bound(stem + static_cast<char>('/' + 1)));
 }
 
-// Both leave what they read in the form that the cluster keeps.
+// These functions convert to Quorate's representation, in which the open ACL (world:anyone, all permissions) is empty.
 void ReadData(frontend::zookeeper::JuteReader& in, coord::ImportedZnode* node);
 coord::Acl ReadAcl(frontend::zookeeper::JuteReader& in);
 
@@ -41,11 +41,11 @@ struct LoggedTxn {
 
 class Image {
  public:
-  using Znodes = std::map<std::string, coord::ImportedZnode, std::less<>>;  // so parents come first
+  using Znodes = std::map<std::string, coord::ImportedZnode, std::less<>>;  // Parents sort before their children.
 
-  void ReadSnapshot(frontend::zookeeper::JuteReader& in);  // between header and checksum
-  bool Apply(const LoggedTxn& txn);                        // false: it cannot be read
-  Status Finalize();                                       // after the last
+  void ReadSnapshot(frontend::zookeeper::JuteReader& in);  // Reads the part between the header and the checksum.
+  bool Apply(const LoggedTxn& txn);                        // Returns false if `txn` is malformed or unknown.
+  Status Finalize();  // Call after the last Apply. Validates the tree and recomputes quota usage.
 
   const Znodes& znodes() const { return znodes_; }
   std::vector<coord::OpenZnodeSession> Sessions() const;
@@ -61,8 +61,8 @@ class Image {
   std::string QuotaUsage(std::string_view path);
 
   Znodes znodes_;
-  std::map<std::int64_t, std::int32_t> session_timeouts_;     // of the sessions
-  std::map<std::int64_t, std::set<std::string>> ephemerals_;  // their ephemerals, and some that are gone
+  std::map<std::int64_t, std::int32_t> session_timeouts_;     // In milliseconds, by session id.
+  std::map<std::int64_t, std::set<std::string>> ephemerals_;  // By session id. May include deleted znodes.
 };
 
 }  // namespace quorate::cli::zookeeper

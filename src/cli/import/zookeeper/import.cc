@@ -16,13 +16,14 @@ namespace {
 
 constexpr const char* kImportCommand = "import zookeeper";
 constexpr Milliseconds kRedialDelay{100};
-constexpr Milliseconds kProbeTimeout{1'000};  // clients wait meanwhile, and a host may be off
+constexpr Milliseconds kProbeTimeout{1'000};  // Short, because clients are waiting and the host may be powered off.
 
 void PrintNotice(const std::string& text) {
   std::fprintf(stderr, "%s\n", Printable(text).c_str());
 }
 
-// One that merely takes a connection counts: it may be in a pause or in an election.
+// A server counts as running if it accepts a connection. It need not respond, because it may be paused or in an
+// election.
 Status CheckStopped(const std::vector<client::Endpoint>& ports) {
   for (const client::Endpoint& port : ports) {
     if (Connection::Dial({port.host, port.port}, kProbeTimeout).ok()) {
@@ -56,11 +57,11 @@ class ZooKeeperImporter {
   }
 
  private:
-  // A switch that is refused does not cost the copy.
+  // If the switchover is refused, mirroring continues and the copy is kept.
   Status FollowUntilSwitch() {
     RETURN_IF_ERROR(writer_.Flush());
     CatchInterrupts();
-    std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
+    std::signal(SIGTERM, SIG_DFL);  // Only Ctrl-C starts the switchover. SIGTERM just exits.
     PrintNotice("Copying.");
     for (int seen_interrupts = 0;;) {
       while (Interruptions() == seen_interrupts) RETURN_IF_ERROR(SyncChanges());
@@ -127,7 +128,7 @@ class ZooKeeperImporter {
   const Voters voters_;
   TreeWriter writer_;
   EnsembleMirror mirror_;
-  bool source_reachable_ = true, walk_complete_ = false;  // as was told last
+  bool source_reachable_ = true, walk_complete_ = false;  // The last states seen, so that each change is reported once.
   ElectionResult election_;
   Image image_;
 };

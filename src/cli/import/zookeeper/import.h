@@ -1,8 +1,8 @@
-// `quorate import zookeeper` (docs/guide/from-zookeeper.md): follows the live ensemble, if there is one, and at the
-// switch makes the copy equal to what its stopped servers have on disk.
+// Implements `quorate import zookeeper` (docs/guide/from-zookeeper.md). The command mirrors the running ensemble, if
+// one is given. At the switchover, it makes the copy identical to the state on the stopped servers' disks.
 //
-// Called by commands.cc. Thread rule: one thread. Invariant: until its last step the old ensemble is the only one that
-// has served, and the command can be run again.
+// Quorate serves no ZooKeeper client until the last step, so the command is safe to run again before then. It runs on
+// the calling thread.
 #pragma once
 
 #include <string>
@@ -13,13 +13,13 @@
 namespace quorate::cli::zookeeper {
 
 struct ImportArguments {
-  ConnectionArguments from, to;  // from.endpoints may be empty
+  ConnectionArguments from, to;  // from.endpoints is empty if only files are imported.
   std::vector<std::string> directories;
   std::string voters;
   bool stopped = false;
   double unavailable_timeout_seconds = 60;
 };
 
-int RunImport(const ImportArguments& arguments);  // the exit status
+int RunImport(const ImportArguments& arguments);  // Returns the exit status.
 
 }  // namespace quorate::cli::zookeeper

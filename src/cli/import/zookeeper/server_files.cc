@@ -19,10 +19,10 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kVersionFolder = "version-2";
-// File systems that refuse a lease for reasons of their own.
+// These file systems may refuse a file lease even if no process has the file open for writing.
 constexpr std::int64_t kNetworkFileSystems[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
 
-// Those named `prefix`, a zxid, and perhaps how they are compressed.
+// Lists the files whose name is `prefix`, a hexadecimal zxid, and an optional compression suffix.
 Status ListByZxid(const fs::path& folder, std::string_view prefix, ServerFiles::ByZxid* files) {
   std::error_code error;
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
@@ -42,7 +42,8 @@ Status ReadNumberFile(const fs::path& file, std::int64_t* number) {
   return in >> *number && *number >= 0 ? Status::Ok() : Status::DataLoss(file.string() + " holds no number");
 }
 
-// The kernel gives no lease on such a file. It tells only the file's owner and root.
+// The kernel refuses a read lease on a file that is open for writing. The test works only for the file's owner and
+// root.
 bool IsOpenForWriting(const fs::path& file) {
   const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0) return false;
@@ -68,7 +69,7 @@ Status FindLastZxid(ServerFiles* files) {
   return Status::Ok();
 }
 
-// An epoch's counter 0 names no transaction.
+// The first transaction of a new epoch has counter 1, because counter 0 is not used for a transaction.
 bool IsNextZxid(Revision previous, Revision zxid) {
   return zxid - 1 == previous || static_cast<std::uint32_t>(zxid) <= 1;
 }
@@ -122,7 +123,8 @@ Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
   return files;
 }
 
-// A server that is stopped while it writes a snapshot leaves it unfinished. The one before, and more log, do as well.
+// A server that is stopped while it writes a snapshot leaves an incomplete file. Load then falls back to an older
+// snapshot and replays more of the log.
 Result<Image> ServerFiles::Load() const {
   std::string skipped_errors;
   for (auto snapshot = snapshots.rbegin(); snapshot != snapshots.rend(); ++snapshot) {

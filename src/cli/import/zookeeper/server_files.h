@@ -1,6 +1,5 @@
-// ServerFiles: the directories of one stopped ZooKeeper server: how it would vote, and the state that it would serve.
-//
-// Used by the import. Plain values, any thread. Invariant: Load gives every transaction up to last_zxid, or fails.
+// ServerFiles describes the data directories of one stopped ZooKeeper server. It provides the values that the server
+// would vote with, and loads the state that it would serve. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -13,18 +12,19 @@
 
 namespace quorate::cli::zookeeper {
 
-inline constexpr int kCounterBits = 32;  // of a zxid; above them is its epoch
+inline constexpr int kCounterBits = 32;  // The low bits of a zxid. The high bits are its epoch.
 std::string FormatZxid(Revision zxid);
 
 struct ServerFiles {
   using ByZxid = std::multimap<Revision, std::filesystem::path>;
 
-  static Result<ServerFiles> Open(const std::string& directories);  // DATADIR or DATADIR:DATALOGDIR
+  static Result<ServerFiles> Open(const std::string& directories);  // Takes DATADIR or DATADIR:DATALOGDIR.
+  // Returns the state that includes every transaction up to last_zxid. Fails if a transaction is missing.
   Result<Image> Load() const;
 
   std::string name;
   bool standalone = true;
-  std::int64_t id = 0, current_epoch = 0, accepted_epoch = 0;  // of a member of an ensemble
+  std::int64_t id = 0, current_epoch = 0, accepted_epoch = 0;  // Zero for a standalone server.
   Revision last_zxid = 0;
   ByZxid snapshots, logs;
 };

@@ -10,7 +10,7 @@ namespace quorate::cli::zookeeper {
 namespace {
 
 constexpr std::string_view kImportMethod = "/quorate.v1.Znodes/Import";
-constexpr std::size_t kBatchBytes = 256 << 10;  // a larger znode has a step to itself
+constexpr std::size_t kBatchBytes = 256 << 10;  // A larger znode is sent in a batch of its own.
 constexpr std::chrono::milliseconds kRetryDelay{50};
 
 v1::ImportZnodesRequest::Znode ToProto(const coord::ImportedZnode& node) {
@@ -40,7 +40,7 @@ v1::ImportZnodesRequest::Znode ToProto(const coord::ImportedZnode& node) {
 
 }  // namespace
 
-// The znodes that nobody erases may be as an earlier import left them.
+// The built-in znodes cannot be erased, so overwrite whatever an earlier import left in them.
 TreeWriter::TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> timeout)
     : cluster_(cluster), timeout_(timeout) {
   batch_.set_begins(true);
@@ -59,7 +59,7 @@ bool TreeWriter::Put(const coord::ImportedZnode& node) {
   const WrittenZnode desired{coord::DigestOf(node), node.lifetime == coord::Lifetime::kEphemeral};
   if (const auto written = written_.find(node.path); written != written_.end()) {
     if (written->second.digest == desired.digest) return true;
-    if (desired.ephemeral && !written->second.ephemeral) Erase(node.path);  // it may have had children
+    if (desired.ephemeral && !written->second.ephemeral) Erase(node.path);  // An ephemeral cannot have children.
   }
   written_[node.path] = desired;
   v1::ImportZnodesRequest::Znode wire = ToProto(node);
@@ -68,7 +68,7 @@ bool TreeWriter::Put(const coord::ImportedZnode& node) {
   return true;
 }
 
-// A step erases before it puts. Callers go from parents to children, so nothing below `path` waits in it.
+// A batch applies its erases before its puts. Callers pass parents first, so the batch has no put below `path`.
 void TreeWriter::Erase(const std::string& path) {
   if (coord::IsBuiltIn(path) || written_.erase(path) == 0) return;
   const auto [first, last] = DescendantRange(written_, path);
@@ -147,7 +147,7 @@ Status TreeWriter::CommitImport(const Image& image, Revision zxid) {
   if (status.code() != StatusCode::kFailedPrecondition) {
     return {status.code(), status.message() + "; the import may have ended: see whether the new port opens"};
   }
-  // So it is refused when it was sent twice.
+  // A retry of a successful commit is also refused. The cluster's revision shows whether the commit took effect.
   etcdserverpb::RangeRequest probe;
   probe.set_key("/");
   return RetryUntilTimeout([&] {
@@ -158,7 +158,8 @@ Status TreeWriter::CommitImport(const Image& image, Revision zxid) {
 
 Status TreeWriter::Send(const v1::ImportZnodesRequest& batch, v1::ImportZnodesResponse* response) {
   const auto call = [&] { return cluster_.Invoke(kImportMethod, batch, response, client::EtcdClient::Effect::kRead); };
-  if (Status first = call(); first.ok() || (batch.begins() && IsNobodyThere(first))) return first;  // mistyped
+  // If no server answers the first batch, the address is probably wrong, so do not retry.
+  if (Status first = call(); first.ok() || (batch.begins() && IsNobodyThere(first))) return first;
   return RetryUntilTimeout(call);
 }
 

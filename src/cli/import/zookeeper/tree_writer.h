@@ -1,9 +1,10 @@
-// Copy: the tree that an import builds in the cluster. It remembers a digest of each znode, and sends what differs.
+// TreeWriter builds the imported znode tree in the Quorate cluster. It keeps a digest of each znode, and sends only the
+// changes, in batches. Its calls may block. Not thread-safe.
 //
-// Used by the import. Thread rule: one thread. Invariants:
-//  1. A step has the same effect when it is executed twice, so one whose outcome is unknown is sent again. For that,
-//     callers name no path twice between two Flushes, and no parent after its child.
-//  2. The first failure stays, and nothing is sent after it.
+// Invariants:
+// 1. Batches are idempotent, so a batch with an unknown outcome is resent. This requires that between two calls to
+//    Flush, the caller passes each path at most once, and passes parents before their children.
+// 2. The first error is sticky. No batch is sent after it.
 #pragma once
 
 #include <chrono>
@@ -22,15 +23,16 @@ namespace quorate::cli::zookeeper {
 
 class TreeWriter {
  public:
-  // `patience`: how long the cluster may be away.
+  // `timeout` is how long to keep retrying while the cluster is unavailable.
   TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> timeout);
 
-  bool Put(const coord::ImportedZnode& node);  // false: it has no parent here
-  void Erase(const std::string& path);         // with all below it
+  bool Put(const coord::ImportedZnode& node);  // Returns false if the parent is missing or ephemeral.
+  void Erase(const std::string& path);         // Also erases all descendants.
   std::vector<std::string> ChildrenOf(std::string_view path) const;
   Status Flush();
-  Status Verify();  // that the cluster holds exactly what was put
-  // Makes it equal to `image`, checks that, and ends the import.
+  Status Verify();  // Checks that the cluster holds exactly the znodes that were put.
+  // Makes the cluster's tree equal to `image`, verifies it, and commits the import. The cluster then serves from
+  // `zxid`.
   Status Finish(const Image& image, Revision zxid);
 
   const Status& status() const { return status_; }
@@ -50,7 +52,7 @@ class TreeWriter {
 
   client::EtcdClient& cluster_;
   const std::chrono::duration<double> timeout_;
-  std::map<std::string, WrittenZnode, std::less<>> written_;  // once step_ is executed
+  std::map<std::string, WrittenZnode, std::less<>> written_;  // The cluster's tree once batch_ is applied.
   v1::ImportZnodesRequest batch_;
   std::size_t batch_bytes_ = 0;
   std::uint64_t changes_ = 0;

@@ -1,5 +1,5 @@
-// What the library's sources take from the server's build and a guest in other programs does without: lines on standard
-// error, and a ring of the kernel's for many sockets at once.
+// Replaces two server facilities in the standalone client library, which runs inside other programs. Logging does
+// nothing, and SocketBatch uses plain system calls instead of io_uring.
 #include <sys/socket.h>
 
 #include <cerrno>

@@ -1,4 +1,4 @@
-// /v1/acl: policies, roles and tokens.
+// Handlers for /v1/acl: policies, roles and tokens.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -27,11 +27,11 @@ const Record* FindAcl(const Call& call, std::string_view id) {
   return found;
 }
 
-// ---- showing. The object is open already.
+// ---- Formatting. WriteAcl expects an open JSON object, and closes it.
 
 enum class Detail : std::uint8_t { kListed, kWithoutSecret, kFull };
 
-// LinkTargets replaces the store for a Renderer that shows links to policies and roles.
+// LinkTargets stands in for the store in a Renderer that writes links to policies and roles.
 class LinkTargets {
  public:
   explicit LinkTargets(const Store& store) {
@@ -48,7 +48,7 @@ class LinkTargets {
   std::map<std::pair<RecordKind, std::string>, const void*> targets_;
 };
 
-// A link outlives what it names, and is not shown then.
+// Deleting a policy or role leaves the links to it in place. Such dangling links are omitted.
 template <class Record>
 void WriteLinks(Output& out, const auto& store, Output::Name name, const Strings& ids) {
   bool array_open = false;
@@ -112,7 +112,7 @@ Output& WriteAcl(Output& out, const auto& store, const Token& token, Detail deta
   return EndAcl(out.Text("CreateTime", FormatRfc3339Nano(token.created_ns)), token);
 }
 
-// ---- reading
+// ---- Reads
 
 template <class Record>
 Status ListAcls(Call& call) {
@@ -152,7 +152,7 @@ Status GetOwnToken(Call& call) {
   return call.SendJson(WriteAcl(Output().Object(), call.store(), *token, Detail::kFull));
 }
 
-// ---- writing
+// ---- Writes
 
 template <class Record>
 Status ResolveLinks(const Store& store, Strings* links) {
@@ -183,7 +183,7 @@ Status ResolveGrants(const Store& store, Grants* grants) {
   return ResolveLinks<Policy>(store, &grants->policies);
 }
 
-// Newer clients give identities as templates.
+// Newer clients send service and node identities as templated policies.
 Status AddTemplatedPolicies(const Call& call, Value json, Grants* grants) {
   for (const Value& templated : json["TemplatedPolicies"].Items()) {
     const std::string kind = templated["TemplateName"].Text(), name = templated["TemplateVariables"]["Name"].Text();
@@ -201,7 +201,7 @@ Status AddTemplatedPolicies(const Call& call, Value json, Grants* grants) {
   return {};
 }
 
-// Against what was looked at, so that an update cannot bring back what was deleted meanwhile.
+// Uses a compare-and-set, so that an update cannot recreate a record that was deleted concurrently.
 template <class Record>
 Status SaveAcl(Call& call, Record record) {
   const Record* old = FindAcl<Record>(call, record.id);
@@ -212,7 +212,7 @@ Status SaveAcl(Call& call, Record record) {
   });
 }
 
-// Of a policy or a role.
+// Validates a policy or a role, and sets its id.
 template <class Record>
 Status ValidateAndAssignId(const Call& call, Record* record) {
   const std::string kind_name = KindName<Record>();
@@ -339,7 +339,7 @@ Status DeleteAcl(Call& call) {
   return call.Write({Op(Verb::kDelete, Record{id})}, Call::RespondTrue);
 }
 
-// Imported tokens count as a bootstrap: else whoever came first would rule over them.
+// Imported tokens count as a completed bootstrap. Otherwise the first client to call this would gain control of them.
 Status Bootstrap(Call& call) {
   static constexpr auto kRefusal = [](const Store& store) {
     const Note* note = store.Find<Note>(kBootstrapNote);

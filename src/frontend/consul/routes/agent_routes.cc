@@ -1,4 +1,5 @@
-// /v1/agent: services, checks and maintenance. An agent has no state of its own here: it is a node in the catalogue.
+// Handlers for /v1/agent: services, checks and maintenance. An agent has no local state in Quorate. Its services and
+// checks are those of its node in the catalog.
 #include <algorithm>
 #include <set>
 
@@ -15,8 +16,8 @@ constexpr char kNodeMaintenance[] = "_node_maintenance";
 constexpr char kServiceMaintenance[] = "_service_maintenance:";
 constexpr std::size_t kOutputBytesMax = 4'096;
 
-// Hosts without a member reach another one with each call. But what has neither an id nor an address of its own
-// runs beside its member, and the same id on another member means another instance.
+// Returns true if `service` may be addressed through any member. A service with neither its own id nor its own address
+// is assumed to run on its member's host, so the same id on another member means another instance.
 bool IsNodeIndependent(const Store& store, const Service& service) {
   const Node* node = store.Find<Node>(Lower(service.node));
   return service.id != service.name ||
@@ -27,6 +28,9 @@ bool IsNodeIndependent(const Store& store, const Check& check) {
   return service != nullptr && IsNodeIndependent(store, *service);
 }
 
+// Returns the service or check `id` on the call's node. A client without a local agent may reach a different member
+// with each request, so for such a client the nodes of the other members are searched too. A record found there is
+// returned only if it is the only match and is node-independent.
 template <class Record>
 const Record* FindOnAgent(const Call& call, std::string_view id) {
   const Store& store = call.store();
@@ -39,8 +43,8 @@ const Record* FindOnAgent(const Call& call, std::string_view id) {
   return found != nullptr && IsNodeIndependent(store, *found) ? found : nullptr;
 }
 
-// What says that a member or an agent is there. Consul's agent does not have it, so clients that clear their agent of
-// all that the catalogue shows must not end its sessions.
+// Returns true for the records that represent a member or an agent itself. Consul's agent API does not expose them. A
+// client that deregisters everything listed in the catalog must not delete them, which would end the node's sessions.
 bool IsBuiltin(const Service& service) {
   return service.id == kConsulService;
 }
@@ -57,7 +61,7 @@ Status AuthorizeChange(const Call& call, const Check& check) {
                                          : "Missing service:write on " + check.service_name);
 }
 
-// ---- writing
+// ---- Writes
 
 Status ScheduleExpiriesAndRespond(Call& call, const Outcome& outcome) {
   for (const PackedRecord& result : outcome.results) {
@@ -136,13 +140,15 @@ bool IsUnchanged(const Check& check, const std::string& status, const std::strin
   return check.status == status && check.output == TruncateOutput(check, output);
 }
 
-// On a state that is of the present. `wound`: the key of a check whose timer this call has just wound.
+// Records a status report, unless it would change nothing. The local state must be up to date. `renewed_key` is the key
+// of the check whose timer this call has just restarted, if any.
 Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output,
                         std::string_view renewed_key = {}) {
   const Check* check = FindOnAgent<Check>(call, call.request.name);
   if (check != nullptr) RETURN_IF_ERROR(AuthorizeChange(call, *check));
   const bool imported_ttl =
-      check != nullptr && check->definition_hidden && check->type == "ttl";  // Consul does not tell how long
+      // Consul does not reveal the TTL to an import.
+      check != nullptr && check->definition_hidden && check->type == "ttl";
   if (check == nullptr || (check->definition.ttl_ns == 0 && !check->run_by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
@@ -203,7 +209,7 @@ Status SetMaintenance(Call& call) {
   return call.Write({Op(*enable ? Verb::kAdd : Verb::kDelete, check)}, Call::RespondEmpty);
 }
 
-// ---- reading
+// ---- Reads
 
 bool IsListed(const Rights& rights, const Service& service) {
   return !IsBuiltin(service) && rights.CanRead(Resource::kService, service.name);
@@ -267,7 +273,7 @@ struct AggregatedHealth {
   std::string status = kPassing;
 };
 
-// Finds the health of instances that come ordered by node.
+// HealthAggregator computes the overall health of each instance. It is fastest if the instances are ordered by node.
 class HealthAggregator {
  public:
   AggregatedHealth Aggregate(const Instance& instance) {
@@ -301,7 +307,8 @@ void WriteHealth(Output& out, const Instance& instance, const AggregatedHealth& 
   out.End().End();
 }
 
-// Load balancers read the code. `worst` is the verdict if there are no instances.
+// Responds with the worst health among `instances` as the HTTP status, which load balancers read. `worst` is the result
+// if there are no instances.
 Status RespondWithHealth(Call& call, std::vector<Instance> instances, AggregatedHealth worst, bool as_array) {
   HealthAggregator health;
   for (const Instance& instance : instances) {

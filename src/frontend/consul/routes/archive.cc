@@ -29,14 +29,14 @@ void AppendFile(std::string_view name, std::string_view content, std::string* ta
   put_octal(kModeOffset, 7, 0600);
   put_octal(kSizeOffset, kSizeDigits, content.size());
   header[kTypeOffset] = '0';
-  std::size_t sum = (kTypeOffset - kChecksumOffset) * ' ';  // its own place counts as blanks
+  std::size_t sum = (kTypeOffset - kChecksumOffset) * ' ';  // The checksum field itself counts as spaces.
   for (const unsigned char byte : header) sum += byte;
   put_octal(kChecksumOffset, 7, sum);
   tar->append(header).append(content);
   tar->resize(RoundUpToBlock(tar->size()));
 }
 
-// Nothing: it ends too early, or gives more than `most`.
+// Runs deflate or inflate over `in`. Returns nullopt if the stream is incomplete or the output grows past `max_bytes`.
 std::optional<std::string> RunZlib(z_stream* stream, int (*step)(z_stream*, int), std::string_view in,
                                    std::size_t max_bytes) {
   stream->next_in = reinterpret_cast<Bytef*>(const_cast<char*>(in.data()));
@@ -55,7 +55,7 @@ std::optional<std::string> RunZlib(z_stream* stream, int (*step)(z_stream*, int)
 
 }  // namespace
 
-// Not compressed: the group's thread has others to serve.
+// Writes the gzip format without compression, because this may run on the main thread.
 std::string WriteArchive(const Archive& archive) {
   std::string tar;
   AppendFile("meta.json", archive.meta, &tar);
@@ -78,7 +78,8 @@ std::optional<Archive> ReadArchive(std::string_view file) {
   Archive archive;
   std::string sums;
   for (std::size_t offset = 0; offset + kBlock <= tar.size();) {
-    const std::string_view field = std::string_view(tar).substr(offset, kModeOffset);  // a name may lack its final zero
+    // The name may lack a terminating zero.
+    const std::string_view field = std::string_view(tar).substr(offset, kModeOffset);
     const std::string_view name = field.substr(0, field.find('\0'));
     std::size_t size = 0;
     std::from_chars(&tar[offset + kSizeOffset], &tar[offset + kSizeOffset + kSizeDigits], size, 8);

@@ -1,5 +1,5 @@
-// The file of /v1/snapshot: a tar in gzip with meta.json, state.bin and their SHA256SUMS, as `consul snapshot` checks
-// it. Thread rule: plain functions.
+// Functions that write and read the file format of /v1/snapshot: a gzipped tar file with meta.json, state.bin and
+// SHA256SUMS, which `consul snapshot` verifies. They may be called on any thread.
 #pragma once
 
 #include <optional>
@@ -13,6 +13,7 @@ struct Archive {
 };
 
 std::string WriteArchive(const Archive& archive);
-std::optional<Archive> ReadArchive(std::string_view file);  // nothing: it is damaged, or unpacks to over kBodyBytesMax
+// Returns nullopt if the file is damaged or unpacks to more than kBodyBytesMax.
+std::optional<Archive> ReadArchive(std::string_view file);
 
 }  // namespace quorate::frontend::consul

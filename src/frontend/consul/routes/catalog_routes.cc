@@ -1,4 +1,4 @@
-// /v1/catalog and /v1/health.
+// Handlers for /v1/catalog and /v1/health.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -13,13 +13,13 @@
 namespace quorate::frontend::consul {
 namespace {
 
-// ---- writing
+// ---- Writes
 
 Status AddNodeTo(Operations* operations, const Call& call, Node node, bool skip_update) {
   RETURN_IF_ERROR(NormalizeNode(call.options(), &node));
   if (node.datacenter != call.options().datacenter) return Error("No path to datacenter");
   if (node.address.empty() && !skip_update) return Error("Must provide address if SkipNodeUpdate is not set");
-  if (!call.rights().CanChange(call.store(), node)) {  // then it must stay as it is
+  if (!call.rights().CanChange(call.store(), node)) {  // The request may proceed if it leaves the node unchanged.
     const Node* stored = call.store().Find<Node>(KeyOf(node));
     if (stored == nullptr) return Denied();
     node.create_index = stored->create_index;
@@ -102,7 +102,7 @@ Status DeregisterFromCatalog(Call& call) {
              : Denied();
 }
 
-// ---- reading
+// ---- Reads
 
 Pairs WantedMeta(const Request& request) {
   Pairs wanted;
@@ -113,7 +113,7 @@ Pairs WantedMeta(const Request& request) {
   return wanted;
 }
 
-// Newer clients ask so for what another cluster has exported to this one, which is nothing.
+// Newer clients use ?peer to query the records that a peered cluster has exported. Quorate has no such records.
 bool IsPeerQuery(const Request& request) {
   return !request["peer"].empty();
 }
@@ -124,13 +124,14 @@ Strings TopicsWithNodeMeta(const Request& request, std::string topic) {
   return topics;
 }
 
-// Every list is one of instances, of which a part is shown: so all take ?node-meta=, ?filter= and ?near= alike.
+// Every list is built as a list of instances, and an ItemWriter writes the relevant part of each. All lists therefore
+// share one implementation of ?node-meta, ?filter and ?near.
 using ItemWriter = void (*)(Output&, const Instance&);
 void WriteWithChecks(Output& out, const Instance& item) {
   WriteJson(out, item);
 }
 
-// `gather` returns only what the token may see.
+// `gather` must return only the instances that the token may see.
 Status RespondWithList(Call& call, const Strings& topics, ItemWriter write_item,
                        const std::function<std::vector<Instance>()>& gather) {
   const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), write_item);
@@ -273,7 +274,7 @@ Status ListDatacenters(Call& call) {
   return call.SendJson(Output().List({}, {call.options().datacenter}));
 }
 
-// Who asks for a service's proxies is told the truth.
+// Quorate has no service mesh, so the list of a service's proxies is always empty.
 Status ListNoProxies(Call& call) {
   return call.BlockIfUnchanged(TopicKind::kService, call.request.name) ? Status() : call.SendJson("[]");
 }

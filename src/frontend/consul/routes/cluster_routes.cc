@@ -1,4 +1,5 @@
-// What the cluster says of itself: /v1/status, /v1/operator, the rest of /v1/agent; and what is not here.
+// Handlers that describe the cluster: /v1/status, /v1/operator and the rest of /v1/agent. This file also lists the
+// routes that Quorate does not support.
 #include <algorithm>
 
 #include "frontend/consul/call.h"
@@ -14,7 +15,7 @@ std::string AddressOf(const Member& member) {
          std::to_string(member.port);
 }
 
-// Clients take a leader for the sign that all is ready.
+// Reports no leader until the built-in records exist, because clients treat a known leader as a sign of readiness.
 std::string LeaderAddress(Api& api) {
   for (const Member& member : api.group().members()) {
     if (member.id == api.group().view().leader && api.registrar().registered()) return AddressOf(member);
@@ -30,9 +31,9 @@ Status ListPeers(Call& call) {
   return call.SendJson(Output().List({}, peers));
 }
 
-// ---- the agent
+// ---- /v1/agent
 
-// One of the cluster, or with no id a host of `quorate agent`.
+// `member` is a member of the cluster or, if it has no id, a host that runs `quorate agent`.
 void WriteMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
                  const std::string& suffix = {}) {
   out.Object()
@@ -136,7 +137,7 @@ Status GetMetrics(Call& call) {
   return call.SendJson(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
 }
 
-// Only the default token is of use: members need none among themselves.
+// Only the default token has an effect. Members need no tokens to talk to each other.
 Status SetAgentToken(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.options().node));
   Input in(call.request.body);
@@ -156,7 +157,8 @@ Status SetAgentToken(Call& call) {
   return Status::NotFound("Token " + Quote(kind) + " is unknown");
 }
 
-// Of what Consul would read again there are only certificates here, and each connection finds the newest.
+// Does nothing. Of the settings that Consul reloads, Quorate has only certificates, and each new connection already
+// uses the latest ones.
 Status Reload(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.node()));
   return call.Send(200);
@@ -181,7 +183,7 @@ Status ForceLeave(Call& call) {
   return Error("agent: No node found with name '" + call.request.name + "'");
 }
 
-// ---- the operator
+// ---- /v1/operator
 
 Status GetRaftConfiguration(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
@@ -236,7 +238,8 @@ Status GetAutopilotHealth(Call& call) {
   return call.SendJson(out, healthy ? 200 : 429);
 }
 
-// What this cluster does, in autopilot's words: nobody is removed for being dead, and who has caught up votes.
+// Describes Quorate's fixed behavior in autopilot's terms: dead members are not removed, and a member may vote once it
+// has caught up.
 Status GetAutopilotConfiguration(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
   Output out;

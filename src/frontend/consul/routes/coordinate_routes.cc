@@ -1,4 +1,4 @@
-// /v1/coordinate.
+// Handlers for /v1/coordinate.
 #include <array>
 #include <charconv>
 
@@ -44,7 +44,7 @@ Status ListCoordinates(Call& call) {
   }
   if (items.empty() && !requested_node.empty()) return call.Send(404);
   return call.RenderArray(std::move(items), [](Output& out, const auto& item) {
-    Input coordinate(item.second->text);  // a restore brings any text
+    Input coordinate(item.second->text);  // A restored snapshot may contain arbitrary text here.
     if (coordinate.root())
       out.Object().Text("Node", item.first).Text("Segment", "").Raw("Coord", coordinate.root().raw()).End();
   });

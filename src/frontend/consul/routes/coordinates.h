@@ -1,5 +1,6 @@
-// Which nodes are near one: itself, then by the coordinates that were put to /v1/coordinate/update. Nobody measures any
-// here. Thread rule: the store's.
+// Network coordinates, which order results by distance from a node. Quorate measures no latencies; it uses only the
+// coordinates that clients send to /v1/coordinate/update. SortByDistance reads the store, so it runs on the main
+// thread.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +22,8 @@ struct Coordinate {
 inline constexpr std::string_view kDefaultCoordinateJson =
     R"({"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001})";
 
-// Those equally far stay in their order; all do if `to` is empty.
+// Sorts the instances on `origin_node` first and those without a known distance last. The sort is stable. Does nothing
+// if `origin_node` is empty.
 void SortByDistance(const Store& store, std::string_view origin_node, std::vector<Instance>* instances);
 
 }  // namespace quorate::frontend::consul

@@ -1,4 +1,4 @@
-// /v1/event. Events go through the log, so all members have the same in the same order.
+// Handlers for /v1/event. Events go through the Raft log, so all members see the same events in the same order.
 #include <algorithm>
 #include <charconv>
 
@@ -42,7 +42,8 @@ Status FireEvent(Call& call) {
   });
 }
 
-// For a Renderer: it reports its work to `out`, and its result means nothing once `out` is full.
+// Returns true if the event's filters match the node. This runs in a Renderer: it reports its work to `out`, and its
+// result is meaningless once `out` is full.
 bool IsForNode(const Event& event, const std::string& node, const std::vector<const Service*>& services, Output& out) {
   if (event.node_filter.empty() && event.service_filter.empty()) return true;
   if (!out.ChargeWork(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter)))
@@ -63,7 +64,7 @@ bool IsForNode(const Event& event, const std::string& node, const std::vector<co
   return false;
 }
 
-// Clients compute the same from an id, to find what is new.
+// Derives an index from an event id. Clients use the same formula to find out which events are new.
 Index IndexOfEvent(std::string id) {
   std::erase(id, '-');
   id.resize(32);

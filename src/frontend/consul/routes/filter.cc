@@ -17,10 +17,11 @@ struct Expression {
   enum class Operator : std::uint8_t { kEqual, kIn, kEmpty, kMatch, kAll, kAny };
   Operator op = Operator::kAll;
   bool negated = false;
-  std::vector<Expression> parts = {};  // of the last two
+  std::vector<Expression> parts = {};  // The operands of kAll and kAny.
   Strings selector = {};
-  bool result_if_absent =
-      false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
+  // The result if the selector finds nothing. An omitted field counts as empty, zero or false. A missing map key is
+  // empty, but equals no value.
+  bool result_if_absent = false;
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -30,7 +31,7 @@ namespace {
 using Operator = Expression::Operator;
 constexpr int kFilterDepthMax = 32;
 constexpr int kComparisonsMax = 256;
-constexpr std::size_t kEagerPatternBytesMax = 256;  // compiled while parsing, on the event loop
+constexpr std::size_t kEagerPatternBytesMax = 256;  // Patterns up to this total size compile on the event loop.
 constexpr char kFilterErrorPrefix[] = "Failed to create boolean expression evaluator: ";
 
 std::string JoinWithDots(std::span<const std::string> selector) {
@@ -55,7 +56,7 @@ bool Compare(const Expression& expr, Value operand) {
   }
 }
 
-// Returns what is wrong with the pattern, or an empty string.
+// Returns an error message if the pattern is invalid, or else an empty string.
 std::string CompilePattern(Expression* expr) {
   const std::string error = expr->pattern.emplace(expr->value).error();
   return error.empty() ? error : "Failed to compile regular expression " + json::Quoted(expr->value) + ": " + error;
@@ -95,7 +96,7 @@ class FilterParser {
     return inner;
   }
 
-  // A value that stands bare looks like a selector.
+  // Parses a selector or a value. An unquoted value has the same syntax as a selector.
   Strings ParseTerm() {
     Strings parts{in_.ReadString("-")};
     for (;;) {
@@ -177,7 +178,7 @@ class FilterParser {
   std::size_t pattern_bytes_ = 0;
 };
 
-// Of a list on the way, any item will do.
+// If the selector passes through an array, the comparison holds if it holds for any item.
 bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Output& out) {
   if (depth == expr.selector.size()) {
     if (expr.op == Operator::kMatch && !out.ChargeWork(expr.pattern->CostOf(current.raw()))) return false;

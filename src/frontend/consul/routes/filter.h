@@ -1,7 +1,7 @@
-// Filter: the expression of ?filter=, held against the JSON of each item of a list. So what can be asked for is just
-// what is shown.
+// Filter evaluates the expression of ?filter against the JSON of each item in a list. A filter can therefore select
+// exactly the fields that the response contains.
 //
-// Made for one answer. No thread rule.
+// Each response has its own Filter, which is not thread-safe.
 #pragma once
 
 #include <memory>
@@ -19,7 +19,8 @@ struct Expression;
 
 class Filter {
  public:
-  // `show(out, item)` writes an item; `specimen` is show.h's. The empty text lets all pass.
+  // Parses `text`, and validates its selectors against `schema_sample` (see SchemaSample in format.h). `write_item(out,
+  // item)` writes the JSON of an item. An empty text matches every item.
   template <class Item, class ItemWriter>
   static Result<Filter> Create(std::string_view text, const Item& schema_sample, ItemWriter write_item) {
     return text.empty() ? Filter() : Parse(text, ToJson(schema_sample, write_item));
@@ -27,9 +28,9 @@ class Filter {
   RenderQueue queue() const { return patterns_ == Patterns::kNone ? RenderQueue::kPlain : RenderQueue::kPatterns; }
 
   // The following methods are for a Renderer (long_reads.h), and report their work to `out`. Once `out` is full, their
-  // results mean nothing.
+  // results are meaningless.
 
-  // Compiles the regular expressions that were too long to compile while parsing. Call it before Passes.
+  // Compiles the regular expressions that were too long to compile while parsing. Call it before Matches.
   Status Prepare(Output& out) const;
   template <class Item, class ItemWriter>
   bool Matches(const Item& item, ItemWriter write_item, Output& out) const {

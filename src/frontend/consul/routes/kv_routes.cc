@@ -1,4 +1,4 @@
-// /v1/kv.
+// Handlers for /v1/kv.
 #include <algorithm>
 
 #include "frontend/consul/call.h"
@@ -25,8 +25,8 @@ Status CheckExclusiveFlags(const Request& request, std::initializer_list<const c
 }
 
 struct Page {
-  std::vector<std::pair<std::string_view, const Entry*>> items;  // the name is the key, or its part up to a separator
-  std::string_view last;                                         // the key at which it ends; empty: there is no more
+  std::vector<std::pair<std::string_view, const Entry*>> items;  // Each name is a key, cut after the separator.
+  std::string_view last;                                         // The last key covered, or empty on the final page.
 };
 
 Page PageOf(const Call& call, const std::string& from, std::string_view separator, std::uint64_t limit) {

@@ -1,5 +1,5 @@
-// /v1/acl as it was before Consul 1.4, which many clients still speak: a token is named by its secret, and has its
-// rules in it.
+// Handlers for the /v1/acl API from before Consul 1.4, which many clients still use. A legacy token is identified by
+// its secret and contains its own rules.
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
 

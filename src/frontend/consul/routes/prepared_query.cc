@@ -18,7 +18,7 @@ constexpr std::size_t kRegexpBytesMax = 512, kRegexpInstructionsMax = 4'000, kRe
 struct TemplateVariables {
   std::string_view name, prefix;
   Strings groups;
-  std::size_t placeholders = 0, inserted_bytes = 0;  // so far
+  std::size_t placeholders = 0, inserted_bytes = 0;  // Running totals.
 
   std::optional<std::string_view> Find(std::string_view placeholder) const {
     if (placeholder == "name.full") return name;

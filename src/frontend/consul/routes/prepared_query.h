@@ -1,6 +1,4 @@
-// Prepared queries: which one a name means, and what it finds.
-//
-// For the API and for DNS. Thread rule: the store's.
+// Functions that resolve and execute prepared queries for the HTTP API and for DNS. They run on the main thread.
 #pragma once
 
 #include <string_view>
@@ -12,16 +10,17 @@
 
 namespace quorate::frontend::consul {
 
-// Returns the query with this id or name, or else the template with the longest prefix of it. NOT_FOUND: there is none.
+// Returns the query with this id or name, or else the template whose name is the longest prefix of `name`. Fails with
+// NOT_FOUND if there is none.
 Result<const PreparedQuery*> FindQuery(const Store& store, std::string_view name);
-// Like FindQuery, and fills in a template.
+// Like FindQuery, but also fills in the placeholders if the query is a template.
 Result<PreparedQuery> ResolveQuery(const Store& store, std::string_view name);
 // Fails if the regular expression is too complex, or if the placeholders would insert more than 1 MiB.
 Result<PreparedQuery> FillTemplate(PreparedQuery query, std::string_view name);
 // Checks a query before it is stored. If it passes, FillTemplate succeeds for every name.
 Status ValidateTemplate(const PreparedQuery& query);
-// The healthy instances that it asks for, by node and id. Rights (its own token's, if it has one) and order are the
-// caller's.
+// Returns the healthy instances that match the query, ordered by node and id. The caller must filter them by ACL, using
+// the query's own token if it has one, and apply any other ordering.
 std::vector<Instance> RunQuery(const Store& store, const PreparedQuery& query);
 
 }  // namespace quorate::frontend::consul

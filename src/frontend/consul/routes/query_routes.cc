@@ -1,4 +1,4 @@
-// /v1/query.
+// Handlers for /v1/query.
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
@@ -8,7 +8,7 @@
 namespace quorate::frontend::consul {
 namespace {
 
-// One without a name is known only to who has its id.
+// ACL rules apply only to named queries and templates. An unnamed query is protected by the secrecy of its id.
 bool IsNamed(const PreparedQuery& query) {
   return !query.name.empty() || !query.template_type.empty();
 }

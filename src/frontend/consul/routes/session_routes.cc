@@ -1,4 +1,4 @@
-// /v1/session.
+// Handlers for /v1/session.
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
@@ -7,10 +7,11 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kDefaultLockDelayNs = 15 * kNsPerSecond;
-constexpr std::uint64_t kLockDelaySecondsThreshold = 1'000;  // a lock delay below it counts seconds
+constexpr std::uint64_t kLockDelaySecondsThreshold = 1'000;  // A smaller lock delay is taken to be in seconds.
 constexpr std::uint64_t kSessionTtlMaxNs = 86'400 * kNsPerSecond;
 
-// "Checks" is the older name of "NodeChecks". Either, given empty, takes serfHealth away.
+// "Checks" is the older name of "NodeChecks". If either is present but empty, the session does not depend on
+// serfHealth.
 void AddDefaults(Value json, Session* session) {
   if (!json["LockDelay"]) session->lock_delay_ns = kDefaultLockDelayNs;
   if (session->lock_delay_ns < kLockDelaySecondsThreshold) session->lock_delay_ns *= kNsPerSecond;

@@ -1,4 +1,5 @@
-// The state as a whole: /v1/snapshot, and the route of `quorate import consul`. Both carry operations that import.
+// Handlers that export and import the whole Consul state: /v1/snapshot, and the route that `quorate import consul`
+// uses. Both encode the state as a list of import operations.
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/routes/archive.h"
@@ -7,9 +8,10 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::string_view kStateMagic = "quorate consul state\n";
-constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);  // a restore is one request, and one command
+// A restore must fit in one request and one command.
+constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);
 
-// A record of any kind.
+// A type-erased pointer to a record.
 struct Exportable {
   const void* record;
   PackedRecord (*pack)(const void* record);
@@ -21,10 +23,10 @@ void Collect(const Store& store, std::vector<Exportable>* records) {
     records->push_back({&record, [](const void* item) { return Pack(*static_cast<const Record*>(item)); }});
 }
 
-// Answers with what `encode` makes of the state. The export stops a little beyond `most` bytes. `encode` is subject to
-// the rules of a Renderer.
+// Exports the state, transforms the bytes with `encode`, and sends the result. The export stops shortly after it
+// exceeds `max_bytes`. `encode` must follow the rules for a Renderer.
 Status SendExport(Call& call, std::uint64_t max_bytes, const char* type, std::function<Status(std::string*)> encode) {
-  constexpr std::uint64_t kWorkPerByte = 16;  // with compression
+  constexpr std::uint64_t kWorkPerByte = 16;  // Includes the work of `encode`.
   std::vector<Exportable> records;
 #define QUORATE_COLLECT(Record) Collect<Record>(call.store(), &records);
   QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_COLLECT)
@@ -59,7 +61,7 @@ Result<Operations> DecodeImport(std::string bytes) {
   return *std::move(operations);
 }
 
-// It may have replaced this member's node.
+// An import may have replaced or deleted this member's node.
 Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
   call.api.registrar().WhenRegistered(call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
   return {};
@@ -79,7 +81,8 @@ Status SaveSnapshot(Call& call) {
   });
 }
 
-// Keys get a new index, as everything else does by the lift: none falls, and who waits is told.
+// Restored keys get a new modify index, and kRaiseIndex raises all other indexes. No index decreases, and all blocking
+// queries wake up.
 Status RestoreSnapshot(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const std::optional<Archive> archive = ReadArchive(call.request.body);

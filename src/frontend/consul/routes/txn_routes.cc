@@ -1,4 +1,4 @@
-// /v1/txn.
+// The handler for /v1/txn.
 #include <algorithm>
 #include <map>
 
@@ -32,7 +32,7 @@ Result<Verb> VerbOf(const std::string& kind, const std::string& name) {
   return Error("unknown " + kind + " verb " + Quote(name));
 }
 
-// What may not be got is left out of the results.
+// The get verbs are always allowed. WriteResult omits the entries that the token may not read.
 bool IsKeyVerbAllowed(const Rights& rights, Verb verb, const std::string& key) {
   if (verb == Verb::kDeleteTree) return rights.CanWriteTree(key);
   if (verb == Verb::kCheckIndex || verb == Verb::kCheckSession) return rights.CanRead(Resource::kKey, key);
@@ -48,7 +48,7 @@ Result<Operation> KeyOperation(const Call& call, Verb verb, Value json) {
   }
   if (entry.key.empty() && verb != Verb::kDeleteTree) return Error("Must provide key");
   if (!IsKeyVerbAllowed(call.rights(), verb, entry.key)) return Denied();
-  // A tree of which nothing may be shown is not read. The one result of the replacement is left out as well.
+  // Do not read a tree in which the token can see nothing. WriteResult also omits the result of the substitute verb.
   if (verb == Verb::kGetTree && !call.rights().CanReadAny(Resource::kKey, entry.key)) verb = Verb::kGetOrEmpty;
   return Op(verb, entry);
 }
@@ -78,7 +78,7 @@ Result<Operation> OperationOf(const Call& call, std::string_view kind, Verb verb
   return CatalogOperation(call, verb, check, {});
 }
 
-// Copies of the services whose tags the checks among the results show, by key. Only the tags are filled in.
+// Copies of the services whose tags are linked by checks in the results, by key. Only the tags are filled in.
 using LinkedServices = std::map<std::string, Service>;
 
 LinkedServices LinkedServicesOf(const Store& store, const Outcome& outcome) {
@@ -134,7 +134,7 @@ Status RespondToTxn(Call& call, Outcome outcome, bool has_writes) {
                          [status](Call& resumed, Output& out) { return resumed.Send(status, kJsonType, out.Take()); });
 }
 
-// Estimates how much the reads among `operations` return. A catalog record counts as the largest request.
+// Estimates how many bytes the reads among `operations` return. A catalog record counts as kJsonBytesMax.
 std::uint64_t EstimateBytesRead(const Store& store, const Operations& operations) {
   std::uint64_t bytes = 0;
   for (const auto& [verb, record] : operations) {

@@ -1,7 +1,8 @@
-// CallAuth: what the caller of one call shows: its token, or else its client certificate. A signed token ends by
-// itself, so it is looked at anew with each request; all else is read once. Who that is, the group says.
+// CallAuth holds the credential of one RPC: the caller's token, or else the user of its client certificate. A signed
+// token can expire during a stream, so it is verified again for each request. Other credentials are read once. The
+// group later maps the credential to a user and its permissions.
 //
-// Made by AuthGate, kept by the call's handlers. Thread rule: the reactor's thread.
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <string>
@@ -13,7 +14,8 @@
 
 namespace quorate::frontend::etcd {
 
-// One authority signs for all spaces, so in each but default a common name is USER@SPACE. Empty: nobody there.
+// Returns the user that a certificate names in a space, or an empty string if it names none there. One CA signs for all
+// spaces, so outside `default` the common name must be USER@SPACE.
 inline std::string UserOfCertificate(const std::string& common_name, const std::string& space_name) {
   if (space_name == "default") return common_name;
   const std::size_t at = common_name.rfind('@');
@@ -22,7 +24,7 @@ inline std::string UserOfCertificate(const std::string& common_name, const std::
 
 class CallAuth {
  public:
-  // `known`: a certificate's user, the server itself, or nobody.
+  // `credential` is a certificate's user, the server itself, or anonymous.
   explicit CallAuth(coord::Credential credential = {}) : credential_(std::move(credential)) {}
   CallAuth(TokenProvider& tokens, std::string token)
       : credential_(tokens.Show(token)),
@@ -33,7 +35,7 @@ class CallAuth {
 
  private:
   const coord::Credential credential_;
-  TokenProvider* const tokens_ = nullptr;  // null: `known_` stays so
+  TokenProvider* const tokens_ = nullptr;  // Null if credential_ never needs to be verified again.
   const std::string token_;
 };
 

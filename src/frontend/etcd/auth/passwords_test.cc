@@ -13,7 +13,7 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-// Keeps other threads that bring something until the test lets them.
+// Blocks Post calls from other threads until the test calls Open.
 class GatedExecutor final : public env::Executor {
  public:
   void Post(std::function<void()> task) override {
@@ -34,7 +34,7 @@ class GatedExecutor final : public env::Executor {
 };
 
 TEST(PasswordsTest, CheckIsRefusedWhenQueueIsFull) {
-  constexpr std::size_t kRequests = Passwords::kWaitingMax + 2;  // one is being looked at
+  constexpr std::size_t kRequests = Passwords::kWaitingMax + 2;  // One request is already being checked.
   GatedExecutor executor;
   env::OsRandom random;
   Passwords passwords(executor, random, kBcryptCostMin, /*apart=*/true);

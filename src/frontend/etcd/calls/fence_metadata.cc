@@ -20,7 +20,7 @@ std::string_view TrimBlanks(std::string_view text) {
   return text.substr(0, text.find_last_not_of(" \t") + 1);
 }
 
-// It is shown again in messages of protobuf, whose readers take UTF-8 only.
+// The text is later returned in protobuf string fields, which must be valid UTF-8.
 std::string DecodeToValidUtf8(std::string_view encoded) {
   std::string text;
   json::AppendValidUtf8(net::PercentDecode(encoded), &text);

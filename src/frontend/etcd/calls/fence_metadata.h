@@ -1,6 +1,5 @@
-// The metadata by which any of etcd's writes shows tokens of locks, or an operator's reason to write without.
-//
-// Read when a call proposes (unary_call.h); handed on by the gateway and by local calls. Thread rule: that of the call.
+// Parses the gRPC metadata with which any etcd write presents the fencing tokens of locks, or an operator's reason to
+// write without them. The gateway and local calls forward this metadata too. Call these functions on the RPC's thread.
 #pragma once
 
 #include <array>
@@ -13,13 +12,14 @@
 
 namespace quorate::frontend::etcd {
 
-inline constexpr std::string_view kFenceHeader = "quorate-fence";  // TOKEN or NAME=TOKEN, with commas between
+inline constexpr std::string_view kFenceHeader = "quorate-fence";  // Comma-separated: TOKEN or NAME=TOKEN.
 inline constexpr std::string_view kForceHeader = "quorate-force";
 inline constexpr std::string_view kForceByHeader = "quorate-force-by";
 inline constexpr std::array kFenceMetadata = {kFenceHeader, kForceHeader, kForceByHeader};
 
-// What cannot be read is refused: passed over, it would let a write through that was meant to be fenced.
+// Copies the call's fences and force reason into `envelope`. Malformed metadata is an error, because ignoring it would
+// let through a write that was meant to be fenced.
 Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope);
-Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences);  // as kFenceName has them
+Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences);  // `list` is as in kFenceHeader.
 
 }  // namespace quorate::frontend::etcd

@@ -1,4 +1,4 @@
-// quorate.v1.Znodes/Import. Called by EtcdFrontend. Thread rule: the reactor's thread.
+// Implements quorate.v1.Znodes/Import, which proposes one step of a ZooKeeper import. Runs on the frontend's thread.
 #pragma once
 
 #include <string_view>

@@ -11,7 +11,7 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-// As Go's protobuf prints the message, the space at the end included.
+// Formats the alarm as Go's protobuf library does, including the trailing space.
 std::string FormatAlarm(const coord::Alarm& alarm) {
   std::string text = "memberID:" + std::to_string(alarm.member.value) + " ";
   if (alarm.type != coord::AlarmType::kNone) text += "alarm:" + std::string(AlarmName(alarm.type)) + " ";
@@ -30,8 +30,8 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 FillHeader(wiring_.backend, revision, response.mutable_header());
                                 response.set_version(wiring_.options.server_version);
                                 response.set_dbsize(static_cast<std::int64_t>(status.size_bytes));
-                                // Old revisions are in use until they are compacted, and nothing waits to be given back
-                                // by defragmenting.
+                                // The two sizes are equal, because there is no free space for defragmentation to
+                                // reclaim.
                                 response.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
                                 response.set_dbsizequota(status.quota_bytes.value_or(wiring_.options.quota_bytes));
                                 response.set_leader(view.leader.value);
@@ -63,7 +63,7 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
     reply.Send(out);
   };
   const bool is_get = wire.action() == etcdserverpb::AlarmRequest::GET;
-  // The barrier is there because etcd's clients take this call as a sign that the cluster decides.
+  // Listing follows a read barrier, because etcd clients use this call to check that the cluster has a quorum.
   const auto list = [this, reply, respond, type, is_get] {
     ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
                                 [respond, type, is_get](coord::StatusInfo status, Revision revision) {
@@ -73,7 +73,8 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
                                   respond(revision, status.alarms);
                                 });
   };
-  if (is_get) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);  // it is everybody's
+  // Listing the alarms needs no admin privilege.
+  if (is_get) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);
   const coord::AlarmRequest change{wire.action() == etcdserverpb::AlarmRequest::ACTIVATE,
                                    {ReplicaId(wire.memberid()), type}};
   wiring_.backend.Admit(reply.context(), coord::Privilege::kAdmin, [=, this](const quorate::Status& authorized) {

@@ -22,7 +22,7 @@ std::vector<std::string_view> ChecksOf(std::string_view root) {
   return {};
 }
 
-// Of a root all of them, of a path below it the one of that name.
+// Returns all checks for /livez or /readyz, and only the named check for a path below them.
 std::vector<std::string_view> ChecksAt(std::string_view path) {
   const std::size_t slash = path.find('/', 1);
   std::vector<std::string_view> checks = ChecksOf(path.substr(0, slash));
@@ -55,9 +55,9 @@ bool HealthChecks::Handle(std::string_view path, std::string_view query,
   if (std::find(checks.begin(), checks.end(), kLinearizableRead) == checks.end()) {
     report({});
   } else if (!wiring_.backend.cluster().leader) {
-    report(Status::Unavailable("etcdserver: no leader"));  // a probe would give up before the barrier does
+    report(Status::Unavailable("etcdserver: no leader"));  // A barrier would outlast the probe's timeout.
   } else {
-    wiring_.backend.ReadBarrier({}, report);  // first: what the others look at is as new as it says
+    wiring_.backend.ReadBarrier({}, report);  // Goes first, so that the other checks see current state.
   }
   return true;
 }
@@ -84,7 +84,7 @@ Status HealthChecks::Look(std::string_view check, const std::vector<coord::Alarm
   } else if (check == kNonLearner && wiring_.backend.cluster().self_is_learner) {
     return Status::FailedPrecondition("not supported for learner");
   }
-  return {};  // of a serializable read: reading this member's state cannot fail
+  return {};  // This includes serializable_read, because reading the local state cannot fail.
 }
 
 }  // namespace quorate::frontend::etcd

@@ -34,7 +34,7 @@ coord::SizeQuery ToSizeQuery(coord::TxnQuery&& query) {
   return {std::make_shared<coord::CommandBody>(std::move(query.txn))};
 }
 
-// Runs `start` when the client has taken enough of former answers; from then on `bytes` count as its own.
+// Waits until the client has read enough of its earlier responses, then reserves `bytes` for the call and runs `start`.
 template <class Start>
 void WithCapacityFor(std::uint64_t bytes, const Reply& reply, Start start) {
   if (bytes == 0) return start();
@@ -66,7 +66,7 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
   });
 }
 
-// A command whose answer holds what it read is proposed when the client has taken enough of former answers.
+// If the command's response contains stored values, the command is proposed only once the connection has capacity.
 template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
   if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
@@ -90,10 +90,10 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
                           });
 }
 
-// `answer` is called with the reply and what was read, unless that failed or the client has gone.
+// Calls `answer` with the reply and the result, unless the read failed or the client has disconnected.
 template <class Query, class Answer>
 void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize size, const Reply& reply, Answer answer) {
-  // Callbacks carry a pointer to it: moving a request from one into the next costs more than reading a key.
+  // Callbacks share this by pointer, because moving a request between them costs more than reading a key.
   struct PendingRead {
     PendingRead(Query&& read_query, Reply client_reply, Answer&& then)
         : query(std::move(read_query)), reply(std::move(client_reply)), answer(std::move(then)) {}
@@ -120,7 +120,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     const Reply& client_reply = pending->reply;
     wiring_.backend.Read(client_reply.context(), pending->query, [pending](const auto& read) { pending->Done(read); });
     if (!client_reply.live()) return;
-    // What is being read from the disk is counted for the client before it is there.
+    // The read is waiting for the disk, so reserve the size of its response now.
     ReadThen<std::uint64_t>(wiring_.backend, ToSizeQuery(std::move(pending->query)), client_reply,
                             [client_reply](std::uint64_t bytes, Revision) { client_reply.Reserve(bytes); });
   });
@@ -139,7 +139,7 @@ void KvService::Range(std::string_view message, const Reply& reply) {
 void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
   const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
   coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
-  std::shared_ptr<const coord::RangeRequest> saved_request;  // in case it is a long one
+  std::shared_ptr<const coord::RangeRequest> saved_request;  // Needed if the range turns out to be long.
   if (!query.range.end.empty()) {
     query.page = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
     saved_request = std::make_shared<const coord::RangeRequest>(query.range);
@@ -201,7 +201,7 @@ void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Re
 void KvService::Compact(std::string_view message, const Reply& reply) {
   etcdserverpb::CompactionRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
-  // `physical` asks for an answer after the records are gone. They go in the background here, which no reader can see.
+  // `physical` is ignored. Compacted records are removed in the background, and no reader can see them meanwhile.
   ProposeAndAnswer<etcdserverpb::CompactionResponse, coord::CompactResponse>(
       message.size(), coord::CompactRequest{.revision = wire.revision()}, reply);
 }

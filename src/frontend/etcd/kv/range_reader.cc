@@ -10,7 +10,7 @@ namespace {
 
 using coord::RangeRequest;
 
-constexpr std::size_t kCountedKeysFactor = 16;  // counting a key costs so much less than reading it
+constexpr std::size_t kCountedKeysFactor = 16;  // Counting a key is about this many times cheaper than reading it.
 
 }  // namespace
 

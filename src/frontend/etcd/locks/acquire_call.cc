@@ -15,7 +15,8 @@ constexpr std::uint64_t kTicksUntilLost = 3;
 constexpr int kWithdrawAttemptsMax = 100;
 constexpr std::uint64_t kWithdrawRetryNs = 500'000'000;
 
-// The client was judged when it took the ticket, and its token may end while it waits.
+// Follow-up commands run as the server. The client was authorized when it took the ticket, and its auth token may
+// expire while it waits.
 coord::RequestContext ServerContext() {
   return {.who = coord::ServerIdentity()};
 }
@@ -60,7 +61,7 @@ void AcquireCall::OnTicketUpdate(const coord::TicketState& state, Revision revis
   }
   ticket_ = state.ticket;
   const bool granted = ticket_->token != 0;
-  // News that was long on its way may be of a grant whose TTL is nearly over: the next renewal tells.
+  // A delayed update may report a grant whose TTL is nearly over. In that case, wait for the next renewal to report it.
   if (!granted || ticks_ < renewed_at_tick_ + kTicksUntilDoubt) SendState(revision);
   if (!open()) return;
   SetRequireLeader(!grant_sent_ || tick_ns_ == 0);
@@ -91,7 +92,7 @@ void AcquireCall::OnTick() {
   const coord::TicketRef name = NameOfTicket(*ticket_);
   const bool stream_full = call().queued_bytes() > net::kCallQueueCapBytes;
   if (grant_sent_ && (ticks_since_renewal >= kTicksUntilLost || stream_full)) {
-    ticket_.reset();  // not released: a client that does not hear this counts on the whole TTL
+    ticket_.reset();  // Not released, because a client that misses this error relies on the full TTL.
     return Finish(coord::errors::TicketEnded(
         name.lock, stream_full ? "its stream is not read" : "it could not be renewed in time"));
   }
@@ -103,7 +104,7 @@ void AcquireCall::OnTick() {
 }
 
 void AcquireCall::OnRenewed(std::uint64_t tick, const Result<coord::CommandOutcome>& outcome) {
-  if (!open() || !outcome.ok() || !outcome->status.ok()) return;  // an end comes as news, with its reason
+  if (!open() || !outcome.ok() || !outcome->status.ok()) return;  // AwaitUpdate reports an ended ticket.
   renewed_at_tick_ = std::max(renewed_at_tick_, tick);
   const coord::TicketInfo& renewed = std::get<coord::TicketState>(outcome->body).ticket;
   if (ticket_->token == 0 || renewed.token == 0 || ticks_ >= tick + kTicksUntilDoubt) return;
@@ -115,7 +116,7 @@ void AcquireCall::OnRenewed(std::uint64_t tick, const Result<coord::CommandOutco
 void AcquireCall::OnClosed() {
   if (timer_ != 0) wiring().executor.Cancel(std::exchange(timer_, 0));
   if (!ticket_ || (!streams_while_held_ && ticket_->call != 0))
-    return;  // a numbered one keeps its place for who asks again
+    return;  // A numbered Acquire keeps its place for the client's retry.
   wiring().executor.Post(Bind([this] { Withdraw(NameOfTicket(*ticket_), kWithdrawAttemptsMax); }));
 }
 

@@ -1,11 +1,12 @@
-// AcquireCall: one call of Locks.Acquire or Locks.Hold: takes a ticket, waits for its grant, and withdraws one that its
-// client will never hear of.
+// AcquireCall handles one Locks.Acquire or Locks.Hold RPC. It takes a ticket, which is a place in the lock's queue, and
+// waits until the lock is granted. If the RPC ends while it still owns the ticket, it withdraws the ticket. The
+// exception is an Acquire with a `call` number, whose ticket stays queued for the client's retry.
 //
-// Made by LocksService. Thread rule: the reactor's thread.
+// If the request has a TTL instead of a session, AcquireCall renews the ticket at each tick, four times per TTL. Two
+// ticks after the last successful renewal was sent, it tells the holder that the lock is in doubt. After three ticks it
+// reports the lock as lost, which is a quarter of the TTL before another client can get the lock.
 //
-// A ticket that has a session of its own is renewed from here while the call lasts, at each of four beats a TTL.
-// Counted from the beat whose renewal last succeeded, a holder is told "in doubt" at the second and "lost" at the
-// third: a quarter of the TTL before anybody else can hold the lock.
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <cstdint>
@@ -37,9 +38,9 @@ class AcquireCall final : public TicketCall {
   void Withdraw(const coord::TicketRef& name, int attempts);
 
   const bool streams_while_held_;
-  std::optional<coord::TicketInfo> ticket_;  // while it is this call's to look after
+  std::optional<coord::TicketInfo> ticket_;  // Set while this call is responsible for the ticket.
   bool grant_sent_ = false;
-  std::uint64_t tick_ns_ = 0;  // 0: the client keeps its session alive
+  std::uint64_t tick_ns_ = 0;  // Zero if the client keeps its own session alive.
   env::TimerId timer_ = 0;
   std::uint64_t ticks_ = 0;
   std::uint64_t renewed_at_tick_ = 0;

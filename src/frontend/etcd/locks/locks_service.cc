@@ -39,7 +39,7 @@ class AwaitEndCall final : public TicketCall {
   using TicketCall::TicketCall;
 
  private:
-  // Behind a barrier: to a member that is behind, a new ticket looks like one that has ended.
+  // Waits for a read barrier first, because on a lagging member a new ticket looks like one that has ended.
   void OnRequest(std::string_view message) override {
     v1::TicketRequest wire;
     if (!Parse(message, &wire)) return;

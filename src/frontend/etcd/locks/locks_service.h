@@ -1,6 +1,7 @@
-// quorate.v1.Locks: locks whose fencing the store enforces. (etcd's own, which are keys, are in recipes/.)
+// LocksService implements quorate.v1.Locks, the locks whose fencing tokens the store enforces. etcd's own key-based
+// locks are in recipes/. The RPCs that wait for a ticket are subclasses of TicketCall.
 //
-// Owned by Services. Thread rule: the reactor's thread. Calls that wait for a ticket are TicketCalls.
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <memory>
@@ -13,7 +14,7 @@ namespace quorate::frontend::etcd {
 
 class LocksService {
  public:
-  // What calls use that may outlive their clients; it is gone with the service.
+  // The dependencies of a TicketCall. A call holds them weakly, because it may outlive its client and the service.
   struct Context {
     const Wiring& wiring;
     LeaderMonitor& leader_monitor;

@@ -1,4 +1,4 @@
-// What becomes of tickets whose calls end, what a holder's stream is told, and how fences are written.
+// Tests what happens to a ticket when its RPC ends, which states a Hold stream reports, and the fence metadata.
 #include <gmock/gmock.h>
 
 #include "frontend/etcd/errors.h"
@@ -10,7 +10,7 @@ namespace {
 
 class LocksServiceTest : public FrontendTest {
  protected:
-  // Its client leaves when it is destroyed.
+  // Destroying a ClientCall disconnects its client.
   struct ClientCall {
     v1::Ticket last_ticket() const {
       v1::TicketResponse response;
@@ -73,7 +73,7 @@ TEST_F(LocksServiceTest, OpenCallsKeepHolderAndWaitersAliveBeyondTtl) {
   EXPECT_EQ(TicketCount(), 2u);
   EXPECT_GT(plain->last_ticket().token(), first);
   EXPECT_EQ(plain->call.finished, Status::Ok());
-  AdvanceSeconds(4);  // nobody renews what a plain call has got
+  AdvanceSeconds(4);  // The server does not renew a ticket after Acquire has returned.
   EXPECT_EQ(stream->last_ticket().state(), v1::Ticket::HELD);
 }
 
@@ -103,7 +103,7 @@ TEST_F(LocksServiceTest, DisconnectWithdrawsTicketUnlessAcquireIsRetryable) {
   StartCall("Hold", WithLease(2));
   EXPECT_EQ(TicketCount(), 1u);
   backend_.HoldAnswers();
-  StartCall("Acquire", WithLease(0));  // before it has heard of its ticket
+  StartCall("Acquire", WithLease(0));  // The client disconnects before the proposal completes.
   backend_.ReleaseAnswers();
   EXPECT_EQ(TicketCount(), 1u);
   StartCall("Acquire", WithLease(3));

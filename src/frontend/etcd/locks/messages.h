@@ -1,4 +1,4 @@
-// Between the messages of quorate.v1.Locks and coord's values. Used within this folder. Plain functions, any thread.
+// Converts between the protobuf messages of quorate.v1.Locks and the types in namespace coord. Any thread.
 #pragma once
 
 #include "coord/lock/types.h"

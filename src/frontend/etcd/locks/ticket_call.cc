@@ -27,7 +27,8 @@ std::unique_ptr<net::CallHandler> TicketCall::MakeHandler(std::shared_ptr<Ticket
 }
 
 coord::RequestContext TicketCall::ClientContext() const {
-  // Without the call's deadline, which is for the wait: whether the command was executed is wanted sooner, and later.
+  // The RPC's deadline is left out, because it limits the wait for the lock. A proposal should time out sooner than a
+  // long deadline, and its outcome is still needed after a short one.
   coord::RequestContext context;
   if (auth_ != nullptr) context.who = auth_->GetCredential();
   return context;
@@ -67,7 +68,7 @@ void TicketCall::Finish(const Status& status) {
 void TicketCall::Close() {
   if (std::exchange(call_, nullptr) == nullptr || service_context_.expired()) return;
   SetRequireLeader(false);
-  // Not from here: calls also end because the member is being taken apart.
+  // The cancellation is posted, because calls also end while the backend is being destroyed.
   if (awaiting_)
     wiring().executor.Post(Bind([this, stop = *awaiting_] { wiring().backend.Read({}, stop, [](const auto&) {}); }));
   OnClosed();

@@ -1,7 +1,8 @@
-// TicketCall: a call with one request that then waits for news of a ticket, for hours if need be.
+// TicketCall is the base class of RPCs that receive one request and then wait, possibly for hours, for a lock ticket to
+// change. The object lives as long as its handler or any of its callbacks, so that it can clean up after its client has
+// disconnected.
 //
-// Made by LocksService. Thread rule: the reactor's thread. It lives as long as its handler or any of its callbacks, so
-// that it can clear up behind a client that has gone.
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <memory>
@@ -22,11 +23,11 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
 
  protected:
   virtual void OnRequest(std::string_view message) = 0;
-  virtual void OnTicketUpdate(const coord::TicketState& state,
-                              Revision revision) = 0;  // of Await, while the call is open
-  virtual void OnClosed() {}                           // once, however the call has ended
+  // Receives the result of AwaitUpdate, but only while the call is open.
+  virtual void OnTicketUpdate(const coord::TicketState& state, Revision revision) = 0;
+  virtual void OnClosed() {}  // Called once when the call ends, unless the service is gone.
 
-  // `task` as a callback that keeps this alive, and does nothing once the service is gone.
+  // Wraps `task` in a callback that keeps this object alive, and that does nothing once the service is destroyed.
   template <class Task>
   auto Bind(Task task) {
     return [self = shared_from_this(), task = std::move(task)](const auto&... arguments) {
@@ -36,12 +37,14 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   const Wiring& wiring() const { return service_context_.lock()->wiring; }
   bool open() const { return call_ != nullptr; }
 
-  // These REQUIRE open().
+  // The following methods require open().
   net::ServerCall& call() const { return *call_; }
   coord::RequestContext ClientContext() const;
-  bool Parse(std::string_view message, google::protobuf::MessageLite* request);  // false: the call has failed
+  bool Parse(std::string_view message, google::protobuf::MessageLite* request);  // On failure, also ends the call.
+  // Calls OnTicketUpdate when the ticket ends or, if `or_grant` is set, when it is granted.
   void AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant);
-  // A member that is cut off hears no news: its client is to ask another.
+  // If `required` is set, a lasting loss of the leader fails the call. A partitioned member learns of no updates, so
+  // the client should try another member.
   void SetRequireLeader(bool required);
   void Finish(const Status& status);
 
@@ -52,8 +55,8 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   void Close();
 
   const std::weak_ptr<const LocksService::Context> service_context_;
-  net::ServerCall* call_;                 // null once it is over
-  const std::shared_ptr<CallAuth> auth_;  // null: nobody
+  net::ServerCall* call_;                 // Null once the call has ended.
+  const std::shared_ptr<CallAuth> auth_;  // Null for an anonymous caller.
   std::optional<coord::CancelAwaitTicket> awaiting_;
 };
 

@@ -10,7 +10,7 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-// The gateway finds their descriptors only if something links them.
+// These references make the linker keep the descriptors, which the JSON gateway looks up at run time.
 [[gnu::used]] const void* const kSpacesDescriptors = &descriptor_table_quorate_2fspaces_2eproto;
 [[gnu::used]] const void* const kBackupsDescriptors = &descriptor_table_quorate_2fbackups_2eproto;
 

@@ -1,7 +1,5 @@
-// AskNode: a method that the node answers itself, on its home thread (coord::NodeCall). Request and answer pass as they
-// are.
-//
-// Called by EtcdFrontend. Thread rule: the reactor's thread.
+// Forwards an RPC to a service that the node itself runs on the main thread (coord::NodeCall). The request and the
+// response stay serialized. Runs on the frontend's thread.
 #pragma once
 
 #include <string_view>

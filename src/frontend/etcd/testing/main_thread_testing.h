@@ -1,8 +1,9 @@
-// HomeThread: runs the executor of the tests' group in a thread of its own, beside the frontend's, as a server with
-// edges does. Under ThreadSanitizer the tests then show that the two share nothing but what src/edge hands over.
+// TestMainThread runs the test group's executor on its own thread, concurrently with the frontend, as in a server with
+// worker threads. Under ThreadSanitizer, the tests then show that the two share only what src/worker passes between
+// them. FrontendTest uses it if QUORATE_GROUP_THREAD is set.
 //
-// Used by FrontendTest when QUORATE_GROUP_THREAD is set. Thread rule: the test's thread. The group runs only inside
-// ManualExecutor::RunOne of the frontend's executor; outside, the test may touch it.
+// Use it on the test's thread. The group runs only during ManualExecutor::RunOne of the frontend's executor. At all
+// other times, the test may access the group.
 #pragma once
 
 #include <condition_variable>
@@ -19,7 +20,7 @@ namespace quorate::frontend::etcd {
 
 class TestMainThread final : private ManualExecutor::Companion {
  public:
-  // `there` is the group's executor, `here` the frontend's.
+  // `main_executor` is the group's executor, and `worker_executor` is the frontend's.
   TestMainThread(worker::MainThreadHub& hub, ManualExecutor& main_executor, ManualExecutor& worker_executor)
       : hub_(hub), main_executor_(main_executor), worker_executor_(worker_executor), thread_([this] { Run(); }) {
     worker_executor_.JoinWith(this);

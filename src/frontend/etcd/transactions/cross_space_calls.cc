@@ -12,9 +12,9 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
+constexpr char kCapacityRequestTag = 0;  // No protobuf message starts with a zero byte.
 
-// `asked` lacks its last field.
+// `request` is an encoded CrossSpaceCall without its last field, `reserved_bytes`, which is appended here.
 void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes,
                 const Reply& reply) {
   const auto size = reserved_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
@@ -72,8 +72,8 @@ std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& c
   return std::make_unique<UnaryHandler>(services, RunCrossSpace, call, services.gate.Identify(call));
 }
 
-// Parts join a record only at the word of one who may decide it, or a stranger's could take the place of the program's.
-// Apply does not repeat this check, so it follows a read barrier.
+// Only a caller that may write the ledger may attach parts to a transaction. Otherwise another client could substitute
+// its own parts for the application's. Apply does not repeat this check, so the check follows a read barrier.
 void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
   const std::string ledger(txn::kLedgerPrefix);
   coord::TxnRequest permission_probe;

@@ -1,7 +1,8 @@
-// The methods of quorate.v1.Transactions that reach several spaces. The node answers them at home
-// (server/services/cross_space_service.h); it is told where the call was made, which no client can say for itself.
+// The frontend's side of the methods of quorate.v1.Transactions that involve several spaces. Each request is forwarded
+// to the main thread (server/services/cross_space_service.h), together with the space in which it arrived. The frontend
+// adds that origin itself, so that a client cannot forge it.
 //
-// Called by EtcdFrontend. Thread rule: the reactor's thread.
+// Runs on the frontend's thread.
 #pragma once
 
 #include <cstdint>
@@ -14,17 +15,19 @@
 namespace quorate::frontend::etcd {
 
 struct CrossSpaceCall {
-  GroupId origin_space;          // the space in which it was made, and for which its token holds
-  bool confined = false;         // it may reach no other
-  std::string_view certificate;  // its common name, where that names users
+  GroupId origin_space;          // The space of the RPC, in which its token is valid.
+  bool confined = false;         // If set, the call may reach no other space.
+  std::string_view certificate;  // The client certificate's common name, if certificates identify users.
   std::string_view message;
-  std::uint64_t reserved_bytes = 0;  // of its connection, for the answer
+  std::uint64_t reserved_bytes = 0;  // Reserved on the connection for the response.
 };
+// The result points into `node_call`.
 CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call);
-// In the place of an answer that would be large. It is asked again when its client has taken enough of former ones.
+// Encodes the reply that the node sends instead of running a request with a large response. The frontend then reserves
+// `bytes` on the connection and sends the request again.
 std::string EncodeCapacityRequest(std::uint64_t bytes);
 
-// Anybody may ask: each part is judged by its space, with its own token.
+// Run needs no permission of its own, because each space authorizes its part with that part's credential.
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);
 void PrepareSpaces(Services& services, std::string_view message, const Reply& reply);
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply);

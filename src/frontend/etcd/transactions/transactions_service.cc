@@ -16,13 +16,13 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr int kStaleRetriesMax =
-    8;  // an identity changes when a store was restored, and when somebody has looked at that
+// The ledger's identity changes when the store is restored, and again when an operator accepts the restore.
+constexpr int kStaleRetriesMax = 8;
 constexpr std::int64_t kLimitMaxMs = 3'600'000;
 constexpr std::size_t kDatabasesMax = 32;
 constexpr std::int64_t kPageSize = 1'000;
 
-// One request, transactions of the store one after the other, one answer.
+// The base class of the RPC handlers. It receives one request, makes a sequence of KV calls, and sends one response.
 template <class Request>
 class LedgerRequest : public net::CallHandler {
  public:
@@ -44,15 +44,14 @@ class LedgerRequest : public net::CallHandler {
 
  protected:
   virtual Status Validate() = 0;
-  virtual void Run() = 0;  // the identity is known
+  virtual void Run() = 0;  // Called once identity() is known.
 
-  // The call's own copy: another may make the service forget it meanwhile.
+  // Returns this call's own copy, because another call may reset the service's cached identity at any time.
   const txn::LedgerIdentity& identity() const { return identity_; }
-  virtual bool NeedsFreshIdentity() const {
-    return false;
-  }  // then it is read anew: another reactor may have changed it
+  // If true, the identity is read from the store, because another thread may have changed it since it was cached.
+  virtual bool NeedsFreshIdentity() const { return false; }
 
-  // Asks the store, as long as `call` has something to ask.
+  // Sends each KV transaction that `call` requests, and then runs `then`.
   void RunLedgerCall(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
                      const quorate::v1::DecideRequest* program = nullptr) {
     const txn::StoreTransaction store_txn = call->next_request();
@@ -81,7 +80,7 @@ class LedgerRequest : public net::CallHandler {
                               }});
     kv_call_->Ask(request);
   }
-  // The ledger is another than was believed: who it is, and then all of it again.
+  // Reloads the identity and runs the request again. Called when the cached identity turns out to be stale.
   void RetryWithFreshIdentity() {
     service_.identity().reset();
     if (++stale_retries_ > kStaleRetriesMax)
@@ -93,7 +92,7 @@ class LedgerRequest : public net::CallHandler {
   const std::shared_ptr<const Caller> caller_;
   Reply reply_;
   Request request_;
-  etcdserverpb::ResponseHeader header_;  // of the last answer
+  etcdserverpb::ResponseHeader header_;  // From the last KV response.
   etcdserverpb::TxnResponse last_txn_response_;
 
  private:
@@ -165,7 +164,7 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
   std::vector<std::string> databases_;
 };
 
-// Decide, Abort and Resolve.
+// The base class of Decide, Abort and Resolve.
 template <class Request>
 class DecidingCall : public LedgerRequest<Request> {
  public:
@@ -192,7 +191,7 @@ class DecidingCall : public LedgerRequest<Request> {
   }
 
  private:
-  // The program's operations come last.
+  // The application's operations are the last ones in the KV transaction.
   void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* response) {
     const auto& responses = this->last_txn_response_.responses();
     for (int i = responses.size() - program.success_size(); i < responses.size(); ++i)
@@ -323,7 +322,7 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
     limit_ = request_.limit() <= 0 ? kPageSize : std::min(request_.limit(), kPageSize);
     response_.set_restored(identity().restore_revision != 0);
     if (request_.all()) {
-      // Each has up to three keys; a page ends with a whole one.
+      // An entry has up to three keys. Read one extra entry, so that the page can end with a complete one.
       return Read(txn::AllEntriesRange(request_.after()), 3 * limit_ + 3,
                   [this](const txn::StoreResponse& found, bool more) { Send(txn::ParseEntries(found.values), more); });
     }
@@ -350,7 +349,7 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
       entries.resize(static_cast<std::size_t>(limit_));
       more = true;
     } else if (more && request_.all() && entries.size() > 1) {
-      entries.pop_back();  // the rest of its keys may lie on the next page
+      entries.pop_back();  // Its remaining keys may be on the next page.
     }
     for (const txn::Entry& entry : entries)
       *response_.add_transactions() = dtx::ToTransaction(entry, identity().service);

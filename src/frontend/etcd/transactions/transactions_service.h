@@ -1,10 +1,12 @@
-// quorate.v1.Transactions: the outcomes of transactions over databases and keys, each taken by one transaction of the
-// store (txn/sql/ledger.h).
+// TransactionsService implements the methods of quorate.v1.Transactions that record the outcome of a transaction over
+// SQL databases and keys. Each outcome is decided by a single KV transaction on the ledger (txn/sql/ledger.h). The
+// service runs in EtcdFrontend, and in `quorate dtx serve` in front of an etcd cluster.
 //
-// Used by EtcdFrontend, and by `quorate dtx serve` beside an etcd. Thread rule: the reactor's thread. All is done by
-// calls of KV in the caller's name (LocalCall): who may write below quorate/dtx/ may use it, and the program's own keys
-// are judged as in any transaction. An answer that is lost is not asked for again here: the caller does, and nothing
-// changes by it.
+// The service only makes KV calls with the caller's credentials (LocalCall). So any user who may write below
+// quorate/dtx/ may use it, and the application's own keys are authorized as in any transaction. The service does not
+// retry a KV call whose response is lost. The client retries instead, which is safe.
+//
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <cstdint>
@@ -22,14 +24,14 @@
 
 namespace quorate::frontend::etcd {
 
-inline constexpr std::uint64_t kTransactionLimitMs = 30'000;  // unless Begin names another one
+inline constexpr std::uint64_t kTransactionLimitMs = 30'000;  // The default for Begin's `limit_ms`.
 
 class TransactionsService {
  public:
   TransactionsService(env::Executor& executor, env::Random& random, OpenCall open,
                       std::function<std::uint64_t()> wall_ms = dtx::WallMs);
 
-  // By "/quorate.v1.Transactions/Begin" and its like; null: there is no such method.
+  // Opens a method by its path, such as "/quorate.v1.Transactions/Begin". Returns null for an unknown method.
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);
   std::unique_ptr<net::CallHandler> OpenBegin(net::ServerCall& call);
   std::unique_ptr<net::CallHandler> OpenDecide(net::ServerCall& call);
@@ -38,14 +40,13 @@ class TransactionsService {
   std::unique_ptr<net::CallHandler> OpenList(net::ServerCall& call);
   std::unique_ptr<net::CallHandler> OpenResolve(net::ServerCall& call);
 
-  // For the calls.
+  // Accessors for the call handlers.
   env::Executor& executor() const { return executor_; }
   env::Random& random() const { return random_; }
   const OpenCall& open() const { return open_; }
   std::uint64_t now_ms() const { return wall_ms_(); }
-  std::optional<txn::LedgerIdentity>& identity() {
-    return identity_;
-  }  // as last read; a call that finds it old says so
+  // The cached identity of the ledger. A call that finds it stale resets it.
+  std::optional<txn::LedgerIdentity>& identity() { return identity_; }
 
  private:
   env::Executor& executor_;

@@ -42,7 +42,7 @@ class Transactions : public Fixture {
     request.add_databases("orders");
     return this->template CallMethod<Transaction>("Begin", request, token);
   }
-  // Takes 1 of what `key` must have as its value.
+  // Builds a Decide request that sets `key` to `new_value` and reads it back, provided that its value is `expected`.
   static quorate::v1::DecideRequest Program(const std::string& id, const std::string& key, const std::string& expected,
                                             const std::string& new_value) {
     quorate::v1::DecideRequest request;
@@ -147,7 +147,7 @@ TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   EXPECT_EQ(Begin(FreshId(2 * txn::kIdAgeMaxMs)).status().code(), StatusCode::kFailedPrecondition);
   const std::string id = FreshId();
   ASSERT_TRUE(Begin(id).ok());
-  // The outcomes would mean nothing.
+  // A client that could write ledger keys this way could forge outcomes.
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "quorate/dtx/t/" + id + "/01/outcome", "", "abort"))
                 .status()
                 .code(),
@@ -156,7 +156,7 @@ TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   all.add_success()->mutable_request_delete_range()->set_key("a");
   all.mutable_success(2)->mutable_request_delete_range()->set_range_end(std::string(1, '\0'));
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", all).status().code(), StatusCode::kInvalidArgument);
-  // Nobody knows it: no outcome is made up.
+  // An unknown id is reported as expired, and gets no invented outcome.
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(FreshId(5), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
 }
 

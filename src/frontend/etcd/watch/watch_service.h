@@ -1,6 +1,6 @@
-// etcdserverpb.Watch: one stream carries any number of watches.
+// WatchService implements etcdserverpb.Watch. It creates one WatchStream per RPC, and each stream carries many watches.
 //
-// Used by EtcdFrontend. Thread rule: the reactor's thread.
+// Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
 #include <memory>

@@ -28,7 +28,8 @@ AdminSettings ReadAdminSettings(Properties& properties, const std::vector<env::H
   for (const std::string_view word : SplitList(whitelist)) settings.whitelist.emplace(word);
   bool read_only_mode = false;
   properties.TakeBool("readonlymode.enabled", &read_only_mode);
-  if (read_only_mode) settings.whitelist.emplace("isro");  // its clients look for a better server by it
+  // Read-only clients send `isro` to find a writable server.
+  if (read_only_mode) settings.whitelist.emplace("isro");
 
   const std::string host = listen.empty() ? "127.0.0.1" : listen.front().host;
   settings.admin_server =

@@ -11,7 +11,7 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-// Empty: there is no such provider here.
+// Maps a Java provider class to its scheme. Returns an empty string if the provider is not supported.
 std::string SchemeOfProvider(std::string_view provider) {
   for (const std::string name : {"SASL", "X509", "Digest", "IP"}) {
     if (provider == "org.apache.zookeeper.server.auth." + name + "AuthenticationProvider") return net::LowerCase(name);
@@ -45,7 +45,7 @@ void ReadSuperUsers(Properties& properties, frontend::zookeeper::Options* option
 }
 
 void ReadRequiredSchemes(Properties& properties, frontend::zookeeper::Options* options) {
-  properties.Take("requireClientAuthScheme");  // many guides have it; no release of ZooKeeper reads it
+  properties.Take("requireClientAuthScheme");  // Many guides mention this key, but ZooKeeper never reads it.
   const bool only_sasl = TakeEnabled(properties, "sessionRequireClientSASLAuth");
   const bool enforced = TakeEnabled(properties, "enforce.auth.enabled");
   std::string schemes = properties.Take("enforce.auth.schemes").value_or("");
@@ -66,7 +66,7 @@ void RefuseQuorumSasl(Properties& properties) {
     properties.Refuse("quorum.auth." + key, "members know each other by certificates, not by SASL: use sslQuorum=true");
   }
   for (const auto& [key, value] : properties.all()) {
-    if (key.starts_with("quorum.auth.")) properties.Take(key);  // they mean nothing while it is off
+    if (key.starts_with("quorum.auth.")) properties.Take(key);  // They have no effect while quorum SASL is off.
   }
 }
 

@@ -1,7 +1,9 @@
-// Access: who may come to ZooKeeper's port, and how they show it: schemes, SASL and TLS, by ZooKeeper's keys. The files
-// that these name are read with them, so that --check-config finds what is wrong there.
+// AuthSettings holds the authentication settings of the ZooKeeper port: schemes, SASL and TLS. They use ZooKeeper's
+// configuration keys. The files that the keys name are read at the same time, so that --check-config reports errors in
+// those files too.
 //
-// Made by ReadSettings. No thread rule. A key that asks for protection which there is not is refused, never ignored.
+// A key that requests an unsupported protection is rejected, never ignored. Errors are recorded in
+// Properties::status().
 #pragma once
 
 #include <memory>
@@ -17,31 +19,31 @@
 namespace quorate::server::zookeeper {
 
 struct AuthSettings {
-  SaslMechanism sasl;                          // may be empty
-  std::optional<env::HostPort> listen_secure;  //
-  bool port_unification = false;               // the addresses in the clear take TLS too
-  std::shared_ptr<env::TlsContext> tls;        // for both; else null
-  std::optional<env::TlsOptions> quorum_tls;   // sslQuorum
-  bool verify_member_hosts = false;            // their certificates, against the member list
+  SaslMechanism sasl;                          // Empty if SASL is not offered.
+  std::optional<env::HostPort> listen_secure;  // From secureClientPort.
+  bool port_unification = false;               // The plaintext ports also accept TLS.
+  std::shared_ptr<env::TlsContext> tls;        // Null unless one of the two options above is set.
+  std::optional<env::TlsOptions> quorum_tls;   // Set if sslQuorum is enabled.
+  bool verify_member_hosts = false;            // Check peer certificates against the members' hosts.
 };
 
 // Also sets the schemes and super users of `options`.
 AuthSettings ReadAuthSettings(Properties& properties, frontend::zookeeper::Options* options);
 
-// Lays sslQuorum over what the --peer-* flags have said.
+// Merges the sslQuorum settings into `peers`, which holds the --peer-* flags. Fails if both enable TLS.
 Status SetQuorumTls(const AuthSettings& auth, env::TlsOptions* peers);
 
-// Whether its value must be kept out of everything that is printed.
+// Returns true if the value of `key` must never be printed.
 bool IsSecretKey(std::string_view key);
-// The value of --zookeeper, to be printed.
+// Returns the --zookeeper value `list` with its secrets hidden, for printing.
 std::string RedactSecrets(std::string_view list);
 
-// Parts of ReadAccess.
+// Helpers of ReadAuthSettings(), defined in sasl_settings.cc and tls_settings.cc.
 SaslMechanism ReadSasl(Properties& properties, bool required);
 void ReadTls(Properties& properties, AuthSettings* auth);
-// Takes a switch that is off by default.
+// Consumes a boolean key that defaults to false, and returns its value.
 bool TakeEnabled(Properties& properties, std::string_view key);
-// What people have written there.
+// Reads a hand-written text file, and passes it through NormalizeText().
 Result<std::string> ReadPlainTextFile(const std::string& path);
 
 }  // namespace quorate::server::zookeeper

@@ -9,9 +9,9 @@ namespace {
 
 struct SecurityKey {
   std::string_view key;
-  const char* inactive_value;  // the value with which it asks for nothing
+  const char* inactive_value;  // The value that requests no unsupported protection.
 };
-// A key that ends in a dot stands for all that begin so.
+// A key that ends in a dot matches all keys with that prefix.
 constexpr auto kSecurityKeys = std::to_array<SecurityKey>({
     {"admin.forceHttps", "false"},
     {"admin.needClientAuth", "false"},

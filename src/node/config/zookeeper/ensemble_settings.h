@@ -1,6 +1,5 @@
-// EnsembleSettings: what ZooKeeper's keys say about the servers, and which keys of a zoo.cfg nobody has read.
-//
-// Part of Settings. Plain values, no thread rule.
+// EnsembleSettings holds ZooKeeper's keys about the servers of the ensemble, and lists the keys of zoo.cfg that were
+// ignored. It is a plain value, and part of zookeeper::Settings.
 #pragma once
 
 #include <cstdint>
@@ -15,18 +14,19 @@ inline constexpr char kCommandLineOrigin[] = "--zookeeper";
 
 struct EnsembleSettings {
   std::optional<ServerId> myid;
-  ServerLines servers;  // as the file has them; the member table says who they are now
+  ServerLines servers;  // As configured. The member table has the current membership.
   std::uint64_t peer_port_offset = 0;
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
-  std::string ignored_keys;  // keys, for the log
+  std::string ignored_keys;  // Comma-separated, for the log.
 
-  // Where that server meets the other members. Port 0: there is none so high.
+  // Returns the server's quorum address plus `peer_port_offset`. The port is 0 if the sum exceeds 65535.
   env::HostPort PeerAddress(const ServerLine& line) const;
 };
 
 EnsembleSettings ReadEnsemble(Properties& properties);
-// Last: takes what is left of the files, and refuses a protection that would silently be missing.
+// Consumes the keys of the files that no other reader consumed, so it must be called last. Rejects a key that requests
+// an unsupported protection, which would otherwise be silently missing.
 void IgnoreUnusedKeys(Properties& properties, EnsembleSettings* settings);
 
 }  // namespace quorate::server::zookeeper

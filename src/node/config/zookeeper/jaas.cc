@@ -10,13 +10,13 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::string_view kNoBreakSpace = "\xc2\xa0";  // comes along from web pages
+constexpr std::string_view kNoBreakSpace = "\xc2\xa0";  // Common in text copied from web pages.
 
 bool IsAscii(unsigned char c) {
   return c < 0x80;
 }
 
-// After an error nothing is left to read, so that every loop ends.
+// A recursive descent parser. Fail() discards the remaining input, so every loop ends after an error.
 class JaasParser {
  public:
   JaasParser(std::string_view text, const std::string& file) : text_(text), rest_(text), file_(file) {}
@@ -95,7 +95,8 @@ class JaasParser {
     return index == std::string_view::npos ? c : "\a\b\f\n\r\t\v"[index];
   }
 
-  // Passes over blanks and comments. A '#' that touches a word may be meant as a part of it.
+  // Skips whitespace and comments, and returns true if input remains. A '#' directly after a token does not start a
+  // comment, because the author may have meant it as part of a word.
   bool HasMore() {
     for (bool separated = rest_.size() == text_.size(); !rest_.empty(); separated = true) {
       if (rest_.starts_with("//") || (separated && rest_[0] == '#')) {

@@ -1,8 +1,8 @@
-// A JAAS file, where ZooKeeper's operators keep the users of SASL and the name of a keytab:
+// Parses a JAAS file, in which ZooKeeper's operators list the SASL users or name a Kerberos keytab:
 //
 //   Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };
 //
-// For sasl_settings. Thread rule: pure. No error quotes the file: any word of it may be a password.
+// Error messages never quote the file, because any word in it may be a password.
 #pragma once
 
 #include <map>
@@ -15,11 +15,12 @@
 namespace quorate::server::zookeeper {
 
 struct LoginModule {
-  std::string name;  // of its class
+  std::string name;  // The Java class name.
   std::map<std::string, std::string> options;
 };
 
-// Those of one section; none if it is not there. INVALID_ARGUMENT begins with "FILE:LINE".
+// Returns the login modules of `section`, or none if the section is missing. `file` is used only in error messages. A
+// syntax error returns INVALID_ARGUMENT with a message that starts with "FILE:LINE".
 Result<std::vector<LoginModule>> ParseJaas(std::string_view text, const std::string& file, std::string_view section);
 
 }  // namespace quorate::server::zookeeper

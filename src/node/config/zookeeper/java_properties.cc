@@ -32,7 +32,7 @@ void AppendUtf8(unsigned code, std::string* out) {
   out->push_back(static_cast<char>(0x80 | (code & 0x3f)));
 }
 
-// What stands behind a backslash. REQUIRES something.
+// Consumes the escape sequence that follows a backslash. REQUIRES: `text` is not empty.
 void TakeEscape(std::string_view* text, std::string* out) {
   constexpr std::string_view kLetters = "tnrf", kEscapedChars = "\t\n\r\f";
   constexpr std::size_t kDigits = 4;

@@ -1,6 +1,5 @@
-// Java's format of properties, in which zoo.cfg, its dynamic file and /zookeeper/config are written.
-//
-// For server/zookeeper/ensemble. Plain functions, any thread. Every text means something, as it does to Java.
+// Parses the Java properties format, which zoo.cfg, its dynamic file and /zookeeper/config use. Parsing never fails:
+// any text is valid input.
 #pragma once
 
 #include <string>
@@ -10,7 +9,7 @@
 
 namespace quorate::server::zookeeper {
 
-// Each value's origin is "NAME:LINE".
+// Adds the keys of `text` to `properties`. The origin of each value is "NAME:LINE".
 void ParseJavaProperties(std::string_view text, const std::string& name, Properties* properties);
 
 }  // namespace quorate::server::zookeeper

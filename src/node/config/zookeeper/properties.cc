@@ -44,7 +44,7 @@ std::optional<std::string> Properties::Take(std::string_view key) {
 
 void Properties::TakeNumber(std::string_view key, std::uint64_t min, std::uint64_t max, std::uint64_t* value) {
   const std::optional<std::string> text = Take(key);
-  if (!text || *text == "-1") return;  // ZooKeeper's word for its default
+  if (!text || *text == "-1") return;  // In ZooKeeper, -1 selects the default.
   const bool hexadecimal = text->starts_with("0x");
   const char* const end = text->data() + text->size();
   const auto parsed = std::from_chars(text->data() + (hexadecimal ? 2 : 0), end, *value, hexadecimal ? 16 : 10);

@@ -16,7 +16,7 @@ struct SaslSettings {
   KerberosOptions kerberos;
 };
 
-// Who fails goes on as nobody.
+// Implements allowSaslFailedClients: a client that fails to authenticate continues without an identity.
 class LenientExchange final : public SaslExchange {
  public:
   explicit LenientExchange(std::unique_ptr<SaslExchange> strict) : strict_(std::move(strict)) {}
@@ -29,7 +29,7 @@ class LenientExchange final : public SaslExchange {
   const std::unique_ptr<SaslExchange> strict_;
 };
 
-// Java takes a URL too, and a second '=' for "this file alone".
+// Java also accepts a file URL, and a second '=' that means "use only this file".
 std::string ParseJaasPath(std::string_view text) {
   for (const std::string_view prefix : {"=", "file://", "file:"}) {
     if (text.starts_with(prefix)) text.remove_prefix(prefix.size());
@@ -37,7 +37,8 @@ std::string ParseJaasPath(std::string_view text) {
   return std::string(text);
 }
 
-// As in ZooKeeper there is one mechanism, and users count under any class: people write Kafka's there.
+// As in ZooKeeper, only one mechanism is offered. Users are accepted under any login module class, because operators
+// often name Kafka's class there.
 Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
   const Result<std::string> text = ReadPlainTextFile(settings.file);
   if (!text.ok()) return text.status();
@@ -46,7 +47,7 @@ Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
   const auto missing_error = [&](const std::string& what) {
     return Status::InvalidArgument(settings.file + " has no " + what);
   };
-  if (modules->empty() && !required) {  // as ZooKeeper: one file is given to all programs of a machine
+  if (modules->empty() && !required) {  // As in ZooKeeper: all programs on a machine may share one file.
     LogWarn(missing_error("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
     return SaslMechanism();
   }
@@ -82,7 +83,7 @@ SaslMechanism ReadSasl(Properties& properties, bool required) {
   settings.kerberos.remove_host = TakeEnabled(properties, "kerberos.removeHostFromPrincipal");
   settings.kerberos.remove_realm = TakeEnabled(properties, "kerberos.removeRealmFromPrincipal");
   const bool lenient = TakeEnabled(properties, "allowSaslFailedClients") && !required;
-  properties.Take("jaasLoginRenew");  // the server holds no ticket
+  properties.Take("jaasLoginRenew");  // The server holds no ticket to renew.
   if (properties.Take("security.auth_to_local").value_or("DEFAULT") != "DEFAULT") {
     properties.Refuse("security.auth_to_local", "only the rule DEFAULT is served: name whole principals in ACLs");
   }

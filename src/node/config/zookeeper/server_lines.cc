@@ -14,9 +14,9 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::size_t kServersMax = 255;
-constexpr std::size_t kWeightedVotersMax = 13;  // every subset of them is tried
+constexpr std::size_t kWeightedVotersMax = 13;  // IsMajorityQuorum() enumerates all subsets.
 
-// Not inside the brackets of an IPv6 address.
+// Does not split inside the brackets of an IPv6 address.
 std::vector<std::string_view> SplitAt(char separator, std::string_view text) {
   std::vector<std::string_view> parts;
   for (;;) {
@@ -27,7 +27,7 @@ std::vector<std::string_view> SplitAt(char separator, std::string_view text) {
   }
 }
 
-// Hosts are written into lists and lines again, so they may have nothing that separates there.
+// Hosts are later written into lists and server lines, so they must not contain separator characters.
 bool ReadAddress(std::string_view host, std::string_view port, env::HostPort* address) {
   const auto is_host_char = [](unsigned char c) {
     return std::isalnum(c) != 0 || std::string_view(".-_:%[]").find(static_cast<char>(c)) != std::string_view::npos;
@@ -37,7 +37,7 @@ bool ReadAddress(std::string_view host, std::string_view port, env::HostPort* ad
   return parsed.ok() && std::all_of(host.begin(), host.end(), is_host_char);
 }
 
-// Of several addresses, "A|B", the first counts.
+// If the line has several addresses, as in "A|B", all are validated and the first is used.
 std::optional<ServerLine> ParseLine(std::string_view text) {
   const std::vector<std::string_view> halves = SplitAt(';', text);
   const std::vector<std::string_view> addresses = SplitAt('|', halves[0]);
@@ -88,7 +88,8 @@ struct WeightedVoter {
   std::int64_t weight = 0;
 };
 
-// ZooKeeper's quorum is more than half of the weight in more than half of the groups.
+// Returns true if the weighted quorums are exactly the simple majorities of `voters`. In ZooKeeper, a quorum needs more
+// than half of the weight in more than half of the groups.
 bool IsMajorityQuorum(const std::vector<WeightedVoter>& voters) {
   if (voters.size() > kWeightedVotersMax) return false;
   for (unsigned subset = 0; subset < 1U << voters.size(); ++subset) {

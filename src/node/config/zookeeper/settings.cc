@@ -29,7 +29,8 @@ void ReadTimeouts(Properties& properties, Settings* settings) {
 }
 
 void ReadLimits(Properties& properties, frontend::zookeeper::Options* options) {
-  // People raise it far, for long lists of children. Answers are not bound by it here.
+  // Operators often set a huge value so that long child lists fit in a response. Here only requests are limited, so a
+  // large value is capped rather than rejected.
   properties.TakeNumber("jute.maxbuffer", kFrameBytesMin, kJavaIntMax, &options->request_bytes_max);
   options->request_bytes_max = std::min(options->request_bytes_max, kFrameBytesMax);
   properties.TakeNumber("maxCnxns", 0, kJavaIntMax, &options->connections_max);

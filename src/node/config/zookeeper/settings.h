@@ -1,6 +1,5 @@
-// Settings: what ZooKeeper's port was asked for, checked. docs/reference/zookeeper.md lists the keys.
-//
-// Made by server::Validate. Plain values, no thread rule.
+// Settings holds the validated configuration of the ZooKeeper port. It is a plain value that server::Validate()
+// creates. docs/reference/zookeeper.md lists the keys.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +15,8 @@
 namespace quorate::server::zookeeper {
 
 struct Settings {
-  std::vector<env::HostPort> listen;  // in the clear
-  bool await_import = false;          // opening.h
+  std::vector<env::HostPort> listen;  // The plaintext addresses.
+  bool await_import = false;          // See server/zookeeper/deferred_binder.h.
 
   frontend::zookeeper::Options service;
   AuthSettings auth;
@@ -30,7 +29,7 @@ struct Settings {
   EnsembleSettings ensemble;
 };
 
-// INVALID_ARGUMENT names the key, where it stands and what is wrong.
+// Returns INVALID_ARGUMENT with the key, its origin and the reason if a key is invalid or unknown.
 Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties properties);
 
 }  // namespace quorate::server::zookeeper

@@ -62,7 +62,8 @@ TlsOptions ReadTlsOptions(Properties& properties, const std::string& prefix) {
   return tls;
 }
 
-// `key` has asked for it. The machine's own CAs never stand in for a trust store: they sign for anybody.
+// Opens the key store and the trust store. Errors are attributed to `key`, which enabled TLS. The system CAs are never
+// used in place of a trust store, because anyone can get a certificate from them.
 std::shared_ptr<env::TlsContext> OpenStores(Properties& properties, std::string_view key, const std::string& prefix,
                                             const TlsOptions& tls, bool verify_peer) {
   if (!tls.enabled()) properties.Refuse(key, "it needs " + prefix + "keyStore.location");
@@ -81,9 +82,9 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
   if (port == 0 && !host.empty()) properties.Refuse("secureClientPortAddress", "it needs secureClientPort");
   if (port != 0) auth->listen_secure = {host.empty() ? "0.0.0.0" : host, static_cast<std::uint16_t>(port)};
   auth->port_unification = TakeEnabled(properties, "client.portUnification");
-  properties.Take("serverCnxnFactory");         // ZooKeeper needs Netty's for TLS
-  properties.Take("ssl.hostnameVerification");  // for clients to do
-  properties.Take("client.certReload");         // always
+  properties.Take("serverCnxnFactory");         // ZooKeeper needs the Netty factory for TLS.
+  properties.Take("ssl.hostnameVerification");  // Applies only to clients.
+  properties.Take("client.certReload");         // Certificates are always reloaded.
   if (properties.Take("ssl.authProvider").value_or("x509") != "x509")
     properties.Refuse("ssl.authProvider", "only x509 is served");
   const TlsOptions tls = ReadTlsOptions(properties, "ssl.");
@@ -96,7 +97,7 @@ void ReadQuorumTls(Properties& properties, AuthSettings* auth) {
   if (TakeEnabled(properties, "portUnification")) {
     properties.Refuse("portUnification", "all members speak TLS to each other, or none does: leave it out");
   }
-  properties.Take("sslQuorumReloadCertFiles");  // always
+  properties.Take("sslQuorumReloadCertFiles");  // Certificates are always reloaded.
   const bool enabled = TakeEnabled(properties, "sslQuorum");
   auth->verify_member_hosts = enabled;
   properties.TakeBool("ssl.quorum.hostnameVerification", &auth->verify_member_hosts);

@@ -6,8 +6,8 @@
 
 namespace quorate::server::consul {
 
-// A verdict depends only on the first critical check, on the last warning, and on whether there is any check. This
-// returns two of each, in their order, because one of them may be the alias itself.
+// The result of an alias depends only on the first critical check, on the last warning, and on whether there is any
+// check. This returns up to two checks of each status, in their order, because one of them may be the alias itself.
 const coord::consul::Checks& AliasEvaluator::DecisiveChecks(const std::string& owner, bool without_aliases) {
   namespace state = coord::consul;
   const auto [cached, is_new] = decisive_cache_.try_emplace({owner, without_aliases});
@@ -38,7 +38,8 @@ CheckResult AliasEvaluator::Evaluate(const coord::consul::Check& alias) {
   if (!target.id.empty() && store_.Find<state::Service>(KeyOf(target)) == nullptr) {
     return {state::kCritical, "Service " + target.id + " could not be found on node " + target.node};
   }
-  // The aliases of one node begin critical, and would keep each other so.
+  // Aliases start as critical. If they followed the other aliases of their own node, they would keep each other
+  // critical.
   const bool same_node = state::Lower(target.node) == state::Lower(alias.node);
   state::Checks checks = DecisiveChecks(state::NodeScopedKey(target.node, ""), same_node);
   if (!target.id.empty()) {
@@ -51,7 +52,7 @@ CheckResult AliasEvaluator::Evaluate(const coord::consul::Check& alias) {
     if (check->status == state::kCritical || check->status == state::kWarning) {
       verdict = {check->status,
                  redact_output_ ? "Aliased check failing" : "Aliased check " + state::Quote(check->name) + " failing"};
-      if (!redact_output_ && !IsAlias(check->definition))  // in a ring of aliases it would grow for ever
+      if (!redact_output_ && !IsAlias(check->definition))  // In a cycle of aliases, the output would grow forever.
         verdict.output += ": " + check->output.substr(0, kQuotedOutputBytesMax);
     }
     if (verdict.status == state::kCritical) break;

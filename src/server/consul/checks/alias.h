@@ -1,4 +1,5 @@
-// Alias checks: as healthy as another node, or a service on it. Called by CheckRunner. Thread rule: the store's.
+// Evaluates alias checks, which mirror the health of another node or of a service on that node. The code must run on
+// the thread that owns the store.
 #pragma once
 
 #include <map>
@@ -18,7 +19,8 @@ inline bool IsAlias(const coord::consul::CheckDefinition& definition) {
 // node or instance once, however many aliases follow it. It must not be used after the next command.
 class AliasEvaluator {
  public:
-  // `discreet`: who reads the alias may have no right to the words of what it follows.
+  // If `redact_output` is set, the result omits the name and the output of the failing check, which a reader of the
+  // alias may have no permission to see.
   AliasEvaluator(const coord::consul::Store& store, bool redact_output)
       : store_(store), redact_output_(redact_output) {}
   CheckResult Evaluate(const coord::consul::Check& alias);

@@ -13,9 +13,9 @@ namespace {
 
 using coord::consul::Note;
 
-constexpr std::string_view kCheckerNotePrefix = "checker/";  // and the key of a member's node
+constexpr std::string_view kCheckerNotePrefix = "checker/";  // Followed by the key of the member's node.
 
-// What was registered with an agent's API means that agent's host by "localhost".
+// In a check that was registered through the agent API, "localhost" means the host of that agent.
 bool TargetsAgentLoopback(const coord::consul::Check& check) {
   if (!check.definition_hidden) return false;
   const Result<ProbeTarget> target = ParseTarget(check.definition);

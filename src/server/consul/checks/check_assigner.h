@@ -1,11 +1,12 @@
-// Sharing: which member runs a check.
+// CheckAssigner decides which member runs each health check. It must run on the thread that owns the store.
 //
-// A member that runs checks says so in a note, anew at every beat, and removes the notes of those that have let
-// kBeatsMissed of its own beats pass. So all see the same list, without a clock, and one is off it whatever keeps it
-// from reporting: its death, a pause, a cut in the network. Each check goes to the listed member that draws the highest
-// number for it: when one comes or goes, only its own share moves.
+// A member that runs checks sends heartbeats by rewriting its own Note in the store. With each heartbeat, it deletes
+// the notes that are older than its own last kMissedHeartbeatsMax heartbeats. All members therefore see the same list
+// of live members, without using a clock. A member drops off the list whenever it cannot write, whether it has crashed,
+// is paused or is partitioned.
 //
-// Owned by CheckRunner. Thread rule: the store's.
+// A check on a listed member's own node is run by that member. Other checks are assigned by rendezvous hashing, so when
+// a member joins or leaves the list, only its own share of the checks moves.
 #pragma once
 
 #include <cstddef>
@@ -23,23 +24,25 @@ class CheckAssigner {
   enum class Assignment {
     kNone,
     kRun,
-    kMarkCritical,  // it calls the loopback of a member that is not listed: nobody can run it
+    kMarkCritical,  // The check targets the loopback of an unlisted member, so no member can run it.
   };
 
   explicit CheckAssigner(std::string_view own_node) : self_(coord::consul::Lower(own_node)) {}
 
-  bool Refresh(const coord::consul::Store& store);  // whether duties may have changed
+  // Reloads the list of live members. Returns true if assignments may have changed.
+  bool Refresh(const coord::consul::Store& store);
+  // Returns the operations that rewrite this member's note and delete the expired notes.
   coord::consul::Operations MakeHeartbeat(const coord::consul::Store& store) const;
-  Assignment AssignmentOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
+  // Returns what this member must do about `check`. REQUIRES: HasTarget(check.definition).
+  Assignment AssignmentOf(const coord::consul::Check& check) const;
 
  private:
-  bool warmed_up() const {
-    return heartbeat_indexes_.size() == kMissedHeartbeatsMax;
-  }  // all who live have had time to say so
+  // Returns true once all live members have had time to send a heartbeat.
+  bool warmed_up() const { return heartbeat_indexes_.size() == kMissedHeartbeatsMax; }
 
   const std::string self_;
-  coord::consul::Strings members_;                      // their nodes' keys, sorted
-  std::deque<coord::consul::Index> heartbeat_indexes_;  // its last own
+  coord::consul::Strings members_;                      // The node keys of the live members, sorted.
+  std::deque<coord::consul::Index> heartbeat_indexes_;  // This member's most recent heartbeats.
 };
 
 }  // namespace quorate::server::consul

@@ -7,7 +7,7 @@
 namespace quorate::server::consul {
 namespace {
 
-// Request and response have one field each.
+// The request and the response have one field each, so they are encoded by hand.
 constexpr std::uint8_t kServiceField = 0x0a;
 constexpr std::string_view kStatusIsServing = "\x08\x01";
 constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = 3'600'000'000'000, .max_message_bytes = 4096};

@@ -1,7 +1,7 @@
-// GrpcHealth: one call of grpc.health.v1.Health/Check, on a connection of its own.
+// GrpcHealthCheck makes one call to grpc.health.v1.Health/Check, on its own connection. It runs on the reactor's
+// thread. The caller enforces the timeout.
 //
-// Made by probe.cc. Thread rule: the reactor's thread. `done` is called once, from the loop, unless this was destroyed,
-// which it may do. The time limit is the caller's.
+// `done` is called once, from the event loop, unless the object is destroyed first. `done` may destroy the object.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,8 @@ namespace quorate::server::consul {
 
 class GrpcHealthCheck final : private net::ClientCallHandler {
  public:
-  // Ok: it serves. FAILED_PRECONDITION: there was no connection.
+  // The status is OK if the service is SERVING, FAILED_PRECONDITION if the connection failed, and UNAVAILABLE
+  // otherwise.
   using Done = std::function<void(const Status&)>;
 
   GrpcHealthCheck(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done);
@@ -30,8 +31,8 @@ class GrpcHealthCheck final : private net::ClientCallHandler {
   void Finish(const Status& status);
 
   std::string request_;
-  Done done_;                    // empty once it is known what to tell
-  env::ScopedTimer done_timer_;  // a channel is not destroyed from its handlers
+  Done done_;                    // Empty once the result is known.
+  env::ScopedTimer done_timer_;  // Defers `done`, because a channel's handler must not destroy it.
   net::GrpcChannel channel_;
 };
 

@@ -1,5 +1,6 @@
-// Whom a check may call (--check-networks). Whoever registers a check chooses a request and reads its answer, so this
-// is all that keeps him from what only the member can reach. Asked by probe.cc of each address. Thread rule: pure.
+// Enforces --check-networks, which limits the addresses that health checks may connect to. A client that registers a
+// check chooses the request and can read the response. This policy is the only barrier between such a client and the
+// services that only the member can reach. The functions are pure.
 #pragma once
 
 #include <string>
@@ -10,9 +11,11 @@
 
 namespace quorate::server::consul {
 
-// The host itself and its link, where clouds hand out credentials, count only by a network that lies within them.
+// Returns PERMISSION_DENIED unless one of `networks` contains `address`. A loopback or link-local address is allowed
+// only by a network that lies entirely within its range, not by a wider one such as 0.0.0.0/0. Cloud providers serve
+// credentials on link-local addresses.
 Status CheckAddressAllowed(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address);
 
-bool IsLoopbackHost(const std::string& host);  // "localhost", or an address of loopback
+bool IsLoopbackHost(const std::string& host);  // True for "localhost" and for loopback addresses.
 
 }  // namespace quorate::server::consul

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+// Tests which addresses a value of --check-networks allows.
 namespace quorate::server::consul {
 namespace {
 

@@ -20,7 +20,8 @@ constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
 struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
   Entry(std::string check_key, const coord::consul::Check& check, env::Executor& executor)
       : key(std::move(check_key)), definition(check.definition), create_index(check.create_index), timer(executor) {
-    if (!check.output.empty()) return;  // taken over. The very first probe of a check counts at once
+    // The first probe of a new check counts at once. A check that has output was probed before, so thresholds apply.
+    if (!check.output.empty()) return;
     successes = definition.successes_before_passing;
     failures = definition.failures_before_critical;
   }
@@ -32,7 +33,7 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
     return definition.interval_ns == 0 ? kDefaultIntervalNs
                                        : std::clamp(definition.interval_ns, kNsPerSecond, kIntervalNsMax);
   }
-  // Whether there are enough of them in a row.
+  // Counts one result, and returns true if enough consecutive results agree.
   bool CountTowardsThreshold(bool failed) {
     (failed ? successes : failures) = 0;
     std::int64_t& consecutive = failed ? failures : successes;
@@ -66,7 +67,7 @@ void ProbeScheduler::SetChecks(const Checks& checks) {
     if (stale && entry.second->probe != nullptr) ++free_slots_;
     return stale;
   });
-  // One that is new is probed at once, a dead member's thousands over their intervals.
+  // Probe a single new check almost at once. Spread a large batch, such as a dead member's share, over the interval.
   const std::uint64_t spread_ns = (checks.size() - entries_.size()) * kSpreadPerCheckNs;
   for (const auto& [key, check] : checks) {
     std::shared_ptr<Entry>& entry = entries_[key];

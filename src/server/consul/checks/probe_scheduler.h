@@ -1,10 +1,12 @@
-// Schedule: checks that are probed again and again, and what their probes amount to.
+// ProbeScheduler probes a set of checks periodically, and applies their success and failure thresholds to the results.
+// It runs on the reactor's thread.
 //
-// Owned by a member's CheckRunner and by the agent. Thread rule: the reactor's thread. Invariants:
-//  1. A check has one probe at a time; the next begins an interval, at least a second, after its end.
-//  2. Beyond `probes_max` at once, checks wait in the order in which they became due.
-//  3. Under one status the output that is told changes every five minutes at most: one that has the time of day in it
-//  would otherwise wake every watcher of its service at each probe.
+// Invariants:
+// 1. A check has at most one probe in flight. The next probe starts one interval, at least a second, after the previous
+//    one has ended.
+// 2. At most `probes_max` probes run at once. Other checks wait in the order in which they became due.
+// 3. While the status of a check is unchanged, its reported output changes at most every five minutes. Otherwise, an
+//    output that contains a timestamp would wake every watcher of the service after each probe.
 #pragma once
 
 #include <cstddef>
@@ -22,19 +24,21 @@ namespace quorate::server::consul {
 
 class ProbeScheduler {
  public:
-  using Checks = std::map<std::string, const coord::consul::Check*>;  // by any key; each HasTarget
-  // There is a verdict: after every probe that is over its threshold. It does not call Run.
+  using Checks = std::map<std::string, const coord::consul::Check*>;  // Any keys. Each check must satisfy HasTarget().
+  // Called after each probe that meets its check's threshold, even if the result is unchanged. The callback must not
+  // call SetChecks().
   using ResultCallback = std::function<void(const std::string& key)>;
 
   ProbeScheduler(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
                  std::size_t probes_max, ResultCallback on_result);
   ~ProbeScheduler();
 
-  // These and no others. One that is defined and was created as before goes on undisturbed.
+  // Replaces the set of checks. A check with the same key, definition and create index keeps its schedule and its
+  // state.
   void SetChecks(const Checks& checks);
-  const CheckResult* LastResult(const std::string& key) const;  // the last that was told; null: none
+  const CheckResult* LastResult(const std::string& key) const;  // The last reported result, or null.
   std::size_t size() const { return entries_.size(); }
-  std::uint64_t probes_completed() const { return probes_completed_; }  // that have ended
+  std::uint64_t probes_completed() const { return probes_completed_; }
 
  private:
   struct Entry;
@@ -45,7 +49,7 @@ class ProbeScheduler {
   env::Executor& executor_;
   Prober prober_;
   const ResultCallback on_result_;
-  std::size_t free_slots_;  // for more probes
+  std::size_t free_slots_;  // How many more probes may start.
   std::uint64_t probes_completed_ = 0;
   std::map<std::string, std::shared_ptr<Entry>> entries_;
   std::deque<std::weak_ptr<Entry>> due_;

@@ -25,7 +25,7 @@ constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kNsPerSecond;
 constexpr std::int64_t kProbeOutputBytes = 4096;
 constexpr int kTooManyRequests = 429;
 
-// An address is dialled; the certificate must be that of the name.
+// The probe dials a resolved IP address, but the certificate must be verified against the host name.
 class ServerNameTlsContext final : public env::TlsContext {
  public:
   ServerNameTlsContext(std::shared_ptr<env::TlsContext> context, std::string name)
@@ -118,7 +118,7 @@ class Prober::ProbeImpl final : public Probe {
   }
 
   void ProbeHttp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
-    timer_.Cancel();  // the call keeps the time, and then still tells the status of a body that never ends
+    timer_.Cancel();  // The HTTP call has its own timeout, and still reports the status if the body never ends.
     net::HttpClient client(prober_.reactor_, prober_.executor_, endpoint, tls_);
     http_ = client.Send(
         target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
@@ -153,9 +153,9 @@ class Prober::ProbeImpl final : public Probe {
   std::shared_ptr<env::TlsContext> tls_;
   std::size_t body_bytes_ = kProbeOutputBytes;
   std::uint64_t deadline_ns_ = 0;
-  Resolver::Addresses addresses_;  // that may be called
+  Resolver::Addresses addresses_;  // Only those that the network policy allows.
   std::size_t next_address_ = 0;
-  // What it waits for.
+  // The operations in flight.
   env::ScopedTimer timer_;
   std::shared_ptr<Resolver::Done> resolve_handle_;
   std::shared_ptr<env::TcpDial> dial_;

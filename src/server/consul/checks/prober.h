@@ -1,9 +1,9 @@
-// Prober: runs an HTTP, TCP or gRPC check once.
+// Prober runs single probes of HTTP, TCP and gRPC checks. It runs on the reactor's thread.
 //
-// Owned by Schedule. Thread rule: the reactor's thread. Invariants:
-//  1. A name is resolved once, and only addresses of it that reach.h allows are called. No redirect is followed.
-//  2. A probe ends within its time-out, and reads no more of a body than its output can hold.
-//  3. `done` is called once, from the loop, unless the probe was destroyed, which it may do. No probe outlives this.
+// Invariants:
+// 1. A probe resolves its host name once, and connects only to addresses that network_policy.h allows. It follows no
+//    redirects.
+// 2. A probe ends within its timeout, and reads no more of a response body than its output can hold.
 #pragma once
 
 #include <functional>
@@ -33,7 +33,9 @@ class Prober {
 
   Prober(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> allowed_networks);
 
-  // REQUIRES HasTarget (target.h).
+  // Starts a probe. `done` is called once, from the event loop, and may destroy the probe. Destroying the probe earlier
+  // cancels it, and `done` is not called. The probe must not outlive the Prober.
+  // REQUIRES: HasTarget(definition); see target.h.
   [[nodiscard]] std::unique_ptr<Probe> Start(const coord::consul::CheckDefinition& definition, Done done);
 
  private:
@@ -44,7 +46,7 @@ class Prober {
   env::Executor& executor_;
   const std::vector<net::IpNetwork> allowed_networks_;
   Resolver resolver_;
-  std::shared_ptr<env::TlsContext> tls_[2][2];  // by the arguments of Tls: reading the system's CAs is dear
+  std::shared_ptr<env::TlsContext> tls_[2][2];  // Cached by [skip_verify][http2]. Loading system CAs is slow.
 };
 
 }  // namespace quorate::server::consul

@@ -52,8 +52,8 @@ struct Resolver::SharedState {
     });
   }
 
-  std::mutex mutex;                   // of the rest
-  env::Executor* executor = nullptr;  // null: the resolver is gone
+  std::mutex mutex;                   // Guards the fields below.
+  env::Executor* executor = nullptr;  // Null once the Resolver is destroyed.
   std::deque<Request> requests;
   int threads = 0;
 };

@@ -1,7 +1,7 @@
-// Resolver: the addresses of the names in checks, by the system's resolver.
+// Resolver looks up the host names of health checks with the system's resolver. Call it on the executor's thread.
 //
-// It has threads of its own: Asio's one thread also finds the other members, who must not wait behind a user's name.
-// Owned by Prober. Thread rule: the executor's thread. Invariant: it is destroyed without waiting for a name server.
+// It has its own threads, because Asio's single resolver thread also resolves the addresses of peers, which must not
+// wait behind a slow name that a user chose. The destructor does not wait for pending lookups.
 #pragma once
 
 #include <functional>
@@ -25,7 +25,7 @@ class Resolver {
   Resolver& operator=(const Resolver&) = delete;
   ~Resolver();
 
-  // `done` is called from the loop, if what this returns is still held then.
+  // Calls `done` later on the executor. Releasing the returned handle cancels the call.
   [[nodiscard]] std::shared_ptr<Done> Resolve(const std::string& host, Done done);
 
  private:

@@ -18,7 +18,7 @@ Result<ProbeTarget> WithEndpoint(const std::string& address, ProbeTarget target)
   return target;
 }
 
-// Of what follows a URL's host.
+// Builds the request target from `rest`, the part of a URL after the host.
 std::string PathAndQuery(std::string_view rest) {
   std::string path = rest.starts_with('/') ? "" : "/";
   for (const char c : rest.substr(0, rest.find('#')))
@@ -47,7 +47,7 @@ Result<ProbeTarget> ParseHttpTarget(const coord::consul::CheckDefinition& defini
     host.erase(0, at + 1);
   }
   set_default_header("host", host);
-  set_default_header("user-agent", "Consul Health Check");  // by which services leave it out of their logs
+  set_default_header("user-agent", "Consul Health Check");  // Services filter their logs by this value.
   set_default_header("accept", "text/plain, text/*, */*");
   set_default_header("connection", "close");
 

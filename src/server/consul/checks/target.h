@@ -1,4 +1,4 @@
-// Target: whom a check's definition calls, and with what. Called by probe.cc and sharing.cc. Thread rule: pure.
+// ProbeTarget holds the endpoint and the request of an HTTP, TCP or gRPC check, parsed from the check's definition.
 #pragma once
 
 #include <string>
@@ -13,7 +13,7 @@ namespace quorate::server::consul {
 struct ProbeTarget {
   enum class Protocol { kTcp, kHttp, kGrpc };
   Protocol protocol = Protocol::kTcp;
-  std::string title;  // that its output begins with; never a password
+  std::string title;  // The prefix of the check's output. Omits the credentials of a URL.
   env::HostPort endpoint = {};
   bool tls = false;
   net::HttpRequest request = {};
@@ -23,7 +23,7 @@ struct ProbeTarget {
 inline bool HasTarget(const coord::consul::CheckDefinition& definition) {
   return !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
 }
-// REQUIRES HasTarget.
+// Returns INVALID_ARGUMENT if the URL or the address is malformed. REQUIRES: HasTarget(definition).
 Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition);
 
 }  // namespace quorate::server::consul

@@ -16,7 +16,7 @@ coord::consul::CheckMatcher StatusMatcher(const char* status) {
   return coord::consul::CheckMatcher([status](const coord::consul::Check* check) { return check->status == status; });
 }
 
-// The address of a node is copied for each of its instances. If it is this long, it is no name or address either way.
+// A node's address is copied for each of its instances, so it is truncated. No valid name or IP address is this long.
 constexpr std::size_t kHostAddressBytesMax = 512;
 
 dns::Host ToDns(const coord::consul::Node& node, bool with_meta = true) {
@@ -71,7 +71,8 @@ std::uint64_t CatalogDirectory::version() {
 
 std::optional<dns::Host> CatalogDirectory::FindHost(std::string_view name) {
   const auto* node = store().Find<coord::consul::Node>(name);
-  if (node == nullptr) node = store().Lookup<coord::consul::Node>(coord::consul::By::kName, name).first();  // by its id
+  // `name` may also be a node id.
+  if (node == nullptr) node = store().Lookup<coord::consul::Node>(coord::consul::By::kName, name).first();
   if (node == nullptr || !inputs_.rights->CanRead(Resource::kNode, node->name)) return std::nullopt;
   return ToDns(*node);
 }

@@ -1,7 +1,6 @@
-// CatalogDirectory: this member's copy of the catalogue as DNS sees it, with the rights of one token.
-//
-// Owned by DnsPort. Thread rule: the group's executor thread. It asks no other member: names are resolved without a
-// leader too, as of what was executed here.
+// CatalogDirectory answers DNS lookups from the local replica of the catalogue, with the permissions of one ACL token.
+// It never contacts another member, so names resolve even without a leader, but answers may be stale. It must run on
+// the thread that owns the store.
 #pragma once
 
 #include <functional>
@@ -19,13 +18,15 @@ class CatalogDirectory final : public frontend::dns::Directory {
  public:
   struct Options {
     std::string datacenter, own_node;
-    std::string token;  // empty: the default one
+    std::string token;  // Empty selects the default token.
     bool only_passing = false;
-    std::function<bool()> caught_up;  // whether this member has caught up since it started
+    std::function<bool()> caught_up;  // True once this member has caught up since it started.
   };
 
   CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options);
 
+  // Returns a number that grows whenever the answers may have changed. Call this before a lookup, because it also
+  // refreshes the token's permissions.
   std::uint64_t version() override;
   bool caught_up() const override { return options_.caught_up(); }
   std::string datacenter() const override { return options_.datacenter; }
@@ -36,7 +37,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
 
  private:
   using Rights = std::shared_ptr<const frontend::consul::Rights>;
-  // All that answers depend on.
+  // Everything that the answers depend on.
   struct Inputs {
     coord::consul::Index index = 0;
     Rights rights;
@@ -53,7 +54,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
   const Rights no_rights_;
   Inputs inputs_;
   std::uint64_t version_ = 0;
-  std::optional<std::map<net::IpAddress, frontend::dns::AddressOwner>> owners_;  // once somebody has asked
+  std::optional<std::map<net::IpAddress, frontend::dns::AddressOwner>> owners_;  // Built by the first reverse lookup.
 };
 
 }  // namespace quorate::server::consul

@@ -42,7 +42,7 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
     OnWritable();
   }
 
-  // One answer at a time, so that others have their turns.
+  // Answers one query at a time, so that a pipelining client cannot starve other work.
   void OnWritable() override {
     if (!output_.empty() || !has_query()) return Flush();
     Disarm();  // A connection that waits for the pacer is not idle.

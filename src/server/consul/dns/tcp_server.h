@@ -1,8 +1,10 @@
-// Streams: DNS over TCP on one address (RFC 7766): messages behind their lengths, any number on a connection.
+// DnsTcpServer serves DNS over TCP on one address (RFC 7766). A connection carries any number of length-prefixed
+// messages. The server runs on the reactor's thread.
 //
-// Made by DnsPort. Thread rule: the reactor's thread. Invariants:
-//  1. A connection holds one answer; while its client does not take that, nothing is read.
-//  2. One that has brought no whole question for ten seconds is closed; so is the longest idle when room is needed.
+// Invariants:
+// 1. A connection buffers at most one answer. No more input is read until that answer has been sent.
+// 2. A connection is closed after ten seconds without a complete query.
+// 3. If there are more than `connections_max` connections, the one that has been idle longest is closed.
 #pragma once
 
 #include <cstddef>
@@ -31,7 +33,7 @@ class DnsTcpServer {
   DnsTcpServer& operator=(const DnsTcpServer&) = delete;
   ~DnsTcpServer();
 
-  Result<std::uint16_t> Listen(const env::HostPort& address);  // once; the port
+  Result<std::uint16_t> Listen(const env::HostPort& address);  // Call at most once. Returns the bound port.
   void Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from);
 
  private:
@@ -42,7 +44,7 @@ class DnsTcpServer {
   env::Pacer& pacer_;
   const std::size_t connections_max_;
   std::shared_ptr<net::Acceptor> acceptor_;
-  std::list<std::shared_ptr<Connection>> connections_;  // the longest idle first
+  std::list<std::shared_ptr<Connection>> connections_;  // Least recently active first.
 };
 
 }  // namespace quorate::server::consul

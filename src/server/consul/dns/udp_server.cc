@@ -25,7 +25,7 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     if (!error) socket_.open(endpoint.protocol(), error);
     if (!error) socket_.bind(endpoint, error);
     if (error) return Status::Unavailable("cannot listen on " + address.ToString() + " (UDP): " + error.message());
-    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBufferBytes), error);  // as far as the system allows
+    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBufferBytes), error);  // Best effort.
     socket_.set_option(Udp::socket::send_buffer_size(kSocketBufferBytes), error);
     const bool v4 = endpoint.address().is_v4();
     const int want_pktinfo = endpoint.address().is_unspecified() ? 1 : 0;
@@ -44,13 +44,13 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
 
   struct Slot {
     sockaddr_in6 from;
-    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
+    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];  // The local address that was queried.
     char query[1500];
     iovec iov;
     std::string answer;
   };
 
-  // Ends in the next turn if more is there.
+  // If more queries are already pending, the wait completes in the next turn of the event loop.
   void WaitForQueries() {
     socket_.async_wait(Udp::socket::wait_read, [weak = weak_from_this()](const boost::system::error_code&) {
       const auto self = weak.lock();
@@ -61,7 +61,7 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     });
   }
 
-  // Slow questions leave the rest of their batch to later turns of the loop.
+  // If the queries are slow, the rest of the batch is answered in later turns of the event loop.
   void AnswerBatch() {
     Send(BuildResponses());
     if (next_ >= received_) return WaitForQueries();
@@ -79,7 +79,7 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatchSize, MSG_DONTWAIT, nullptr);
   }
 
-  // Turns the messages round, and says how many there are now.
+  // Turns received messages into responses in place, at the front of messages_. Returns the number of responses.
   int BuildResponses() {
     const std::uint64_t now_ns = net::Reactor::CoarseNowNs();
     int response_count = 0;
@@ -111,7 +111,8 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     };
   }
 
-  // The way back need not be the way in.
+  // Lets the kernel route the response, because it may have to leave by a different interface than the query came in
+  // on.
   static void ClearInterfaceIndex(msghdr& message) {
     cmsghdr* const control = CMSG_FIRSTHDR(&message);
     if (control == nullptr) return;
@@ -120,21 +121,21 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     std::memset(CMSG_DATA(control) + offset, 0, sizeof(int));
   }
 
-  // One that cannot be sent does not keep the others back.
+  // Skips a message that cannot be sent, so that the others still go out.
   void Send(int count) {
     for (int sent = 0; sent < count;) {
       sent += std::max(1, ::sendmmsg(socket_.native_handle(), &messages_[sent], count - sent, MSG_DONTWAIT));
     }
   }
 
-  frontend::dns::Responder* const responder_;  // or
+  frontend::dns::Responder* const responder_;  // Exactly one of responder_ and handler_ is set.
   const QueryHandler handler_;
   const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
   std::array<Slot, kBatchSize> slots_{};
   std::array<mmsghdr, kBatchSize> messages_{};
-  int received_ = 0;  // the size of the current batch; negative if the read failed
-  int next_ = 0;      // the first question of the batch that is not answered yet
+  int received_ = 0;  // The size of the current batch. Negative if the read failed.
+  int next_ = 0;      // The first query of the batch that is not answered yet.
 };
 
 DnsUdpServer::DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder)

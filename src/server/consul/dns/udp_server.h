@@ -1,9 +1,11 @@
-// Datagrams: DNS over UDP on one address, many questions and answers to a system call.
+// DnsUdpServer serves DNS over UDP on one address. It receives and sends datagrams in batches, to save system calls. It
+// runs on the reactor's thread.
 //
-// Made by DnsPort. Thread rule: the reactor's thread. Invariants:
-//  1. An answer leaves from the address that was asked, on a host with several too.
-//  2. The loop has a turn after each batch, and a batch that takes long is given up: a flood does not stop consensus.
-//  3. Nothing is queued here. What the socket does not take is lost, as it might be on the way.
+// Invariants:
+// 1. An answer is sent from the address that the query was sent to, even on a host with several addresses.
+// 2. The server yields to the event loop after each batch, and within a slow batch. A flood of queries therefore cannot
+//    stall consensus.
+// 3. Answers are never queued. If the socket buffer is full, the answer is dropped, as the network might drop it.
 #pragma once
 
 #include <functional>
@@ -19,7 +21,8 @@ namespace quorate::server::consul {
 class DnsUdpServer {
  public:
   DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder);
-  // For who answers later, or never. While a thousand replies are held, questions are dropped.
+  // With the second constructor, `handler` answers each query by calling `reply`, possibly later or never. While 1000
+  // Reply objects exist, new queries are dropped.
   using Reply = std::function<void(std::string_view answer)>;
   using QueryHandler = std::function<void(std::string_view query, const net::IpAddress& from, Reply reply)>;
   DnsUdpServer(net::Reactor& reactor, QueryHandler handler);
@@ -27,7 +30,7 @@ class DnsUdpServer {
   DnsUdpServer& operator=(const DnsUdpServer&) = delete;
   ~DnsUdpServer();
 
-  Status Listen(const env::HostPort& address);  // once
+  Status Listen(const env::HostPort& address);  // Call at most once.
 
  private:
   class Impl;

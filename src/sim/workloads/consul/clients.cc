@@ -9,7 +9,7 @@ namespace quorate::sim::consul {
 namespace {
 
 constexpr std::uint64_t kThinkTimeMaxNs = 150 * kMillisecond;
-constexpr std::uint64_t kResponsesPerClientMin = 30;  // on average; a run with fewer proves nothing
+constexpr std::uint64_t kResponsesPerClientMin = 30;  // An average. A run with fewer proves nothing.
 
 std::string JsonField(const std::string& name, const std::string& text) {
   return '"' + name + "\":\"" + text + '"';

@@ -1,7 +1,6 @@
-// Clients: Consul's API on the members, and as many clients of it as the scenario asks for. Without any it does nothing
-// at all. They write keys and the catalogue; holders.h and readers.h say what else they do, and what is checked.
-//
-// Used by sim/run. Thread rule: one thread.
+// Clients runs the scenario's simulated Consul clients against the members' Consul API. The clients write keys and
+// catalog entries. session_clients.h and query_clients.h describe their other actions and the checks. If the scenario
+// has no Consul clients, this class does nothing. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +19,9 @@ class Clients {
   void Start();
   void Stop() { stopped_ = true; }
   Accounts AccountsOf(ReplicaId member) const { return frontends_.AccountsOf(member); }
+  // Returns whether the clients got enough responses and locks for the run to be meaningful.
   bool HasEnoughCoverage() const;
-  void CheckAtEnd();  // long after Stop, in a healed cluster
+  void CheckAtEnd();  // Call long after Stop, in a healed cluster.
 
  private:
   void ScheduleNextStep(std::uint64_t client);

@@ -1,8 +1,8 @@
-// Ports: the real frontend::consul::Api on each life of each member, from its first request on. No partition parts a
-// client from it: clients reach members that reach nobody else.
+// Frontends runs the real frontend::consul::Api on simulated members. It creates one Api per incarnation, at the first
+// request. Network partitions do not affect clients, so a client can reach an isolated member.
 //
-// Owned by Clients. Thread rule: one thread. An API runs only in tasks of its member, so it stands still and dies with
-// it; what it was asked is then never answered.
+// An Api runs only in its member's tasks, so it pauses and crashes with the member. Requests in flight at a crash get
+// no response. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace quorate::sim::consul {
 
-// In true nanoseconds, of what a member takes for so many milliseconds: its clock may be a twentieth fast.
+// Returns a lower bound, in real nanoseconds, for `ms` milliseconds on a member's clock, which may run 5% fast.
 inline std::uint64_t MinRealNs(std::uint64_t ms) {
   return ms * kMillisecond * 94 / 100;
 }
@@ -27,7 +27,8 @@ class Frontends {
   Frontends(std::uint64_t seed, Cluster& cluster)
       : cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "consul ports")) {}
 
-  // Of any member; the target is what follows /v1/. `blocked` is told when the query begins to wait as it arrives.
+  // Sends `request` to a random member, and drops it if that member is down. The request's target is the path after
+  // /v1/. `on_blocked` runs if the request becomes a blocked query on arrival.
   void Send(const net::HttpRequest& request, const ResponseCallback& on_response = {},
             const std::function<void(Member&)>& on_blocked = {});
   Accounts AccountsOf(ReplicaId member) const;

@@ -8,7 +8,7 @@
 namespace quorate::sim::consul {
 namespace {
 
-constexpr std::uint64_t kWaitMsMax = 8'000;  // ends before the accounts are looked at
+constexpr std::uint64_t kWaitMsMax = 8'000;  // Short enough to expire before the accounts are checked.
 constexpr std::uint64_t kPollIntervalNs = 100 * kMillisecond;
 
 std::string FormatResponse(const ModelQuery& model_query, const std::string& body) {
@@ -39,7 +39,7 @@ std::string FormatResponse(const ModelQuery& model_query, const std::string& bod
 struct QueryClients::Query {
   ModelQuery model_query;
   Index min_index = 0, wait_index = 0;
-  std::uint64_t waits_until_ns = 0;  // at least
+  std::uint64_t waits_until_ns = 0;  // The earliest time at which the wait may expire.
   bool responded = false;
 };
 
@@ -79,7 +79,7 @@ void QueryClients::CheckResponse(const Query& query, const net::HttpResponse& re
     report("consul-blocking", "before its time and without news");
 }
 
-// In the member's own tasks, which keep their order when it stands still.
+// Polls in the member's own tasks, which keep their order across a pause, so a pause causes no false report.
 void QueryClients::MonitorBlockedQuery(const std::shared_ptr<Query>& query, Member& member) {
   const Index member_index = model().IndexAt(query->model_query, static_cast<Index>(member.machine().revision()));
   cluster_.scheduler().After(kPollIntervalNs, member.process(), [this, query, member_index, &member] {

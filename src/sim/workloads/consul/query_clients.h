@@ -1,9 +1,10 @@
-// Readers: ask any member the model's questions, stale or not, blocking or not, and judge what they are told.
+// QueryClients sends the model's queries to random members, as stale or consistent reads, blocking or not. It
+// implements two checkers:
+// - `consul-index`: The model had the returned result at the returned index. Unless the read is stale, the index is at
+//   least the query's index when the request was sent.
+// - `consul-blocking`: A query blocks until its wait time expires or its member has a newer result, and no longer.
 //
-//  consul-index     An answer and its index are a pair that the model has had; unless stale, no older than when it was
-//  asked. consul-blocking  A query stays blocked until its time is up or its member has a newer answer, and no longer.
-//
-// Owned by Clients. Thread rule: one thread.
+// Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,7 @@ class QueryClients {
   QueryClients(Cluster& cluster, Frontends& frontends, SeededRandom& random)
       : cluster_(cluster), frontends_(frontends), random_(random) {}
 
+  // Sends one random query and checks its response.
   void Read();
   std::uint64_t responses() const { return responses_; }
 

@@ -13,13 +13,13 @@ constexpr std::uint64_t kTtlMs = 1'000, kLockDelayMsMax = 3'000, kLockKeys = 4;
 
 }  // namespace
 
-// One session, and the one key that it wants.
+// One session and the key that it tries to lock.
 struct SessionClients::Claim {
   std::string session, key;
   std::uint64_t delay_ms = 0;
-  bool has_health_check = false;  // it may end at any moment
+  bool has_health_check = false;  // If true, the session may be invalidated at any moment.
   bool granted = false, released = false, ended = false;
-  std::uint64_t renewed_ns = 0, acquired_ns = 0, destroyed_ns = UINT64_MAX;  // when that was sent
+  std::uint64_t renewed_ns = 0, acquired_ns = 0, destroyed_ns = UINT64_MAX;  // When each request was sent.
 };
 
 void SessionClients::DoRandomAction(std::uint64_t client) {
@@ -30,12 +30,12 @@ void SessionClients::DoRandomAction(std::uint64_t client) {
     claim.ended = true;
     claim.destroyed_ns = now();
     frontends_.Send({"PUT", "session/destroy/" + claim.session, ""});
-  } else if (draw < 15) {  // falls asleep, and wakes about when the leader ends it
+  } else if (draw < 15) {  // Go silent, and renew at about the time when the leader expires the session.
     claim.ended = true;
     cluster_.scheduler().At(claim.renewed_ns + (2 * kTtlMs + random_.Below(100)) * kMillisecond, kSimulator,
                             [this, &claim] { Renew(claim); });
   } else if (draw < 20) {
-    claim.released = true;  // for good: this may arrive behind any later acquire
+    claim.released = true;  // Never reset, because the release may arrive after any later acquire.
     frontends_.Send({"PUT", "kv/" + claim.key + "?release=" + claim.session, ""});
   } else if (draw < 30) {
     frontends_.Send({"PUT", "txn",

@@ -1,10 +1,11 @@
-// Holders: clients that make sessions, take locks with them, renew at the last moment or never, and release what is not
-// theirs. The model judges each of their commands; they judge what they are told, in true time.
+// SessionClients simulates Consul clients that create sessions, acquire locks, renew at the last moment or never, and
+// release locks that they may not hold. Model checks every command. Two checkers verify the responses against real
+// time:
+// - `consul-lock`: No two clients rely on the same lock at once. A holder relies on its lock for twice the TTL after a
+//   renewal, plus the lock delay.
+// - `consul-session`: A session that is reported as not found has ended.
 //
-//  consul-lock     No two count on one lock. A holder does so for twice its TTL after a renewal, and its lock delay
-//  besides. consul-session  A session that is called gone has ended.
-//
-// Owned by Clients. Thread rule: one thread.
+// Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -36,8 +37,8 @@ class SessionClients {
   Cluster& cluster_;
   Frontends& frontends_;
   SeededRandom& random_;
-  std::vector<std::shared_ptr<Claim>> claims_;  // all there ever were
-  std::map<std::uint64_t, Claim*> current_;     // by client
+  std::vector<std::shared_ptr<Claim>> claims_;  // All claims of the run.
+  std::map<std::uint64_t, Claim*> current_;     // Keyed by client.
   std::uint64_t grants_ = 0;
 };
 

@@ -8,10 +8,11 @@
 namespace quorate::sim {
 namespace {
 
-// A damaged voter may already be loading a snapshot, and another voter's commit index may be stale. Both pass sooner.
+// How long a space must lack a majority because of damaged voters before it counts as lost. A damaged voter may already
+// be loading a snapshot, or another voter's commit index may be stale. Both conditions clear within this time.
 constexpr std::uint64_t kStuckNs = 15 * kSecond;
 
-void IgnoreStatus(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
+void IgnoreStatus(const Status&) {}  // Admin requests may fail. The space table shows what took effect.
 
 std::string NodeName(ReplicaId node_or_replica) {
   return Numbered("n", coord::NodeTagOf(node_or_replica).value);
@@ -58,7 +59,7 @@ bool Operator::IsLost(const SpaceMonitors::MonitoredSpace& space) const {
   return LacksMajority(space, /*count_damaged=*/false);
 }
 
-// By what is decided, and by what any copy takes to be in force.
+// Checks both the committed membership and the membership in effect on each running voter.
 bool Operator::LacksMajority(const SpaceMonitors::MonitoredSpace& space, bool count_damaged) const {
   const auto lacks_majority = [&](const std::vector<ReplicaId>& voters) {
     const auto is_removed = [this](ReplicaId voter) { return IsRemoved(cluster_, voter); };

@@ -1,8 +1,9 @@
-// Operator: creates spaces of any protocol until there are enough, and at any node moves copies and leaders, changes
-// their number, empties nodes and deletes spaces. One that has lost its majority for good it deletes by force.
-// A voter counts as lost if its node was removed, or if its keyspace is damaged and no voter can send it a snapshot.
+// Operator simulates an administrator of spaces. It keeps the requested number of spaces in existence, each with a
+// random consensus protocol. Through random nodes, it moves replicas and leaders, changes replica counts, drains nodes
+// and deletes spaces.
 //
-// Owned by Tenants. Thread rule: one thread.
+// It force-deletes a space that has permanently lost its majority. A voter counts as lost if its node was removed, or
+// if its keyspace is damaged and no voter can send it a snapshot. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -21,8 +22,8 @@ namespace quorate::sim {
 class Operator {
  public:
   struct Options {
-    std::uint64_t spaces = 0;  // named s1, s2, ...
-    bool deletes = true;
+    std::uint64_t spaces = 0;  // The spaces are named s1, s2, ...
+    bool deletes = true;       // Whether to delete spaces at random.
   };
   Operator(std::uint64_t seed, Options options, Cluster& cluster)
       : options_(options), cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "operator")) {}
@@ -34,6 +35,7 @@ class Operator {
     stopped_ = true;
     leaving_ = std::move(leaving);
   }
+  // Returns whether the space has permanently lost its majority.
   bool IsLost(const SpaceMonitors::MonitoredSpace& space) const;
 
  private:

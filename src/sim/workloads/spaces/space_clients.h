@@ -1,7 +1,6 @@
-// Tenant: the clients of one space. They read and write at any node, so seldom that the space sleeps between; one
-// watches all keys, and one takes leases and lets them run out.
-//
-// Owned by Tenants. Thread rule: one thread.
+// SpaceClients simulates the clients of one space. They read and write through random nodes, with think times that can
+// be long enough for the space to quiesce. One client watches all keys, and one grants leases and lets them expire. Not
+// thread-safe.
 #pragma once
 
 #include "coord/watch.h"
@@ -13,8 +12,10 @@ namespace quorate::sim {
 class SpaceClients final : private coord::WatchSink {
  public:
   SpaceClients(std::uint64_t seed, GroupId group, Cluster& cluster);
-  void Tick();  // about once a second
-  void Stop();  // the watch goes on
+  void Tick();  // Call about once a second.
+  void Stop();  // Stops the requests. The watch continues until EndWatch.
+  // Cancels the watch. If `expect_all_events` is set, reports a violation if the watch has not reached the latest
+  // revision.
   void EndWatch(bool expect_all_events);
   Workload& workload() { return workload_; }
 
@@ -31,7 +32,7 @@ class SpaceClients final : private coord::WatchSink {
   SeededRandom random_;
   Workload workload_;
   bool stopped_ = false;
-  coord::WatchRequest watch_{.key = "a", .end = "z", .start_revision = 2};  // the start moves on with the events
+  coord::WatchRequest watch_{.key = "a", .end = "z", .start_revision = 2};  // start_revision advances with each event.
   Member* watcher_ = nullptr;
   ProcessId process_;
   coord::WatchHandle handle_ = 0;

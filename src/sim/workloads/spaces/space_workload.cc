@@ -21,7 +21,7 @@ std::vector<spaces::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) 
   return replicas;
 }
 
-// Spaces that it leads, and that can do without it.
+// Counts the spaces that `member` leads and that keep a quorum without it.
 std::ptrdiff_t CountLedSpacesWithFailover(Member* member) {
   if (!member->running()) return 0;
   return std::ranges::count_if(member->spaces().manager().replicas().all(), [](const auto& entry) {
@@ -29,7 +29,7 @@ std::ptrdiff_t CountLedSpacesWithFailover(Member* member) {
   });
 }
 
-// Each as node.generation.
+// Formats each replica as "node.generation".
 std::string ReplicaNames(const std::vector<ReplicaId>& replicas) {
   std::string names;
   for (const ReplicaId replica : replicas) {
@@ -113,7 +113,7 @@ bool SpaceWorkload::AwaitConvergence() {
          Await("sleep", kSpaceHealTimeoutNs, quiesced);
 }
 
-// No client wakes them for it.
+// Lowers the replica count of a quiesced space. No client request wakes the space, so the table change must.
 bool SpaceWorkload::ShrinkQuiescedSpace() {
   const auto shrink = [](coord::Space& row) {
     row.replica_count = std::min(row.replica_count, 2U);
@@ -149,7 +149,8 @@ void SpaceWorkload::RetryUntilSuccess(GroupId group, ReplicaId member, Operation
   });
 }
 
-// A process that is stopped keeps its links, and nobody asks for anything.
+// Pauses the node that leads the most spaces. Its links stay up and no client sends a request, so the followers must
+// detect the silence on their own.
 bool SpaceWorkload::CheckQuiescedSpacesElect() {
   Member& paused_node = *std::ranges::max(cluster_.WithStanding(Standing::kMember), {}, CountLedSpacesWithFailover);
   const std::uint64_t deadline_ns = cluster_.scheduler().now() + kQuiescedElectionTimeoutNs + kSecond;

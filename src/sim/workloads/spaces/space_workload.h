@@ -1,8 +1,10 @@
-// Tenants: what a run with spaces has besides: their operator, the clients of each, and what must hold of a healed
-// fleet. Moves and deletions end; every node serves every space; each node has exactly the copies that the table
-// names; all sleep (`sleep`); and they elect by themselves when their leaders' node falls silent.
+// SpaceWorkload runs an Operator and the clients of each space. After the cluster has healed, it checks that:
+// - all moves and deletions finish, and every node serves every space (`liveness`);
+// - each node stores exactly the replicas that the space table assigns to it (`placement`);
+// - all spaces quiesce, and elect a new leader without client traffic when their leader's node stops responding
+//   (`sleep`).
 //
-// Owned by sim/run; without spaces in the scenario it does nothing. Thread rule: one thread.
+// It does nothing if the scenario has no spaces or runs the cross-space transaction workload. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -21,13 +23,14 @@ class SpaceWorkload {
   SpaceWorkload(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   void Start();
   void Stop(std::vector<ReplicaId> leaving);  // See Operator::Stop.
-  bool AwaitConvergence();                    // false: a violation
+  bool AwaitConvergence();                    // Returns false after a violation.
   void CheckAtEnd();
 
  private:
   using MonitoredSpace = SpaceMonitors::MonitoredSpace;
   void Tick();
-  // Runs until `lacks` says nothing of any listed space; if it goes on to, that is a violation.
+  // Runs the simulation until `problem` returns an empty string for every space in the table. On timeout, reports the
+  // problem under `checker`. Returns false after any violation.
   bool Await(const char* checker, std::uint64_t timeout_ns,
              const std::function<std::string(const MonitoredSpace&)>& problem);
   std::string PlacementProblem(const MonitoredSpace& space) const;

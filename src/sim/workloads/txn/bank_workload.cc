@@ -39,7 +39,7 @@ void BankWorkload::Audit(const AnswerCallback& on_answer) {
   });
 }
 
-// An empty account is deleted.
+// An account whose balance reaches zero is deleted.
 void BankWorkload::AddToBalance(const txn::PartResult& audit, std::int64_t amount, txn::Part* part) {
   const std::string name = Numbered("account/", driver_.random.Below(kAccountsPerSpace));
   std::string before;

@@ -14,7 +14,7 @@
 namespace quorate::sim::cross_space {
 namespace {
 
-constexpr std::uint64_t kClientTimeoutNs = 2 * kSecond;  // a client goes on then, and still listens
+constexpr std::uint64_t kClientTimeoutNs = 2 * kSecond;  // The client then moves on, but still records a late response.
 constexpr std::uint64_t kAwaitTimeoutNs = 60 * kSecond;
 constexpr std::uint64_t kDrainNs = 8 * kSecond;
 constexpr std::uint64_t kCoordinatorPauseNs = 10 * kSecond;
@@ -81,7 +81,7 @@ class Clients::Impl {
     return false;
   }
 
-  // Clients set out together, so that few transactions meet often.
+  // Clients often start on the same half-second boundary, so that even a few transactions conflict frequently.
   void RunClient() {
     if (stopped_) return;
     const DoneCallback next = [this, called = std::make_shared<bool>()] {
@@ -104,13 +104,13 @@ class Clients::Impl {
         return member.spaces().manager().admin().Delete(Numbered("s", space_count_), random_.Chance(400),
                                                         [](const Status&) {});
       }
-      // As a leader would whose clock is far ahead.
+      // Propose ForgetOutcomes too early, as a leader with a fast clock would.
       const coord::ForgetOutcomes early{static_cast<std::uint64_t>(member.clock().WallNs()) / kMillisecond - 20'000};
       member.backend(random_.Pick(spaces).group).Propose({}, {{}, early}, [](const auto&) {});
     });
   }
 
-  // The rarer a kind of step is, the likelier it is struck.
+  // Sometimes kills or pauses a node after a protocol step. Rarer kinds of step are hit with higher probability.
   void OnStep(Action::Type verb, Member& coordinator, Member& observed_at) {
     if (coordinator_to_pause_ == &coordinator && verb == Action::Type::kPrepare)
       std::exchange(coordinator_to_pause_, nullptr)->Pause(now() + kCoordinatorPauseNs);
@@ -119,7 +119,7 @@ class Clients::Impl {
     Member& victim = random_.Chance(600) ? coordinator : observed_at;
     if (!victim.running()) return;
     if (random_.Chance(300)) return victim.Pause(now() + random_.Below(4 * kSecond));
-    cluster_.scheduler().Pause(victim.process(), kNever);  // it may be on the stack
+    cluster_.scheduler().Pause(victim.process(), kNever);  // Crash it later, as its code may be on the stack.
     cluster_.scheduler().After(0, kSimulator, [this, &victim] {
       random_.Chance(500) ? cluster_.Crash(victim, Exit::kHost, env::Survival::kTornSectors)
                           : cluster_.Crash(victim, Exit::kProcess, env::Survival::kEverything);
@@ -141,7 +141,7 @@ class Clients::Impl {
     return observer_.DescribeLeftover();
   }
 
-  // Of the spaces that keep their quorum without it.
+  // Returns a write for each space that keeps its quorum without `member`.
   std::vector<txn::Part> WritesThatSurviveWithout(const Member& member) const {
     std::vector<txn::Part> parts = driver_.Spaces();
     std::erase_if(parts, [&](const txn::Part& part) {
@@ -171,8 +171,8 @@ class Clients::Impl {
     return RunFor(2 * kSecond);
   }
 
-  // A transaction with databases holds a key in s1. Another one waits for that key, and also needs a key in `default`.
-  // The first one then writes the key in `default`, as its decision does.
+  // A transaction with a ledger record locks a key in s1. A second transaction waits for that key, and also needs a key
+  // in `default`. The first transaction's decision then writes that key in `default`, and must not block.
   bool CheckDecisionDoesNotDeadlock() {
     Member& node = *Nodes().front();
     const coord::TxnRequest write{{}, {coord::PutRequest{"both", {}}}, {}};

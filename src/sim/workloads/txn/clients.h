@@ -1,11 +1,15 @@
-// Clients: a run's transactions across spaces: lists, a bank and its backups, while spaces move and one beyond the
-// bank's is deleted again and again. Nodes are killed or stopped at the moment when a step has become durable.
+// Clients runs the cross-space transaction workloads: list appends, bank transfers and backups. Meanwhile replicas
+// move, and a space that the bank does not use is deleted repeatedly. Nodes are killed or paused right after a step of
+// the commit protocol becomes durable.
 //
-// When all has healed, a node is stopped between its Prepares and their end, once for each way to commit: the classic
-// one must block, the other must not (`blocking`). A decision with keys in `default` must not wait for a transaction
-// that waits for the decision's other keys (`deadlock`). At last nothing may be left, and two hours later no outcome.
+// After the cluster has healed, Clients checks that:
+// - a ledger decision that writes keys in `default` does not wait for a transaction that is waiting for that decision
+//   (`deadlock`);
+// - if a coordinator pauses after a Prepare, classic two-phase commit blocks and the one-round protocol does not
+//   (`blocking`);
+// - no attempt is left in any space, and stored outcomes are dropped after their retention time (`liveness`).
 //
-// Owned by sim/run; without such clients in the scenario it does nothing. Thread rule: one thread.
+// If the scenario has no transaction clients, this class does nothing. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -21,8 +25,9 @@ class Clients {
   Clients(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   ~Clients();
   void Start();
+  // Stops killing and pausing nodes, and stops the operator's random changes.
   void StopKilling();
-  bool StopAndCheck();  // stops them, and judges; false: a violation
+  bool StopAndCheck();  // Stops the clients and runs the final checks. Returns false after a violation.
 
  private:
   class Impl;

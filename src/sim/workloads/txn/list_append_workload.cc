@@ -10,7 +10,7 @@ namespace {
 
 using ListOutcome = ListTransaction::Outcome;
 
-constexpr std::uint64_t kListsInUse = 3;  // of a space
+constexpr std::uint64_t kListsInUse = 3;  // Per space.
 constexpr std::uint64_t kListLength = 10;
 constexpr std::uint64_t kForbiddenElement = 999'999'999;
 constexpr std::int64_t kCommittedMin = 30;
@@ -156,8 +156,8 @@ void ListAppendWorkload::ReadUntilAnswered(const txn::Part& part) {
                          }));
 }
 
-// With a space that is deleted by force go its lists, and what was promised about its transactions: but for their being
-// whole in the others.
+// A force-deleted space loses its lists, so a transaction that involved it has an unknown outcome. That transaction
+// must still be atomic across the other spaces.
 void ListAppendWorkload::CheckAtEnd(const TransactionObserver& observer) {
   for (std::size_t number = 0; number < history_.size(); ++number) {
     ListTransaction& entry = history_[number];

@@ -1,8 +1,10 @@
-// Appenders: transactions that append to lists in several spaces and read them, for the checker `serializability`. A
-// list is the keys below a prefix in the order of their making; each append also writes the prefix itself. The branch
-// that must not run appends what nobody may see. Ids are repeated at other nodes, and must be told the same (`repeat`).
+// ListAppendWorkload runs transactions that append to and read lists in several spaces, and records their history for
+// the `serializability` checker. A list consists of the keys under a prefix, in creation order. Each append also writes
+// the prefix key itself.
 //
-// Owned by cross_space::Clients. Thread rule: one thread.
+// In a conditional transaction, the branch that must not run appends an element that no reader may see. Some
+// transactions are resubmitted with the same id, and must return the same result (the `repeat` checker). Not
+// thread-safe.
 #pragma once
 
 #include <map>
@@ -21,7 +23,7 @@ class ListAppendWorkload {
 
   void RunTransaction(const DoneCallback& done);
   void Stop() { stopped_ = true; }
-  void ReadAll();  // each list, until that is answered
+  void ReadAll();  // Reads every list, retrying until the read succeeds.
   bool reading() const { return pending_reads_ != 0; }
   bool has_enough_coverage() const;
   void CheckAtEnd(const TransactionObserver& observer);
@@ -30,7 +32,7 @@ class ListAppendWorkload {
   struct Submission {
     txn::Transaction transaction;
     bool succeeds = true;
-    int calls = 0;  // but for those that were certainly refused
+    int calls = 0;  // Submissions, minus those that failed with certainly no effect.
   };
   std::size_t Begin();
   void DrawOperations(std::size_t number, bool writes, txn::Part* part);
@@ -41,7 +43,7 @@ class ListAppendWorkload {
 
   TransactionDriver& driver_;
   std::vector<ListTransaction> history_;
-  std::vector<Submission> submissions_;  // as history_
+  std::vector<Submission> submissions_;  // Parallel to history_.
   std::map<GroupId, std::uint64_t> appended_;
   std::map<std::string, GroupId> lists_;
   std::size_t pending_reads_ = 0;

@@ -91,7 +91,7 @@ void TransactionDriver::RunWithRecord(const txn::Transaction& transaction, const
   };
   const auto decide = [=, this](const Result<txn::TransactionResult>& prepared) {
     if (random.Chance(30)) return;
-    if (random.Chance(300)) AtAnyNode(finish);  // too early
+    if (random.Chance(300)) AtAnyNode(finish);  // Call Finish before the decision, which must be harmless.
     const bool commit = prepared.ok() && prepared->succeeded;
     const txn::DecideCall decision(
         {}, {.id = record.id, .requested = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort});

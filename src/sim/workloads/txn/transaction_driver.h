@@ -1,6 +1,5 @@
-// Callers: how the clients of transactions reach the fleet: at any node, and in each of the ways that there are.
-//
-// Owned by cross_space::Clients. Thread rule: one thread. Nobody is answered whose node dies.
+// TransactionDriver submits the workloads' transactions through random nodes, as cross-space transactions, single-space
+// transactions, or transactions with a ledger record. If the node crashes, the callback never runs. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -20,7 +19,8 @@ class TransactionDriver {
   TransactionDriver(std::uint64_t seed, bool classic, Cluster& simulated)
       : cluster(simulated), random(SeededRandom::ForPurpose(seed, "transactions")), classic_(classic) {}
 
-  std::vector<txn::Part> Spaces() const;  // an empty part for each that serves, by name
+  std::vector<txn::Part> Spaces() const;  // Returns an empty part for each serving space, sorted by name.
+  // Posts `task` to a random node. Retries until it picks a node that is running and not paused.
   void AtAnyNode(std::function<void(Member&)> task);
   void AfterRandomDelay(std::uint64_t max_delay_ns, DoneCallback task) {
     cluster.scheduler().After(random.Below(max_delay_ns), kSimulator, std::move(task));
@@ -28,10 +28,13 @@ class TransactionDriver {
   std::string NewId();
 
   void Run(txn::Transaction transaction, const AnswerCallback& on_answer);
-  void RunSingleSpace(const txn::Part& part, const AnswerCallback& on_answer);  // as etcd's clients do
-  // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
+  void RunSingleSpace(const txn::Part& part, const AnswerCallback& on_answer);  // Sends a plain etcd Txn.
+  // Runs a transaction that a ledger record decides, as an application with SQL databases does. The simulated
+  // application may die before it decides or finishes. `in_default` is written atomically with a commit decision.
   void RunWithRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer,
                      const coord::TxnRequest& in_default = {});
+  // Runs `ledger_write` and `user_request` as one transaction in `default`. `done` does not run if the request fails
+  // with an error.
   void WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest user_request,
                    const std::function<void(bool written)>& done);
 
@@ -43,7 +46,7 @@ class TransactionDriver {
   // In some runs, nodes also acquire `default` first, as they do while the cluster's feature level rises.
   const std::uint64_t default_first_permille_ = random.Chance(300) ? 500 : 0;
   std::uint64_t last_id_ = 0;
-  std::uint64_t wall_ms_ = 0;  // of the node that was asked last
+  std::uint64_t wall_ms_ = 0;  // The wall clock of the most recently chosen node.
 };
 
 }  // namespace quorate::sim::cross_space

@@ -1,8 +1,6 @@
-// Witness: sees every entry that a space executes, in the place of sim/model. All copies must answer alike (`model`),
-// and an attempt that commits does so in all its spaces with the same branch (`atomicity`). It tells the trace what was
-// held.
-//
-// Owned by cross_space::Clients. Thread rule: one thread.
+// TransactionObserver inspects every entry that a replica applies, and replaces Model for the spaces. It checks that
+// all replicas return the same reply for an entry (`model`), and that an attempt ends the same way in all of its spaces
+// (`atomicity`). It also records in the trace how long each intent lock was held. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -21,11 +19,12 @@ class TransactionObserver {
  public:
   explicit TransactionObserver(Cluster& cluster);
 
-  // A step has become durable; `at` is the first node to know. Called from that one's task.
+  // Called when a step of the commit protocol has become durable. It runs in a task of `observed_at`, the first node to
+  // apply the step.
   std::function<void(Action::Type, Member& coordinator, Member& observed_at)> on_step;
 
-  std::size_t prepared_parts() const;    // parts, in spaces that are there
-  std::string DescribeLeftover() const;  // of attempts, in words; empty: all are forgotten
+  std::size_t prepared_parts() const;    // Excludes force-deleted spaces.
+  std::string DescribeLeftover() const;  // Describes an attempt that a space still keeps. Empty if there is none.
   bool WasForceDeleted(GroupId group) const;
   void CheckAtEnd();
 

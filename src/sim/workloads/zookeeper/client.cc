@@ -32,7 +32,7 @@ void Client::ScheduleNextStep() {
 void Client::DoRandomAction() {
   if (state_ == State::kDisconnected || now() > last_received_ns_ + timeout_ns_ * 2 / 3) return Connect();
   if (state_ != State::kConnected) {
-    if (random_.Chance(50)) Connect();  // two members may then take the session up at once
+    if (random_.Chance(50)) Connect();  // Two members may then attach the session concurrently.
     return;
   }
   if (stopping_ || random_.Chance(5)) {
@@ -47,7 +47,7 @@ void Client::DoRandomAction() {
   if (random_.Chance(5)) silent_until_ns_ = now() + random_.Between(timeout_ns_ / 2, timeout_ns_ * 3 / 2);
 }
 
-// Also to members that are not yet, or no longer, of the cluster.
+// The choice includes nodes that have not joined the cluster yet or have been removed.
 void Client::Connect() {
   Disconnect();
   std::vector<Member*> running;
@@ -84,7 +84,8 @@ Request Client::DrawRequest() {
   if (random_.Chance(10)) return persistent_watch_;
   Request read = DrawRead(random_, model);
   if (read.path == persistent_watch_.path) read.watch = false;
-  if (read.op == Op::kSync && write_permille_ == 0) return {Op::kPing};  // it asks nothing that needs a leader
+  // A read-only connection sends nothing that needs a leader.
+  if (read.op == Op::kSync && write_permille_ == 0) return {Op::kPing};
   return read;
 }
 
@@ -111,8 +112,8 @@ void Client::OnFrame(std::string_view frame) {
 }
 
 void Client::OnConnectResponse(JuteReader in) {
-  in.Int();             // the protocol's version
-  if (in.Int() == 0) {  // the time-out
+  in.Int();             // Protocol version.
+  if (in.Int() == 0) {  // A timeout of zero means that the session has expired.
     Report(session_->OnExpired());
     Disconnect();
     return BeginSession();

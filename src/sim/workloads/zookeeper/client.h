@@ -1,8 +1,6 @@
-// Client: one program on ZooKeeper's port, with one session after another. It pipelines reads and writes, watches,
-// falls silent past its time-out, and goes to any other member: when its own hangs up or says nothing, and for no
-// reason while writes are under way.
-//
-// Owned by Clients. Thread rule: one thread.
+// Client simulates one ZooKeeper application, which opens one session after another. It pipelines reads and writes,
+// sets watches, and sometimes stays silent past its session timeout. It reconnects to a random member when its
+// connection closes or stalls, and also at random while writes are in flight. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +19,9 @@ class Client {
       : cluster_(cluster), frontends_(frontends), random_(seed) {}
 
   void Start();
-  void Stop() { stopping_ = true; }  // it goes on until it has closed a session in good order
+  void Stop() { stopping_ = true; }  // The client continues until it has closed a session cleanly.
   bool done() const { return state_ == State::kDone; }
-  std::uint64_t frames() const { return frames_; }  // answers and events that were checked
+  std::uint64_t frames() const { return frames_; }  // The number of responses and events checked.
 
  private:
   enum class State : std::uint8_t { kDisconnected, kHandshaking, kConnected, kClosing, kDone };
@@ -50,7 +48,7 @@ class Client {
 
   std::unique_ptr<SessionChecker> session_;
   std::string password_;
-  Request persistent_watch_;  // the one that this session may add
+  Request persistent_watch_;  // The only persistent watch that this session may add.
 
   std::shared_ptr<Socket> socket_;
   ReplicaId member_;

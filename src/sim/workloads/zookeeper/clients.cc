@@ -7,7 +7,7 @@
 namespace quorate::sim::zookeeper {
 namespace {
 
-constexpr std::uint64_t kFramesPerClientMin = 30;  // on average; a run with fewer proves nothing
+constexpr std::uint64_t kFramesPerClientMin = 30;  // An average. A run with fewer proves nothing.
 
 }  // namespace
 

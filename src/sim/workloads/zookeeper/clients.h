@@ -1,7 +1,6 @@
-// Clients: ZooKeeper's port on the members, and as many clients of it as the scenario asks for. Without any it does
-// nothing at all. session_checker.h and watch_checker.h say what is checked as they go.
-//
-// Used by sim/run. Thread rule: one thread.
+// Clients runs the scenario's simulated ZooKeeper clients against the members' ZooKeeper service. session_checker.h and
+// watch_checker.h describe the checks. If the scenario has no ZooKeeper clients, this class does nothing. Not
+// thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +23,10 @@ class Clients {
 
   void Start();
   void Stop();
-  Accounts AccountsOf(ReplicaId member) const;  // of its port
+  Accounts AccountsOf(ReplicaId member) const;  // The accounts of the member's ZooKeeper service.
+  // Returns whether the clients got enough responses and events for the run to be meaningful.
   bool HasEnoughCoverage() const;
-  void CheckAtEnd();  // long after Stop, in a healed cluster
+  void CheckAtEnd();  // Call long after Stop, in a healed cluster.
 
  private:
   std::uint64_t FramesReceived() const;

@@ -31,7 +31,7 @@ void Socket::Close() {
   if (random_.Chance(600)) ToServer(&Connection::Drop);
 }
 
-// Of a member's crash a client may hear nothing.
+// If the member has crashed, the client does not always see the connection close.
 void Socket::Wake() {
   if (std::exchange(woken_, true)) return;
   if (scheduler_.alive(server_)) {
@@ -88,7 +88,8 @@ Service& Frontends::ServiceOf(Member& member) {
   options.server_id = member.id().value;
   options.session_timeout_min_ms = 1'000;
   options.ttl_nodes = true;
-  if (random_.Chance(300)) options.inflight_write_bytes_max = random_.Between(1 << 10, 8 << 10);  // so that writes wait
+  // A small limit forces writes to wait.
+  if (random_.Chance(300)) options.inflight_write_bytes_max = random_.Between(1 << 10, 8 << 10);
   const Service::Context context{member.backend(), member.machine().znodes(), member.executor(), member.clock(),
                                  random_};
   const auto service = std::make_shared<Service>(std::move(options), frontend::zookeeper::Hooks(), context);

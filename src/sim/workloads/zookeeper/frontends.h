@@ -1,9 +1,9 @@
-// Ports: the real frontend::zookeeper::Service on each life of each member, from its first client on. Socket: a
-// connection to one. It keeps the order of bytes, cuts requests anywhere, and stalls at times. No partition parts it:
-// clients reach members that reach nobody else.
+// Frontends runs the real frontend::zookeeper::Service on simulated members. It creates one Service per incarnation, at
+// the first connection. A Service runs only in its member's tasks, so it pauses and crashes with the member.
 //
-// Owned by Clients, used by Client. Thread rule: one thread. A service runs only in tasks of its member, so it stands
-// still and dies with it.
+// Socket simulates a client connection to a Service. It preserves byte order, splits requests at random points, and
+// sometimes stalls. Network partitions do not affect it, so a client can reach an isolated member. Neither class is
+// thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class Socket : public std::enable_shared_from_this<Socket> {
   Socket(Scheduler& scheduler, ProcessId server, std::uint64_t seed, Listener listener);
   void Open(std::function<frontend::zookeeper::Service&()> service);
   void Send(std::string_view frame);
-  // The listener hears no more. What was sent still arrives; the member may never learn of the end.
+  // Stops all calls to the listener. Data already sent still arrives. The member may never notice the close.
   void Close();
 
  private:
@@ -43,7 +43,7 @@ class Socket : public std::enable_shared_from_this<Socket> {
   SeededRandom random_;
   const Listener listener_;
   std::weak_ptr<frontend::zookeeper::Connection> connection_;
-  std::uint64_t server_arrival_ns_ = 0, client_arrival_ns_ = 0;  // when the last bytes arrive
+  std::uint64_t server_arrival_ns_ = 0, client_arrival_ns_ = 0;  // The latest scheduled arrival in each direction.
   bool woken_ = false, closed_ = false;
 };
 
@@ -52,7 +52,7 @@ class Frontends {
   Frontends(std::uint64_t seed, Cluster& cluster)
       : cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "zookeeper ports")) {}
 
-  std::shared_ptr<Socket> Connect(Member& member, Socket::Listener listener);  // REQUIRES that it runs
+  std::shared_ptr<Socket> Connect(Member& member, Socket::Listener listener);  // REQUIRES: `member` is running.
   Accounts AccountsOf(ReplicaId member) const;
 
  private:

@@ -9,7 +9,7 @@ namespace {
 using coord::Lifetime;
 using coord::ZnodeOp;
 
-// Also those that a sequence has named.
+// Like DrawPath, but may also pick an existing child, such as a sequential znode.
 std::string DrawTarget(SeededRandom& random, const Model& model) {
   std::string path = DrawPath(random);
   const ZnodeModel::Node* node = model.znodes().At(path, model.revision());
@@ -17,7 +17,7 @@ std::string DrawTarget(SeededRandom& random, const Model& model) {
   return path + "/" + *std::next(node->children.begin(), static_cast<int>(random.Below(node->children.size())));
 }
 
-// What a sequence names goes away by itself, so the tree stays small.
+// Only ephemeral and TTL znodes are sequential. They are removed automatically, so the tree stays small.
 ZnodeOp DrawCreate(SeededRandom& random) {
   ZnodeOp op{.type = ZnodeOp::Type::kCreate, .path = DrawPath(random), .data = std::to_string(random.Next())};
   op.lifetime = random.Pick<Lifetime>(
@@ -46,7 +46,7 @@ Op OpOf(const ZnodeOp& op) {
   return op.lifetime == Lifetime::kTtl ? Op::kCreateTtl : Op::kCreate;
 }
 
-// ZooKeeper's CreateMode.
+// Returns the flags of ZooKeeper's CreateMode.
 std::int32_t FlagsOf(const ZnodeOp& op) {
   if (op.lifetime == Lifetime::kContainer) return 4;
   if (op.lifetime == Lifetime::kTtl) return op.sequential ? 6 : 5;

@@ -1,7 +1,5 @@
-// Request: what a simulated client asks of ZooKeeper's port: how it is drawn, its bytes, and the bytes of the right
-// answer by ZnodeModel.
-//
-// Used by Client and its checkers. Plain values, no thread rule.
+// Request is one request of a simulated ZooKeeper client. The functions here generate random requests, encode them, and
+// compute the expected response bytes from ZnodeModel. They keep no state.
 #pragma once
 
 #include <cstdint>
@@ -23,24 +21,24 @@ struct Request {
   Op op = Op::kPing;
   std::string path = {};
   bool watch = false;
-  bool recursive = false;                // of addWatch
-  std::vector<coord::ZnodeOp> ops = {};  // of a write
+  bool recursive = false;                // Only for addWatch.
+  std::vector<coord::ZnodeOp> ops = {};  // Empty unless the request is a write.
   std::int32_t xid = 0;
-  Revision zxid_at_send = 0;  // the highest zxid that any member had then
+  Revision zxid_at_send = 0;  // The highest zxid that any member had applied when the request was sent.
 };
 
-// Of few paths, so that clients meet.
+// Picks from a small set of paths, so that clients conflict.
 std::string DrawPath(SeededRandom& random);
 Request DrawRead(SeededRandom& random, const Model& model);
 Request DrawWrite(SeededRandom& random, const Model& model);
 
-// What follows xid and operation. That of setWatches is WatchChecker's.
+// Encodes the part of a request after the xid and opcode. For setWatches, use WatchChecker::EncodeSetWatches.
 std::string EncodeBody(const Request& request);
-// What follows xid and zxid: the code, then the body.
+// Returns the expected bytes after the xid and zxid: the error code, then the body.
 std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& written);
 std::string ExpectedResponse(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid);
 
-std::string Describe(const std::vector<coord::ZnodeOp>& ops);  // all that tells them apart
+std::string Describe(const std::vector<coord::ZnodeOp>& ops);  // Detailed enough to compare writes for equality.
 std::string Describe(const Request& request);
 
 }  // namespace quorate::sim::zookeeper

@@ -9,7 +9,7 @@
 namespace quorate::sim::zookeeper {
 namespace {
 
-// Of the time between two answers no more counts as served: the member may have stood still.
+// At most this much of the gap between two responses counts as time served, because the member may have been paused.
 constexpr std::uint64_t kServedGapMaxNs = 100 * kMillisecond;
 
 std::string ToHex(std::string_view bytes) {
@@ -86,7 +86,8 @@ Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::
   return violation("zk-answer", "with " + ToHex(answer) + "; right: " + ToHex(expected));
 }
 
-// A client needs the last third of its time-out to find another member.
+// A member may serve an unrenewed session for two thirds of its timeout. The client needs the last third to find
+// another member.
 Verdict SessionChecker::CheckRenewed(std::uint64_t now_ns) {
   served_ns_ += std::min(now_ns - std::exchange(answered_ns_, now_ns), kServedGapMaxNs);
   if (std::exchange(deadline_ns_, Deadline()) != Deadline()) served_ns_ = 0;
@@ -96,7 +97,7 @@ Verdict SessionChecker::CheckRenewed(std::uint64_t now_ns) {
                                      std::to_string(timeout_ns_ / kMillisecond)};
 }
 
-// By now the fate is sealed of all that the former connection sent.
+// Runs after a reconnect, when each write of the previous connection has either been applied or never will be.
 Verdict SessionChecker::CheckUnanswered() {
   for (const Request& request : std::exchange(unanswered_, {})) {
     if (!request.ops.empty() && TakeAppliedWrite(request) == nullptr) break;

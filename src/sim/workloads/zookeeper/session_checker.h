@@ -1,12 +1,13 @@
-// SessionChecker: holds all that one session is told, over all its connections, against the model.
+// SessionChecker compares everything that one ZooKeeper session receives, over all of its connections, with the model.
+// It implements three checkers:
+// - `zk-order`: Responses arrive in request order, and their zxids never decrease. The applied writes of a connection
+//   are a prefix of those it sent, and none is applied after the next connection is established. No read sees a later
+//   write of the session. A sync covers everything that any member had applied when it was sent.
+// - `zk-answer`: Each response equals, byte for byte, the model's response at that zxid.
+// - `zk-session`: The session is reported as expired if and only if it has ended. No member keeps serving the session
+//   without renewing it.
 //
-//  zk-order    Answers come in the order of their requests, and their zxids never fall. The writes that are executed
-//              are the first of each connection, in order, and none after the next connection began. No read shows a
-//              later write. A sync reaches all that any member had executed when it was sent.
-//  zk-answer   Each answer is, byte for byte, the model's at its zxid.
-//  zk-session  It is called expired if, and only if, it has ended. No member goes on answering without renewing it.
-//
-// That it does not end before its time is ModelChecker's. Owned by Client. Thread rule: one thread.
+// ModelChecker verifies that the session does not expire early. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,7 @@ class SessionChecker {
   Verdict OnFrame(std::string_view frame, std::uint64_t now_ns);
   Verdict OnDisconnected() { return watches_.OnDisconnected(last_zxid_, model_.revision()); }
 
-  SessionId id() const { return id_; }  // 0 before the first welcome
+  SessionId id() const { return id_; }  // Zero before the first successful connect.
   Revision last_zxid() const { return last_zxid_; }
   std::size_t unanswered() const { return unanswered_.size(); }
   const WatchChecker& watches() const { return watches_; }
@@ -37,8 +38,8 @@ class SessionChecker {
   Verdict CheckAnswer(const Request& request, Revision zxid, std::string_view answer);
   Verdict CheckRenewed(std::uint64_t now_ns);
   Verdict CheckUnanswered();
-  const ZnodeModel::Write* TakeAppliedWrite(const Request& write);  // null: it is not the next of the log
-  std::uint64_t Deadline() const;                                   // 0: it has ended
+  const ZnodeModel::Write* TakeAppliedWrite(const Request& write);  // Null if `write` is not the next applied write.
+  std::uint64_t Deadline() const;                                   // Zero if the session has ended.
 
   const Model& model_;
   WatchChecker watches_;
@@ -47,9 +48,9 @@ class SessionChecker {
   bool ended_before_connect_ = false;
   Revision last_zxid_ = 0;
   std::deque<Request> unanswered_;
-  std::size_t matched_writes_ = 0;                   // of the model's writes, those that are matched with requests
-  std::uint64_t answered_ns_ = 0, deadline_ns_ = 0;  // of the last answer, and as it was then
-  std::uint64_t served_ns_ = 0;                      // since the deadline last moved
+  std::size_t matched_writes_ = 0;                   // How many of the model's writes are matched to requests.
+  std::uint64_t answered_ns_ = 0, deadline_ns_ = 0;  // The time of the last response, and the deadline at that time.
+  std::uint64_t served_ns_ = 0;                      // Time served since the deadline last changed.
 };
 
 }  // namespace quorate::sim::zookeeper

@@ -30,7 +30,7 @@ Verdict WatchChecker::OnAnswer(const Request& request, Revision last_zxid, Revis
   return Expect(expected, last_zxid, zxid);
 }
 
-// Nobody knows how far its member had come: what it was told must be the beginning of what was to come.
+// It is unknown how far the member had got, so the received events need only be a prefix of the expected ones.
 Verdict WatchChecker::OnDisconnected(Revision last_zxid, Revision newest) {
   std::vector<Event> expected;
   for (const Event& event : znodes_.EventsIn(last_zxid, newest)) {
@@ -60,8 +60,8 @@ bool WatchChecker::Fire(const Event& event) {
   return fired > 0;
 }
 
-// By what happened, where a server goes by Stats. As in ZooKeeper, nobody hears of a znode that came and went, and
-// persistent watches hear nothing.
+// Derives the missed events from the history, whereas a server derives them from Stats. As in ZooKeeper, a znode that
+// was created and deleted again fires no event, and persistent watches get no missed events.
 std::vector<Event> WatchChecker::FireMissed(Revision last_zxid, Revision zxid) {
   const std::vector<Event> happened = znodes_.EventsIn(last_zxid, zxid);
   const auto has = [&](EventType type, const std::string& path) {

@@ -1,9 +1,9 @@
-// WatchChecker: the watches of one session, as its client keeps them. Between two answers the client must be told
-// exactly the events that they fire between the two zxids, in order: so none is lost, made up, or behind an answer that
-// shows its effect. Reports as `zk-watch`.
+// WatchChecker tracks the watches of one session as a ZooKeeper client does, and implements the `zk-watch` checker.
+// Between two responses, the client must receive exactly the events that its watches fire between the two zxids, in
+// order. So no event is lost, invented, or delivered after a response that shows its effect. Not thread-safe.
 //
-// Owned by SessionChecker. Thread rule: one thread. REQUIRES that a connection begins with setWatches, and that a path
-// with a persistent or recursive watch has no other: in ZooKeeper 3.8 the one takes the other's place.
+// REQUIRES: Each connection begins with setWatches. A path with a persistent or recursive watch has no other watch,
+// because in ZooKeeper 3.8 one would replace the other.
 #pragma once
 
 #include <array>
@@ -21,22 +21,23 @@ class WatchChecker {
   explicit WatchChecker(const ZnodeModel& znodes) : znodes_(znodes) {}
 
   void OnEvent(const Event& event) { received_.push_back(event); }
-  // `seen` is the zxid of the answer before.
+  // Checks the events received since the previous response, whose zxid was `last_zxid`, and records any watch that
+  // `request` sets.
   Verdict OnAnswer(const Request& request, Revision last_zxid, Revision zxid);
   Verdict OnDisconnected(Revision last_zxid, Revision newest);
   std::string EncodeSetWatches(Revision last_zxid) const;
 
  private:
-  enum Kind { kData, kAbsent, kChildren, kPersistent, kRecursive, kKinds };  // in the order of setWatches2
+  enum Kind { kData, kAbsent, kChildren, kPersistent, kRecursive, kKinds };  // In the wire order of setWatches2.
 
-  // These two end the watches that fire once.
+  // Both methods remove the one-time watches that they fire.
   bool Fire(const Event& event);
   std::vector<Event> FireMissed(Revision last_zxid, Revision zxid);
   Verdict Expect(const std::vector<Event>& expected, Revision last_zxid, Revision zxid);
 
   const ZnodeModel& znodes_;
   std::array<std::set<std::string>, kKinds> paths_;
-  std::vector<Event> received_;  // since the last answer
+  std::vector<Event> received_;  // Events since the last response.
 };
 
 }  // namespace quorate::sim::zookeeper

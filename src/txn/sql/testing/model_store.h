@@ -1,6 +1,4 @@
-// ModelStore: a store that does what the ledger asks, in memory; and what runs a call on it to its end.
-//
-// For the tests of this folder. Thread rule: one thread.
+// ModelStore is an in-memory store that executes the ledger's StoreTransactions, for tests. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +11,7 @@
 
 namespace quorate::txn {
 
-inline const std::string kClientKey = "balance";  // is written with every commit that brings the program's part
+inline const std::string kClientKey = "balance";  // Stands for the client's writes in a commit with `with_client_txn`.
 
 class ModelStore {
  public:
@@ -81,6 +79,7 @@ class ModelStore {
   Revision revision_ = 1;
 };
 
+// Runs a LedgerCall against `store` until it is done, and returns the call.
 template <class Call>
 Call Run(ModelStore* store, Call call, bool compares_hold = true) {
   while (call.OnResponse(store->Run(call.next_request(), compares_hold))) {
