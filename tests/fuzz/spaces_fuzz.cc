@@ -185,7 +185,7 @@ std::vector<Variant> OneOfEach() {
 
 // Returns the steps of a cross-space transaction: a read, a prepare, a listing of the locked keys, and the finish.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
-  namespace across = coord::cross_space;
+  namespace cross_space = coord::cross_space;
   const cross_space::AttemptSpec terms{
       {kPeer, Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{cross_space::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};

@@ -24,7 +24,7 @@ inline constexpr std::uint32_t kReplicasMax = 9;
 // A replica id has the generation that placed the replica in its high bits, and the node tag (the low 40 bits of the
 // node's id) in its low bits. Each placement therefore gets a new id, so a replica never returns under an old id
 // without its voting history. The id also identifies the node without a lookup in a table that might be stale.
-using NodeTag = Id<struct SeatTag>;
+using NodeTag = Id<struct NodeTagKind>;
 inline constexpr int kNodeTagBits = 40;
 inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kNodeTagBits)) - 1;
 constexpr NodeTag NodeTagOf(ReplicaId node_or_replica) {

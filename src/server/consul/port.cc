@@ -31,8 +31,8 @@ std::string AdvertisedAddress(const ServeConfig& config, const std::vector<Clien
 }
 
 // The ports of all spaces share one thread per RenderQueue. Each thread starts when it is first needed.
-void RunLongRead(frontend::consul::RenderQueue lane, std::function<void()> task) {
-  if (lane == frontend::consul::RenderQueue::kPatterns) {
+void RunLongRead(frontend::consul::RenderQueue queue, std::function<void()> task) {
+  if (queue == frontend::consul::RenderQueue::kPatterns) {
     static store::WorkPool pattern_pool(1, /*niceness=*/10);
     return pattern_pool.Post(std::move(task));
   }

@@ -38,15 +38,15 @@ struct PlainHttpHandler final : net::HttpHandler {
 }  // namespace
 
 SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring,
-                         SpaceRegistry& registry, worker::ThreadBridge* crossing, std::size_t reactor)
+                         SpaceRegistry& registry, worker::ThreadBridge* bridge, std::size_t reactor)
     : default_frontend_(default_frontend),
       wiring_(std::move(wiring)),
       registry_(registry),
-      window_(crossing == nullptr ? nullptr : crossing->window()),
+      window_(bridge == nullptr ? nullptr : bridge->window()),
       reactor_(reactor),
       passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
       gateway_(wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); }) {
-  if (crossing != nullptr) resolve_calls_.emplace(*crossing);
+  if (bridge != nullptr) resolve_calls_.emplace(*bridge);
 }
 
 SpaceRouter::~SpaceRouter() {

@@ -26,9 +26,9 @@ class SpaceFrontend;
 
 class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
-  // `wiring` is the wiring of `default_frontend`. On the main thread, `crossing` is null and `reactor` is 0.
+  // `wiring` is the wiring of `default_frontend`. On the main thread, `bridge` is null and `reactor` is 0.
   SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, frontend::etcd::Wiring wiring, SpaceRegistry& registry,
-              worker::ThreadBridge* crossing, std::size_t reactor);
+              worker::ThreadBridge* bridge, std::size_t reactor);
   ~SpaceRouter() override;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;

@@ -70,7 +70,7 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
 // The model knows neither votes nor held keys; sim/txn checks those. It writes a part's branch when the part commits.
 coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& command,
                                                       const coord::CommandOutcome& outcome) {
-  namespace across = coord::cross_space;
+  namespace cross_space = coord::cross_space;
   coord::Envelope envelope;
   envelope.leader = command.envelope.leader;
   envelope.cluster_time_ns = command.envelope.cluster_time_ns;
