@@ -48,7 +48,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddUser(app, action);
   AddRole(app, action);
   AddBench(app, action);
-  app.add_subcommand("sim", "Run whole clusters on simulated time, network and disks, break them and check them.");
+  app.add_subcommand("sim", "Test clusters under injected faults, with simulated time, network and disks.");
   AddCompletion(app, action);
   AddMan(app, action);
   AddVersion(app, action);

@@ -15,44 +15,46 @@ void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const 
                        ServerPoolArguments* servers) {
   servers->connection.endpoints.clear();
   command.add_option(flag_prefix + "token-file", servers->token_file,
-                     "a file with the ACL token to show to " + server_description);
+                     "file with the ACL token to send to " + server_description);
   command.add_option(flag_prefix + "cacert", servers->connection.cacert,
-                     "PEM certificates of the CAs of " + server_description + ", for TLS");
+                     "PEM CA certificates used to verify " + server_description + ", for TLS");
   command.add_option(flag_prefix + "cert", servers->connection.cert,
-                     "PEM certificate to show to " + server_description);
-  command.add_option(flag_prefix + "key", servers->connection.key, "its key");
+                     "PEM client certificate to present to " + server_description);
+  command.add_option(flag_prefix + "key", servers->connection.key, "private key of the client certificate");
 }
 
 }  // namespace
 
 void AddAgent(CLI::App& app, Action* action) {
-  CLI::App* const command = app.add_subcommand("agent", "Give a host a local Consul port, checks and a heartbeat.");
+  CLI::App* const command =
+      app.add_subcommand("agent", "Run a host agent with a local Consul port, health checks and a heartbeat.");
   const auto arguments = std::make_shared<AgentArguments>();
   command->add_option("--servers", arguments->servers.connection.endpoints, "the members' Consul ports: host:port,...");
-  command->add_option("--data-dir", arguments->data_dir, "where it remembers its checks");
-  command->add_option("--listen", arguments->listen, "its own port: host:port or unix://PATH,...")
+  command->add_option("--data-dir", arguments->data_dir, "directory where the agent stores its checks");
+  command->add_option("--listen", arguments->listen, "addresses the agent listens on: host:port or unix://PATH,...")
       ->capture_default_str();
-  command->add_option("--node", arguments->node, "its name in the catalogue; without it, the host's");
+  command->add_option("--node", arguments->node, "node name in the catalog (default: the host name)");
   command->add_option("--advertise", arguments->advertise,
-                      "its address there; without it, the one that reaches the servers");
-  command->add_option("--node-meta", arguments->node_meta, "KEY=VALUE; once for each")->allow_extra_args(false);
+                      "node address in the catalog (default: the local address used to reach the servers)");
+  command->add_option("--node-meta", arguments->node_meta, "node metadata, as KEY=VALUE; may be repeated")
+      ->allow_extra_args(false);
   command
       ->add_option("--config-dir,--config-file", arguments->definitions,
-                   "services and checks: a JSON file, or a folder of them; once for each")
+                   "JSON file, or directory of JSON files, that defines services and checks; may be repeated")
       ->allow_extra_args(false);
-  command->add_flag("--validate", arguments->validate, "list what those files define, and end");
-  command->add_option("--ttl", arguments->ttl_seconds, "after so long without a heartbeat the host counts as dead")
+  command->add_flag("--validate", arguments->validate, "list the services and checks in the config files, then exit");
+  command->add_option("--ttl", arguments->ttl_seconds, "consider the host dead after this long without a heartbeat")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
   command->add_option("--check-networks", arguments->check_networks,
-                      "whom checks may call; without it, all but link-local addresses");
-  command->add_option("--from-dir", arguments->from_dir,
-                      "the data directory of the Consul agent whose checks it takes over");
+                      "networks that health checks may connect to (default: all except link-local addresses)");
+  command->add_option("--from-dir", arguments->from_dir, "data directory of a Consul agent whose checks to import");
   command->add_option("--default-token-file", arguments->default_token_file,
-                      "a file with the token for requests that have none");
+                      "file with the ACL token for requests that have none");
   AddServersOptions(*command, "--", "the members", &arguments->servers);
   command->footer(
-      "HUP reads the files again. Its end deregisters nothing: /v1/agent/leave does.\n"
+      "SIGHUP reloads the config files. Stopping the agent deregisters nothing; use\n"
+      "/v1/agent/leave for that.\n"
       "Examples:\n"
       "  quorate agent --servers a:8500,b:8500 --data-dir agent --config-dir consul.d\n"
       "  quorate agent --validate --config-dir consul.d");
@@ -60,26 +62,25 @@ void AddAgent(CLI::App& app, Action* action) {
 }
 
 void AddImport(CLI::App& parent, Action* action) {
-  CLI::App* const command = parent.add_subcommand("consul", "Take over a Consul datacenter, with its sessions.");
+  CLI::App* const command = parent.add_subcommand("consul", "Import a Consul datacenter, including its sessions.");
   const auto arguments = std::make_shared<ImportArguments>();
   command->add_option("SERVERS", arguments->from.connection.endpoints, "HTTP ports of the old servers: host:port,...")
       ->required();
   command
-      ->add_option("--to", arguments->to.connection.endpoints,
-                   "Consul ports of the cluster that takes it: host:port,...")
+      ->add_option("--to", arguments->to.connection.endpoints, "Consul ports of the destination cluster: host:port,...")
       ->required();
   command
       ->add_option("--from-dir", arguments->directories,
-                   "the data directory of an old server, for the checks that it runs; once for each")
+                   "data directory of an old server whose checks to import; repeat for each server")
       ->allow_extra_args(false);
-  command->add_flag("--once", arguments->once, "copy and end, without following");
-  command->add_flag("--replace", arguments->replace, "give up the keys, sessions and catalogue that the cluster has");
-  command->add_flag("--json", arguments->json, "one JSON object per line, for scripts");
+  command->add_flag("--once", arguments->once, "copy once and exit, without following changes");
+  command->add_flag("--replace", arguments->replace, "discard the destination's existing keys, sessions and catalog");
+  command->add_flag("--json", arguments->json, "print one JSON object per line");
   AddServersOptions(*command, "--", "the members", &arguments->to);
   AddServersOptions(*command, "--from-", "Consul", &arguments->from);
   command->footer(
-      "Copies keys, sessions, the catalogue, queries and ACLs, checks them and follows.\n"
-      "Then keep Consul's clients from writing and press Ctrl-C. TERM breaks off.\n"
+      "Copies and verifies keys, sessions, the catalog, queries and ACLs, then follows\n"
+      "changes. To finish, stop all writes to Consul and press Ctrl-C. SIGTERM aborts.\n"
       "Examples:\n"
       "  quorate import consul a:8500,b:8500,c:8500 --to a:8510,b:8510,c:8510");
   command->callback([arguments, action] { *action = [arguments] { return RunImport(*arguments); }; });

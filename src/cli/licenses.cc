@@ -10,7 +10,7 @@
 namespace quorate::cli {
 
 void AddLicenses(CLI::App& app, Action* action) {
-  CLI::App* licenses = app.add_subcommand("licenses", "Print the licences of Quorate and of all that is linked in.");
+  CLI::App* licenses = app.add_subcommand("licenses", "Print the licenses of Quorate and its linked libraries.");
   licenses->callback([action] { *action = [] { return std::fputs(Licenses(), stdout) < 0 ? 2 : 0; }; });
 }
 

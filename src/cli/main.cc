@@ -87,8 +87,8 @@ int Main(int argc, char** argv) {
       "  quorate local                a three-node cluster on this machine\n"
       "  quorate serve                one node on 127.0.0.1:2379, data in ./quorate.data\n"
       "  quorate put greeting hello   then: quorate get greeting\n"
-      "`quorate COMMAND --help` explains a command, `quorate man | man -l -` all.\n"
-      "As etcd, etcdctl and etcdutl are called: quorate etcd, quorate etcdctl ...");
+      "Help: `quorate COMMAND --help`, or `quorate man | man -l -` for the manual.\n"
+      "Drop-in replacements: quorate etcd, quorate etcdctl, quorate etcdutl");
   Action action;
   std::vector<std::string> tail;  // a command to run: the words behind `--`
   AddCommands(app, &action, &tail);

@@ -25,8 +25,8 @@ std::string VersionText() {
 }  // namespace
 
 void AddVersion(CLI::App& app, Action* action) {
-  app.set_version_flag("--version", VersionText, "Say which version this is, and exit.");
-  CLI::App* version = app.add_subcommand("version", "Say which version this is, and which etcd it speaks as.");
+  app.set_version_flag("--version", VersionText, "Print the version and exit.");
+  CLI::App* version = app.add_subcommand("version", "Print the Quorate version and the etcd version it reports.");
   version->callback([action] { *action = [] { return std::puts(VersionText().c_str()) < 0 ? 2 : 0; }; });
 }
 

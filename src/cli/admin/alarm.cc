@@ -120,7 +120,7 @@ int MoveLeader(const MoveArguments& arguments) {
 }  // namespace
 
 void AddAlarm(CLI::App& app, Action* action) {
-  CLI::App* alarm = app.add_subcommand("alarm", "Alarms: NOSPACE refuses writes until it is disarmed.");
+  CLI::App* alarm = app.add_subcommand("alarm", "List and disarm alarms. NOSPACE blocks writes until it is disarmed.");
   alarm->require_subcommand(1);
   const auto add = [&](const char* name, const char* help, int (*run)(const ConnectionArguments&)) {
     const auto arguments = std::make_shared<ConnectionArguments>();
@@ -130,15 +130,15 @@ void AddAlarm(CLI::App& app, Action* action) {
     command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
   };
   add("list", "Show the active alarms.", ListAlarms);
-  add("disarm", "Take all alarms back; make room first, or they come again.", Disarm);
+  add("disarm", "Clear all alarms. Free up space first, or they will be raised again.", Disarm);
 }
 
 void AddMoveLeader(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<MoveArguments>();
-  CLI::App* move = app.add_subcommand("move-leader", "Let another member lead.");
+  CLI::App* move = app.add_subcommand("move-leader", "Transfer leadership to another member.");
   AddConnectionOptions(*move, arguments.get());
   AddOutputOptions(*move, arguments.get());
-  move->add_option("MEMBER", arguments->to, "name or id of the one that shall lead")->required();
+  move->add_option("MEMBER", arguments->to, "name or ID of the new leader")->required();
   move->callback([arguments, action] { *action = [arguments] { return MoveLeader(*arguments); }; });
 }
 

@@ -284,7 +284,7 @@ std::shared_ptr<CheckArguments> AddOne(CLI::App& check, Action* action, const st
   command->add_option("--load", arguments->load, "the workload: s, m, l or xl")
       ->check(CLI::IsMember({"s", "m", "l", "xl"}))
       ->capture_default_str();
-  command->add_option("--prefix", arguments->prefix, "of the keys that are written, and deleted in the end")
+  command->add_option("--prefix", arguments->prefix, "prefix of the test keys, which are deleted at the end")
       ->capture_default_str();
   command->add_flag("--auto-compact", arguments->auto_compact, "compact when done");
   command->add_flag("--auto-defrag", arguments->auto_defrag, "defragment when done");
@@ -296,18 +296,20 @@ std::shared_ptr<CheckArguments> AddOne(CLI::App& check, Action* action, const st
 }  // namespace
 
 void AddCheck(CLI::App& app, Action* action) {
-  CLI::App* check = app.add_subcommand("check", "Is the cluster fast enough, and how much memory does data take?");
+  CLI::App* check = app.add_subcommand("check", "Check the cluster's write performance and memory use.");
   check->require_subcommand(1);
   const auto perf =
-      AddOne(*check, action, "perf", "Writes at a steady rate for a minute, and judges the answers.", CheckPerf);
+      AddOne(*check, action, "perf", "Write at a steady rate, and check throughput and latency.", CheckPerf);
   CLI::App* command = check->get_subcommand("perf");
-  command->add_option("--duration", perf->seconds, "how long")->check(CLI::Range(1.0, 3600.0))->capture_default_str();
+  command->add_option("--duration", perf->seconds, "duration of the test")
+      ->check(CLI::Range(1.0, 3600.0))
+      ->capture_default_str();
   command->footer(
-      "Workloads: s 50 clients and 150 writes/s, m 200 and 1,000, l 500 and 8,000, xl 1,000 and 15,000. It passes "
-      "with\n"
-      "nine tenths of them, none slower than half a second and a standard deviation below a tenth. Exit status 1: "
-      "failed.");
-  AddOne(*check, action, "datascale", "Writes many keys and tells how much memory the first endpoint took for them.",
+      "Workloads (clients, writes/s): s (50, 150), m (200, 1,000), l (500, 8,000), xl\n"
+      "(1,000, 15,000).\n"
+      "The check passes if it reaches 90% of that rate, no write takes over 0.5 s, and\n"
+      "the standard deviation is below 0.1 s. Exit status is 1 if it fails.");
+  AddOne(*check, action, "datascale", "Write many keys and report the memory they use on the first endpoint.",
          CheckDataScale);
 }
 

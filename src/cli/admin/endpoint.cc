@@ -247,7 +247,7 @@ CLI::App* AddOne(CLI::App& parent, Action* action, const char* name, const char*
   const auto connection = std::make_shared<ConnectionArguments>();
   AddConnectionOptions(*command, connection.get());
   AddOutputOptions(*command, connection.get());
-  command->add_flag("--cluster", arguments->cluster, "every member of the cluster, by its client address");
+  command->add_flag("--cluster", arguments->cluster, "use the client addresses of all cluster members as endpoints");
   command->callback([arguments, connection, action, run] {
     static_cast<ConnectionArguments&>(*arguments) = *connection;
     *action = [arguments, run] { return run(*arguments); };
@@ -258,33 +258,37 @@ CLI::App* AddOne(CLI::App& parent, Action* action, const char* name, const char*
 }  // namespace
 
 void AddEndpoint(CLI::App& app, Action* action) {
-  CLI::App* endpoint = app.add_subcommand("endpoint", "Ask each of the endpoints for itself.");
+  CLI::App* endpoint = app.add_subcommand("endpoint", "Query each endpoint individually.");
   endpoint->require_subcommand(1);
   const auto arguments = std::make_shared<EndpointArguments>();
-  AddOne(*endpoint, action, "health", "Does it answer a linearizable read, and is there no alarm?", Health, arguments)
+  AddOne(*endpoint, action, "health", "Check that each endpoint serves a linearizable read and has no alarm.", Health,
+         arguments)
       ->footer("Exit status 1 when an endpoint is not healthy.");
-  AddOne(*endpoint, action, "status", "Version, leader, term, revision, size.", ShowStatus, arguments)
-      ->footer("The table is that of `quorate status`; `-w simple` and `-w json` are etcdctl's.");
-  AddOne(*endpoint, action, "hashkv", "The hash of its keys' history.", HashKv, arguments)
-      ->add_option("--rev", arguments->revision, "up to this revision; 0 = all")
+  AddOne(*endpoint, action, "status", "Show each endpoint's version, leader, term, revision and size.", ShowStatus,
+         arguments)
+      ->footer(
+          "Prints the same table as `quorate status`. For etcdctl's formats, use\n"
+          "`-w simple` or `-w json`.");
+  AddOne(*endpoint, action, "hashkv", "Show a hash of each endpoint's key history.", HashKv, arguments)
+      ->add_option("--rev", arguments->revision, "hash up to this revision; 0 = all")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
 }
 
 void AddDefrag(CLI::App& app, Action* action) {
-  AddOne(app, action, "defrag", "Answered at once: the engine gives space back by itself.", Defrag,
+  AddOne(app, action, "defrag", "Return immediately: the storage engine frees disk space automatically.", Defrag,
          std::make_shared<EndpointArguments>());
 }
 
 void AddCompact(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<CompactArguments>();
-  CLI::App* command = app.add_subcommand("compact", "Forget the history before a revision.");
+  CLI::App* command = app.add_subcommand("compact", "Discard the key history before a revision.");
   command->alias("compaction");
-  command->add_option("REVISION", arguments->revision, "the oldest one that can still be read")->required();
-  command->add_flag("--physical", arguments->physical, "wait until it is gone from the disk");
+  command->add_option("REVISION", arguments->revision, "oldest revision to keep")->required();
+  command->add_flag("--physical", arguments->physical, "wait until the history is removed from disk");
   AddConnectionOptions(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->footer(
-      "Example: all but what is there now\n"
+      "Example: discard all history before the current revision\n"
       "  quorate compact $(quorate status --json | jq -s 'map(.revision) | min')");
   command->callback([arguments, action] { *action = [arguments] { return Compact(*arguments); }; });
 }

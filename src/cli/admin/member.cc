@@ -300,40 +300,40 @@ CLI::App* AddOne(CLI::App& member, Action* action, const char* name, const char*
 }  // namespace
 
 void AddMember(CLI::App& app, Action* action) {
-  CLI::App* member = app.add_subcommand("member", "Members of the cluster.");
+  CLI::App* member = app.add_subcommand("member", "Manage the members of the cluster.");
   member->require_subcommand(1);
   const auto arguments = std::make_shared<MemberArguments>();
-  AddOne(*member, action, "list", "Show who belongs to the cluster.", List, arguments)
+  AddOne(*member, action, "list", "List the members of the cluster.", List, arguments)
       ->footer(
-          "Ids are hexadecimal, as in etcdctl. Whether a member is up: quorate status.\n"
+          "IDs are hexadecimal, as in etcdctl. To see which members are up, run\n"
+          "`quorate status`.\n"
           "Example:\n"
           "  quorate member list --json | jq -r .client_urls[]");
-  CLI::App* add =
-      AddOne(*member, action, "add", "Take in a new member; prints the command that starts it.", Add, arguments);
-  add->add_option("NAME", arguments->name, "its name")->required();
-  add->add_option("--peer,--peer-urls", arguments->peer, "HOST:PORT where the other members reach it")->required();
-  add->add_flag("--learner", arguments->learner, "it is taught, but does not vote before it is promoted");
+  CLI::App* add = AddOne(*member, action, "add", "Add a member and print the command that starts it.", Add, arguments);
+  add->add_option("NAME", arguments->name, "name of the new member")->required();
+  add->add_option("--peer,--peer-urls", arguments->peer, "peer address of the member, as HOST:PORT")->required();
+  add->add_flag("--learner", arguments->learner, "add a learner, which does not vote until it is promoted");
   add->footer(
-      "The member is taught first, and votes by itself once it has caught up.\n"
+      "The new member catches up first, and then becomes a voter automatically.\n"
       "Example:\n"
       "  quorate member add n4 --peer 10.0.0.4:2380");
   const auto with_target = [&](CLI::App* command) {
-    command->add_option("MEMBER", arguments->target, "name or id")->required();
+    command->add_option("MEMBER", arguments->target, "member name or ID")->required();
     return command;
   };
-  with_target(AddOne(*member, action, "remove", "Take a member out, for good.", Remove, arguments));
-  with_target(AddOne(*member, action, "promote", "Let a learner vote.", Promote, arguments));
-  with_target(AddOne(*member, action, "update", "Tell the cluster a member's new peer address.", Update, arguments))
-      ->add_option("--peer,--peer-urls", arguments->peer, "HOST:PORT where the other members reach it")
+  with_target(AddOne(*member, action, "remove", "Remove a member permanently.", Remove, arguments));
+  with_target(AddOne(*member, action, "promote", "Promote a learner to a voting member.", Promote, arguments));
+  with_target(AddOne(*member, action, "update", "Change a member's peer address.", Update, arguments))
+      ->add_option("--peer,--peer-urls", arguments->peer, "peer address of the member, as HOST:PORT")
       ->required();
-  CLI::App* replace = with_target(AddOne(
-      *member, action, "replace", "Put a new member in the place of a dead or damaged one.", Replace, arguments));
-  replace->add_option("NAME", arguments->name, "the new member's name (default: the old one's)");
+  CLI::App* replace = with_target(
+      AddOne(*member, action, "replace", "Replace a dead or damaged member with a new one.", Replace, arguments));
+  replace->add_option("NAME", arguments->name, "name of the new member (default: the old name)");
   replace->add_option("--peer,--peer-urls", arguments->peer,
-                      "HOST:PORT where the other members reach it (default: the old one's)");
+                      "peer address of the new member, as HOST:PORT (default: the old address)");
   replace->footer(
-      "One step: the old member leaves and the new one is taken in. It may have the old one's address, with an empty\n"
-      "data directory.\n"
+      "Removes the old member and adds the new one in one step. The new member may\n"
+      "reuse the old address, with an empty data directory.\n"
       "Example:\n"
       "  quorate member replace n2\n"
       "  quorate member replace n2 n4 --peer 10.0.0.4:2380");

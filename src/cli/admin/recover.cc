@@ -107,20 +107,26 @@ int RunRecover(const RecoverArguments& arguments) {
 
 void AddRecover(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<RecoverArguments>();
-  CLI::App* recover = app.add_subcommand("recover", "Go on with one member when most are lost for good.");
-  recover->add_option("--data-dir", arguments->options.data_dir, "of the survivor, which is stopped")->required();
-  recover->add_flag("--dry-run", arguments->options.dry_run, "only say what it has and what may be missing");
-  recover->add_flag("--force", arguments->options.force, "though a majority of the members answers");
+  CLI::App* recover =
+      app.add_subcommand("recover", "Rebuild the cluster from one member after permanently losing the majority.");
+  recover
+      ->add_option("--data-dir", arguments->options.data_dir,
+                   "data directory of the surviving member, which must be stopped")
+      ->required();
+  recover->add_flag("--dry-run", arguments->options.dry_run, "only show what the member has and what may be missing");
+  recover->add_flag("--force", arguments->options.force, "recover even if a majority of the members responds");
   recover
       ->add_option("--bump-revision", arguments->options.bump,
-                   "by how much the revision is raised: more than the others can have written")
+                   "amount to add to the revision; must exceed what the other members may have written")
       ->check(CLI::Range(Revision{1}, Revision{1} << 62))
       ->capture_default_str();
-  recover->add_flag("--json", arguments->json, "one JSON object, for scripts");
+  recover->add_flag("--json", arguments->json, "print one JSON object");
   recover->footer(
-      "Makes a cluster of one, under a new cluster id, of all that this member has.\n"
-      "Acknowledged writes may be lost: if the others can come back, start them.\n"
-      "Run it on one survivor only: that of the highest term and entry in --dry-run.\n"
+      "Creates a one-member cluster with a new cluster ID from this member's data.\n"
+      "Acknowledged writes may be lost. If the other members can be restarted, restart\n"
+      "them instead.\n"
+      "Run this on only one survivor: the one with the highest term and log entry, as\n"
+      "shown by --dry-run.\n"
       "Example:\n"
       "  quorate recover --data-dir /var/lib/quorate");
   recover->callback([arguments, action] { *action = [arguments] { return RunRecover(*arguments); }; });

@@ -58,7 +58,8 @@ int Serve(ServeArguments& arguments) {
 
 void AddServe(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<ServeArguments>();
-  CLI::App* serve = app.add_subcommand("serve", "Run one member. Without flags: a lone server on 127.0.0.1:2379.");
+  CLI::App* serve =
+      app.add_subcommand("serve", "Run one member. With no flags, run a single-node cluster on 127.0.0.1:2379.");
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
     CLI::Option* option =
         serve->add_option("--" + std::string(spec.name), arguments->settings.flags.*spec.field, std::string(spec.help));
@@ -66,18 +67,18 @@ void AddServe(CLI::App& app, Action* action) {
     if (server::FlagGroupTitle(spec.group).empty()) option->group("");
     arguments->options[spec.name] = option;
   }
-  serve->add_option("--config", arguments->config_file, "a TOML file with these flags")
+  serve->add_option("--config", arguments->config_file, "TOML file that sets these flags")
       ->envname("QUORATE_CONFIG")
       ->group("Settings");
-  serve->add_flag("--check-config", arguments->check, "say what would run and where each value comes from, and end")
+  serve->add_flag("--check-config", arguments->check, "print the effective settings and the source of each, then exit")
       ->group("Settings");
-  serve->add_flag("--example-config", arguments->example, "print a file for --config with every flag, and end")
+  serve->add_flag("--example-config", arguments->example, "print an example --config file with every flag, then exit")
       ->group("Settings");
   serve->get_help_ptr()->group("Settings");
-  serve->set_help_all_flag("--help-all", "every flag in full")->group("Settings");
+  serve->set_help_all_flag("--help-all", "describe every flag in full")->group("Settings");
   serve->footer(
-      "Flags beat environment variables (--data-dir is QUORATE_DATA_DIR) beat the file.\n"
-      "A cluster of three, one command on each machine:\n"
+      "Flags override environment variables (--data-dir is QUORATE_DATA_DIR), which\n"
+      "override the config file. For a three-node cluster, run on each machine:\n"
       "  quorate serve --name n1 --listen-etcd 10.0.0.1:2379 \\\n"
       "    --initial-cluster n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380");
   serve->callback([arguments, action] { *action = [arguments] { return Serve(*arguments); }; });

@@ -298,14 +298,17 @@ int RunStatus(const ConnectionArguments& arguments) {
 
 void AddStatus(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<ConnectionArguments>();
-  CLI::App* status = app.add_subcommand("status", "Ask every endpoint how it is, side by side.");
+  CLI::App* status = app.add_subcommand("status", "Show the status of all endpoints in one table.");
   AddConnectionOptions(*status, arguments.get());
   status->footer(
-      "COMMIT/APPLIED are positions in the log. HASH@REV is the hash of etcd's keys at a revision that all have.\n"
-      "STATE is the result of the members' own comparison of all data in all spaces, which runs every second.\n"
-      "VERSION is the etcd that a member speaks as, QUORATE its own.\n"
-      "The exit status is 1 if an endpoint cannot be reached, or if members hold different data.\n"
-      "BUSY% is how much of the last second each reactor ran: the home thread, then those of --reactors.\n"
+      "COMMIT/APPLIED are log positions.\n"
+      "HASH@REV is the hash of the etcd keys at a revision that all members have.\n"
+      "STATE is the result of the members' own comparison of all data in all spaces,\n"
+      "which runs every second.\n"
+      "VERSION is the etcd version that a member reports. QUORATE is its own version.\n"
+      "BUSY% is each thread's load in the last second: the main thread, then the worker\n"
+      "threads (--reactors).\n"
+      "Exit status is 1 if an endpoint is unreachable or members hold different data.\n"
       "Examples:\n"
       "  quorate status --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579\n"
       "  quorate status --json | jq -r 'select(.is_leader) | .endpoint'");

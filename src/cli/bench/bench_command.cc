@@ -45,21 +45,21 @@ const char* NameOf(LoadKind kind) {
 }
 
 void AddLoadOptions(CLI::App& command, LoadOptions* load) {
-  command.add_option("--inflight", load->inflight, "operations outstanding on each connection")
+  command.add_option("--inflight", load->inflight, "operations in flight per connection")
       ->check(CLI::Range(1, 10000))
       ->capture_default_str();
-  command.add_option("--seconds", load->seconds, "measured time")
+  command.add_option("--seconds", load->seconds, "duration of the measurement")
       ->check(CLI::Range(0.1, 86400.0))
       ->capture_default_str();
-  command.add_option("--warmup", load->warmup_seconds, "time before it that is not measured")
+  command.add_option("--warmup", load->warmup_seconds, "warm-up time before the measurement")
       ->check(CLI::Range(0.0, 3600.0))
       ->capture_default_str();
-  command.add_option("--keys", load->keys, "how many keys are used, uniformly")
+  command.add_option("--keys", load->keys, "number of keys, chosen uniformly")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{100'000'000}))
       ->capture_default_str();
   command.add_option("--key-bytes", load->key_bytes, "")->check(CLI::Range(8, 4096))->capture_default_str();
   command.add_option("--value-bytes", load->value_bytes, "")->check(CLI::Range(0, 1 << 20))->capture_default_str();
-  command.add_option("--timeout", load->timeout_seconds, "seconds for one operation")
+  command.add_option("--timeout", load->timeout_seconds, "timeout for one operation")
       ->check(CLI::Range(0.001, 3600.0))
       ->capture_default_str();
 }
@@ -149,26 +149,27 @@ void AddLoad(CLI::App& bench, LoadKind kind, Action* action) {
       bench.add_subcommand(name, kind == LoadKind::kPut ? "Write as fast as the server answers."
                                                         : "Read as fast as the server answers (linearizably).");
   AddEndpointOptions(*command, &arguments->connection);
-  command->add_option("--conns", arguments->load.conns, "connections, spread over the endpoints")
+  command->add_option("--conns", arguments->load.conns, "number of connections, spread over the endpoints")
       ->check(CLI::Range(1, 10000))
       ->capture_default_str();
   AddLoadOptions(*command, &arguments->load);
-  command->add_option("--pids", arguments->pids, "server processes whose CPU and memory are measured, too");
+  command->add_option("--pids", arguments->pids, "PIDs of server processes whose CPU and memory to measure");
   if (kind == LoadKind::kPut) {
     command
         ->add_option("--spaces", arguments->spaces,
-                     "spread the connections over so many: --space with 0, 1, ... behind it")
+                     "spread the connections over this many spaces, named --space followed by 0, 1, ...")
         ->check(CLI::Range(1, 10000))
         ->needs("--space");
   }
   if (kind == LoadKind::kGet) {
     command->add_flag("--serializable", arguments->load.serializable,
-                      "from the asked member's state, which may be behind");
+                      "read the member's local state, which may be stale");
   }
   command->footer(
-      "Every connection keeps --inflight operations outstanding (a closed loop: latency hides stalls, see `bench\n"
-      "availability` for those). Every answer is checked; exit status 1 when one was wrong or none was good.\n"
-      "Writes keys named bench/...: use a server whose data may be thrown away.\n"
+      "Each connection keeps --inflight operations in flight. This closed loop hides\n"
+      "stalls from the latency figures; use `bench availability` to measure stalls.\n"
+      "Every response is checked. Exit status is 1 if any was wrong or none succeeded.\n"
+      "Writes keys named bench/..., so use a server whose data is disposable.\n"
       "Example:\n"
       "  quorate bench " +
       name + " --conns 64 --seconds 10 --pids $(pgrep -d, -f 'quorate serve')");
@@ -238,25 +239,28 @@ int RunComparison(Compare& arguments) {
 
 void AddCompare(CLI::App& bench, Action* action) {
   auto arguments = std::make_shared<Compare>();
-  CLI::App* command = bench.add_subcommand("compare", "The same load on several servers in turn: medians and ratios.");
-  command->add_option("--target", arguments->targets, "NAME=host:port,...[@pid,...]; give two or more")
+  CLI::App* command =
+      bench.add_subcommand("compare", "Run the same load on several servers in turn, and report medians and ratios.");
+  command
+      ->add_option("--target", arguments->targets, "server to test, as NAME=host:port,...[@pid,...]; give two or more")
       ->required()
       ->expected(2, 16);
-  command->add_option("--ops", arguments->ops, "put,get")
+  command->add_option("--ops", arguments->ops, "operations to test: put, get or both")
       ->delimiter(',')
       ->check(CLI::IsMember({"put", "get"}))
       ->capture_default_str();
-  command->add_option("--conns", arguments->conns, "numbers of connections: 1,64")
+  command->add_option("--conns", arguments->conns, "connection counts to test, like 1,64")
       ->delimiter(',')
       ->check(CLI::Range(1, 10000))
       ->capture_default_str();
-  command->add_option("--rounds", arguments->options.rounds, "per cell; the median is reported")
+  command->add_option("--rounds", arguments->options.rounds, "rounds per test case; the median is reported")
       ->check(CLI::Range(1, 100))
       ->capture_default_str();
-  command->add_flag("--json", arguments->json, "one JSON object per cell and target");
+  command->add_flag("--json", arguments->json, "print one JSON object per test case and target");
   AddLoadOptions(*command, &arguments->options.load);
   command->footer(
-      "RATIO is the first target's throughput against this one's. Rounds alternate between the targets.\n"
+      "RATIO is the first target's throughput divided by this target's. Rounds\n"
+      "alternate between the targets.\n"
       "Example:\n"
       "  quorate bench compare --target quorate=127.0.0.1:2379@4711 --target etcd=127.0.0.1:12379@4712");
   command->callback([arguments, action] { *action = [arguments] { return RunComparison(*arguments); }; });
@@ -345,34 +349,36 @@ void AddAvailability(CLI::App& bench, Action* action) {
   auto arguments = std::make_shared<Availability>();
   AvailabilityOptions& options = arguments->options;
   CLI::App* command = bench.add_subcommand(
-      "availability", "Write at a fixed rate to all members while they fail, then read every acknowledged write back.");
+      "availability", "Write at a fixed rate while members fail, then verify every acknowledged write.");
   AddEndpointOptions(*command, &arguments->connection);
-  command->add_option("--seconds", options.seconds, "how long")->check(CLI::Range(0.1, 86400.0))->capture_default_str();
-  command->add_option("--rate", options.rate, "writes a second")
+  command->add_option("--seconds", options.seconds, "duration of the test")
+      ->check(CLI::Range(0.1, 86400.0))
+      ->capture_default_str();
+  command->add_option("--rate", options.rate, "writes per second")
       ->check(CLI::Range(1.0, 100000.0))
       ->capture_default_str();
-  command->add_option("--conns", options.conns, "connections, spread over the endpoints; 0 = four for each")
+  command
+      ->add_option("--conns", options.conns, "number of connections, spread over the endpoints; 0 = four per endpoint")
       ->check(CLI::Range(0, 10000))
       ->capture_default_str();
   command->add_option("--value-bytes", options.value_bytes, "")->check(CLI::Range(1, 1 << 20))->capture_default_str();
-  command->add_option("--timeout", options.timeout_seconds, "seconds after which a write gives its connection up")
+  command->add_option("--timeout", options.timeout_seconds, "abandon a connection if a write takes this long")
       ->check(CLI::Range(0.01, 60.0))
       ->capture_default_str();
-  command
-      ->add_option("--verify-wait", options.verify_seconds, "seconds without any answer before reading back gives up")
+  command->add_option("--verify-wait", options.verify_seconds, "stop verifying if no response arrives for this long")
       ->check(CLI::Range(0.1, 3600.0))
       ->capture_default_str();
-  command->add_option("--fault-at", options.fault_at_seconds, "when --fault-command is run")
+  command->add_option("--fault-at", options.fault_at_seconds, "time after the start at which to run --fault-command")
       ->check(CLI::Range(0.0, 86400.0))
       ->capture_default_str();
-  command->add_option("--fault-command", options.fault_command, "what breaks something, run by sh");
+  command->add_option("--fault-command", options.fault_command, "shell command that injects a fault");
   command->add_option("--history", options.history_file, "write one line of JSON per operation to this file");
   command->footer(
-      "Each write has a key of its own and is sent once. An acknowledged one that linearizable reads never find is "
-      "lost;\n"
-      "one that only a later read finds was hidden by a stale read. Exit status 1 for either, for a changed value, or "
-      "for\n"
-      "a revision used twice or out of order; 2 when writes could not be read back.\n"
+      "Each write uses its own key and is sent once. An acknowledged write is lost if\n"
+      "linearizable reads never find it. If only a later read finds it, the earlier\n"
+      "read was stale.\n"
+      "Exit status is 1 for a lost write, a stale read, a changed value, or a duplicate\n"
+      "or out-of-order revision. It is 2 if the writes could not be read back.\n"
       "Example:\n"
       "  quorate bench availability --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579 --seconds 10 \\\n"
       "    --fault-at 3 --fault-command \"kill -9 $PID\"");
@@ -412,22 +418,24 @@ int RunFilling(Fill& arguments) {
 void AddFill(CLI::App& bench, Action* action) {
   auto arguments = std::make_shared<Fill>();
   FillOptions& options = arguments->options;
-  CLI::App* command = bench.add_subcommand("fill", "Write every key of a set, with values that do not compress.");
+  CLI::App* command = bench.add_subcommand("fill", "Fill the store with keys that have incompressible values.");
   AddEndpointOptions(*command, &arguments->connection);
-  command->add_option("--conns", options.conns, "connections")->check(CLI::Range(1, 1000))->capture_default_str();
-  command->add_option("--keys", options.keys, "how many")
+  command->add_option("--conns", options.conns, "number of connections")
+      ->check(CLI::Range(1, 1000))
+      ->capture_default_str();
+  command->add_option("--keys", options.keys, "number of keys")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000}))
       ->capture_default_str();
-  command->add_option("--rounds", options.rounds, "how often each is written")
+  command->add_option("--rounds", options.rounds, "number of times to write each key")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000}))
       ->capture_default_str();
   command->add_option("--key-bytes", options.key_bytes, "")->check(CLI::Range(8, 4096))->capture_default_str();
   command->add_option("--value-bytes", options.value_bytes, "")->check(CLI::Range(0, 1 << 20))->capture_default_str();
-  command->add_option("--batch", options.batch, "puts to a transaction, which is one revision")
+  command->add_option("--batch", options.batch, "puts per transaction; each transaction is one revision")
       ->check(CLI::Range(1, 128))
       ->capture_default_str();
   command->footer(
-      "For measurements on much data. Keys are those of `bench put`.\n"
+      "Prepares a large data set for benchmarks. Uses the same keys as `bench put`.\n"
       "Example:\n"
       "  quorate bench fill --keys 1000000 --rounds 2 --value-bytes 1000");
   command->callback([arguments, action] { *action = [arguments] { return RunFilling(*arguments); }; });
@@ -436,7 +444,7 @@ void AddFill(CLI::App& bench, Action* action) {
 }  // namespace
 
 void AddBench(CLI::App& app, Action* action) {
-  CLI::App* bench = app.add_subcommand("bench", "Load and checks for any server that speaks etcd's protocol.");
+  CLI::App* bench = app.add_subcommand("bench", "Benchmark and check any server that speaks the etcd protocol.");
   bench->require_subcommand(1);
   bench->preparse_callback([](std::size_t) { KeepFreedMemory(); });
   AddLoad(*bench, LoadKind::kPut, action);
@@ -449,7 +457,7 @@ void AddBench(CLI::App& app, Action* action) {
   AddRangeLoad(*bench, action);
   AddLeaseStorm(*bench, action);
   AddLockLoad(*bench, action);
-  bench->footer("`quorate bench COMMAND --help` explains each.");
+  bench->footer("Run `quorate bench COMMAND --help` for details.");
 }
 
 }  // namespace quorate::cli

@@ -177,7 +177,7 @@ CLI::App* AddService(CLI::App& bench, Action* action, const std::string& name, c
                      std::shared_ptr<ServiceLoad<Options>> arguments) {
   CLI::App* command = bench.add_subcommand(name, what);
   AddEndpointOptions(*command, &arguments->connection);
-  command->add_option("--pids", arguments->pids, "server processes whose CPU and memory are measured, too");
+  command->add_option("--pids", arguments->pids, "PIDs of server processes whose CPU and memory to measure");
   command->callback([arguments, action, name, load] {
     *action = [arguments, name, load] { return RunService("bench " + name, *arguments, load); };
   });
@@ -189,37 +189,38 @@ CLI::App* AddService(CLI::App& bench, Action* action, const std::string& name, c
 void AddFanOut(CLI::App& bench, Action* action) {
   const auto arguments = std::make_shared<ServiceLoad<FanOutOptions>>();
   FanOutOptions& options = arguments->options;
-  CLI::App* command = AddService(bench, action, "watch", "Put to watched keys, and count the events that arrive.",
+  CLI::App* command = AddService(bench, action, "watch", "Write to watched keys and count the events that arrive.",
                                  RunFanOut, arguments);
-  command->add_option("--watches", options.watches, "how many")
+  command->add_option("--watches", options.watches, "number of watches")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{10'000'000}))
       ->capture_default_str();
-  command->add_option("--conns", options.conns, "connections with one watch stream each; 0 = one for each watch")
+  command->add_option("--conns", options.conns, "number of connections, each with one watch stream; 0 = one per watch")
       ->check(CLI::Range(0, 100'000))
       ->capture_default_str();
-  command->add_option("--keys", options.keys, "watch I is on key I modulo this")
+  command->add_option("--keys", options.keys, "number of keys; watches are assigned to them round-robin")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{10'000'000}))
       ->capture_default_str();
-  command->add_option("--writers", options.writers, "connections that put")
+  command->add_option("--writers", options.writers, "number of writer connections")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  command->add_option("--inflight", options.inflight, "puts outstanding on each of those")
+  command->add_option("--inflight", options.inflight, "puts in flight per writer connection")
       ->check(CLI::Range(1, 10000))
       ->capture_default_str();
-  command->add_option("--rate", options.rate, "puts a second; 0 = as fast as they are answered")
+  command->add_option("--rate", options.rate, "puts per second; 0 = no limit")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
-  command->add_option("--seconds", options.seconds, "measured time")
+  command->add_option("--seconds", options.seconds, "duration of the measurement")
       ->check(CLI::Range(0.1, 86400.0))
       ->capture_default_str();
-  command->add_option("--warmup", options.warmup_seconds, "time before it that is not measured")
+  command->add_option("--warmup", options.warmup_seconds, "warm-up time before the measurement")
       ->check(CLI::Range(0.0, 3600.0))
       ->capture_default_str();
-  command->add_option("--value-bytes", options.value_bytes, "16 at least")
+  command->add_option("--value-bytes", options.value_bytes, "size of each value, at least 16 bytes")
       ->check(CLI::Range(16, 1 << 20))
       ->capture_default_str();
   command->footer(
-      "Every event is checked: its key, and that no version of it is missing; exit status 1 when one was.\n"
+      "Checks the key of every event, and that no version is missing. Exit status is 1\n"
+      "if a check fails.\n"
       "Examples:\n"
       "  quorate bench watch --watches 10000\n"
       "  quorate bench watch --watches 100000 --keys 100000 --conns 100 --writers 8 --inflight 32");
@@ -229,22 +230,26 @@ void AddDtxLoad(CLI::App& bench, Action* action) {
   const auto arguments = std::make_shared<ServiceLoad<DtxLoadOptions>>();
   DtxLoadOptions& options = arguments->options;
   const auto load = [arguments](const DtxLoadOptions& given) { return RunDtxLoad(arguments->connection, given); };
-  CLI::App* command = AddService(bench, action, "dtx", "Run transactions across spaces, and check that they are whole.",
-                                 load, arguments);
+  CLI::App* command =
+      AddService(bench, action, "dtx", "Run cross-space transactions and check that they are atomic.", load, arguments);
   const auto add = [command](const char* name, auto& value, const char* about, const CLI::Validator& check) {
     command->add_option(name, value, about)->check(check)->capture_default_str();
   };
-  command->add_option("--across", options.spaces, "spaces without users: each transaction puts a key into all")
+  command
+      ->add_option("--across", options.spaces,
+                   "spaces in which each transaction writes a key; they must not require authentication")
       ->required();
-  add("--clients", options.clients, "each has one transaction at a time", CLI::Range(1, 1000));
-  add("--commit", options.commit, "the protocol", CLI::IsMember({"one-round", "classic"}));
-  add("--seconds", options.seconds, "measured time", CLI::Range(0.1, 86400.0));
-  add("--warmup", options.warmup_seconds, "time before it that is not measured", CLI::Range(0.0, 3600.0));
-  command->add_option("--accounts", options.accounts, "instead: read two of so many, and transfer between them")
+  add("--clients", options.clients, "number of clients, each running one transaction at a time", CLI::Range(1, 1000));
+  add("--commit", options.commit, "commit protocol: one-round or classic", CLI::IsMember({"one-round", "classic"}));
+  add("--seconds", options.seconds, "duration of the measurement", CLI::Range(0.1, 86400.0));
+  add("--warmup", options.warmup_seconds, "warm-up time before the measurement", CLI::Range(0.0, 3600.0));
+  command->add_option("--accounts", options.accounts, "run transfers between pairs of this many accounts instead")
       ->check(CLI::Range(2, 100'000));
-  command->add_flag("--read-only", options.read_only, "instead: get a key of all")->excludes("--accounts");
+  command->add_flag("--read-only", options.read_only, "read a key from every space instead of writing")
+      ->excludes("--accounts");
   command->footer(
-      "Members may be killed meanwhile. Exit status 1: at the end the spaces do not agree.\n"
+      "You may kill members during the run. Exit status is 1 if the spaces are\n"
+      "inconsistent at the end.\n"
       "Example:\n"
       "  quorate bench dtx --across eu,us --clients 64 --accounts 10");
 }
@@ -252,13 +257,12 @@ void AddDtxLoad(CLI::App& bench, Action* action) {
 void AddRangeLoad(CLI::App& bench, Action* action) {
   const auto arguments = std::make_shared<ServiceLoad<RangeLoadOptions>>();
   RangeLoadOptions& options = arguments->options;
-  CLI::App* command =
-      AddService(bench, action, "range", "Read all keys that there are, again and again.", RunRangeLoad, arguments);
-  command->add_option("--page", options.page, "keys to a range; 0 = all in one")
+  CLI::App* command = AddService(bench, action, "range", "Read all keys repeatedly.", RunRangeLoad, arguments);
+  command->add_option("--page", options.page, "keys per range request; 0 = all in one request")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{1} << 40))
       ->capture_default_str();
-  command->add_flag("--stream", options.stream, "by RangeStream, which etcd has from 3.7 on");
-  command->add_option("--seconds", options.seconds, "passes begin until then; the last is finished")
+  command->add_flag("--stream", options.stream, "use RangeStream (etcd 3.7 and later)");
+  command->add_option("--seconds", options.seconds, "how long to start new passes; the last pass runs to completion")
       ->check(CLI::Range(0.0, 86400.0))
       ->capture_default_str();
   command->footer(
@@ -269,21 +273,22 @@ void AddRangeLoad(CLI::App& bench, Action* action) {
 void AddLockLoad(CLI::App& bench, Action* action) {
   const auto arguments = std::make_shared<ServiceLoad<LockLoadOptions>>();
   LockLoadOptions& options = arguments->options;
-  CLI::App* command = AddService(bench, action, "locks", "Take and release locks, and check that they exclude.",
+  CLI::App* command = AddService(bench, action, "locks", "Acquire and release locks, and check mutual exclusion.",
                                  RunLockLoad, arguments);
   const auto add = [command](const char* name, auto& value, const char* about, const CLI::Range& range) {
     command->add_option(name, value, about)->check(range)->capture_default_str();
   };
-  add("--clients", options.clients, "each takes one lock at a time", CLI::Range(1, 100'000));
-  add("--conns", options.conns, "connections that they share, at most", CLI::Range(1, 1000));
-  add("--locks", options.locks, "how many are used, uniformly", CLI::Range(1, 1'000'000));
-  add("--hold", options.hold_seconds, "how long each is held", CLI::Range(0.0, 30.0));
-  add("--seconds", options.seconds, "measured time", CLI::Range(0.1, 86400.0));
-  add("--warmup", options.warmup_seconds, "time before it that is not measured", CLI::Range(0.0, 3600.0));
-  command->add_flag("--v3lock", options.v3lock, "by etcd's lock service, which has no tokens");
+  add("--clients", options.clients, "number of clients, each taking one lock at a time", CLI::Range(1, 100'000));
+  add("--conns", options.conns, "maximum number of connections, shared by the clients", CLI::Range(1, 1000));
+  add("--locks", options.locks, "number of locks, chosen uniformly", CLI::Range(1, 1'000'000));
+  add("--hold", options.hold_seconds, "how long to hold each lock", CLI::Range(0.0, 30.0));
+  add("--seconds", options.seconds, "duration of the measurement", CLI::Range(0.1, 86400.0));
+  add("--warmup", options.warmup_seconds, "warm-up time before the measurement", CLI::Range(0.0, 3600.0));
+  command->add_flag("--v3lock", options.v3lock, "use etcd's lock service, which has no fencing tokens");
   command->footer(
-      "Members may be killed meanwhile: calls are repeated at the others. Exit status 1: a token did not grow, or two\n"
-      "held one lock at once, which only shows with --hold.\n"
+      "You may kill members during the run: calls are retried on the others. Exit\n"
+      "status is 1 if a fencing token did not increase, or if two clients held a lock\n"
+      "at once (detectable only with --hold).\n"
       "Example:\n"
       "  quorate bench locks --clients 64 --hold 1ms --seconds 30");
 }
@@ -291,19 +296,20 @@ void AddLockLoad(CLI::App& bench, Action* action) {
 void AddLeaseStorm(CLI::App& bench, Action* action) {
   const auto arguments = std::make_shared<ServiceLoad<LeaseStormOptions>>();
   LeaseStormOptions& options = arguments->options;
-  CLI::App* command = AddService(bench, action, "leases", "Let many leases with a key each end within one second.",
+  CLI::App* command = AddService(bench, action, "leases", "Expire many leases, each with one key, within one second.",
                                  RunLeaseStorm, arguments);
-  command->add_option("--leases", options.leases, "how many")
+  command->add_option("--leases", options.leases, "number of leases")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{10'000'000}))
       ->capture_default_str();
-  command->add_option("--after", options.after_seconds, "seconds from now on when they end; all are granted before")
+  command->add_option("--after", options.after_seconds, "time until the leases expire; all must be granted by then")
       ->check(CLI::Range(5.0, 86400.0))
       ->capture_default_str();
-  command->add_option("--rate", options.rate, "puts a second beside it")
+  command->add_option("--rate", options.rate, "background puts per second")
       ->check(CLI::Range(1.0, 1e6))
       ->capture_default_str();
   command->footer(
-      "Reports how long after their time the last keys went, and the puts' p99 in the 3 s before and meanwhile.\n"
+      "Reports how late the last keys were deleted, and the p99 latency of puts in the\n"
+      "3 s before expiry and during it.\n"
       "Example:\n"
       "  quorate bench leases --leases 100000 --after 25");
 }

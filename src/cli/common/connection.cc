@@ -74,27 +74,29 @@ std::string Variable(const std::string& name) {
 
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {
   const std::string to = "--" + of;
-  command.add_option(to + "cacert", arguments->cacert,
-                     "PEM certificates of the CAs that members are known by, for TLS");
-  command.add_option(to + "cert", arguments->cert, "PEM certificate to show to the members");
-  command.add_option(to + "key", arguments->key, "its key");
+  command.add_option(to + "cacert", arguments->cacert, "PEM CA certificates used to verify the members");
+  command.add_option(to + "cert", arguments->cert, "PEM client certificate for TLS");
+  command.add_option(to + "key", arguments->key, "private key of the client certificate");
   command.add_flag(to + "insecure-skip-tls-verify," + to + "insecure-skip-verify", arguments->insecure_skip_verify,
-                   "TLS with whoever answers");
-  command.add_option(to + "user", arguments->user, "NAME, whose password is then asked for, or NAME:PASSWORD");
+                   "use TLS without verifying the server's certificate");
+  command.add_option(to + "user", arguments->user,
+                     "user to log in as: NAME:PASSWORD, or NAME to be prompted for the password");
   static bool unused = false;  // what has https:// or a CA speaks TLS, the rest does not
   command.add_flag(to + "insecure-transport", unused)->group("");
-  command.add_option(to + "password", arguments->password, "of " + to + "user, which is then a name alone");
+  command.add_option(to + "password", arguments->password,
+                     "password for " + to + "user, which must then be a name only");
 }
 
 void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {
   CLI::Option* option =
-      command.add_option("--" + of + "space", arguments->space, "the space to work in, unless the address chooses one");
+      command.add_option("--" + of + "space", arguments->space, "space to use, unless the address selects one");
   if (of.empty()) option->envname("QUORATE_SPACE");
 }
 
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments) {
   command
-      .add_option("--endpoints", arguments->endpoints, "members to ask: host:port,... https://host:port, unix:///path")
+      .add_option("--endpoints", arguments->endpoints,
+                  "members to connect to: host:port,... https://host:port, unix:///path")
       ->envname(Variable("ENDPOINTS"))
       ->capture_default_str();
   AddSpaceOption(command, "", arguments);
@@ -105,7 +107,7 @@ void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments) {
     command.get_option("--" + std::string(name))->envname(Variable(variable));
   }
   command.get_option("--insecure-skip-tls-verify")->envname(Variable("INSECURE_SKIP_TLS_VERIFY"));
-  command.add_flag("--json", arguments->json, "one JSON object per line, for scripts");
+  command.add_flag("--json", arguments->json, "print one JSON object per line");
   AddIgnoredOptions(command);
 }
 
@@ -113,7 +115,7 @@ void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments) {
   AddEndpointOptions(command, arguments);
   command
       .add_option("--timeout,--command-timeout", arguments->timeout_seconds,
-                  "seconds (or 500ms, 2m) for the whole call, other members included")
+                  "timeout for the whole call, including retries on other members, like 500ms or 2m")
       ->envname(Variable("COMMAND_TIMEOUT"))
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();

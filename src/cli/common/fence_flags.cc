@@ -12,15 +12,18 @@
 namespace quorate::cli {
 
 void AddFenceOptions(CLI::App& command, FenceArguments* arguments) {
-  CLI::Option* const fence = command
-                                 .add_option("--fence", arguments->tokens,
-                                             "TOKEN or LOCK=TOKEN: write only while it holds; once for each lock")
-                                 ->allow_extra_args(false);
-  CLI::Option* const force =
+  CLI::Option* const fence =
       command
-          .add_option("--force-write", arguments->force_reason, "why you write below a guard without a token; recorded")
-          ->excludes(fence);
-  command.add_option("--who", arguments->author, "for that record; without it USER@HOST")->needs(force);
+          .add_option(
+              "--fence", arguments->tokens,
+              "TOKEN or LOCK=TOKEN: write only if this fencing token still holds its lock; repeat for each lock")
+          ->allow_extra_args(false);
+  CLI::Option* const force = command
+                                 .add_option("--force-write", arguments->force_reason,
+                                             "write guarded keys without a token, and record this reason")
+                                 ->excludes(fence);
+  command.add_option("--who", arguments->author, "author to record for --force-write (default: USER@HOST)")
+      ->needs(force);
 }
 
 Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* options) {

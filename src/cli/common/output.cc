@@ -117,11 +117,11 @@ void PrintLine(std::string_view text) {
 
 void AddOutputOptions(CLI::App& command, ConnectionArguments* arguments) {
   command
-      .add_option("-w,--write-out", arguments->write_out, "etcdctl's formats: simple, table, json, fields or protobuf")
+      .add_option("-w,--write-out", arguments->write_out,
+                  "output format, as in etcdctl: simple, table, json, fields or protobuf")
       ->envname(Variable("WRITE_OUT"))
       ->check(CLI::IsMember({"simple", "table", "json", "fields", "protobuf"}));
-  command.add_flag("--hex", arguments->hex, "keys and values in hexadecimal, where they are shown as they are")
-      ->envname(Variable("HEX"));
+  command.add_flag("--hex", arguments->hex, "print raw keys and values in hexadecimal")->envname(Variable("HEX"));
 }
 
 Format FormatOf(const ConnectionArguments& arguments) {

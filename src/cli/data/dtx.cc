@@ -140,7 +140,7 @@ int ResolveTransaction(const DtxArguments& arguments) {
 }  // namespace
 
 void AddDtx(CLI::App& app, Action* action) {
-  CLI::App* const dtx = app.add_subcommand("dtx", "Transactions across spaces and databases.");
+  CLI::App* const dtx = app.add_subcommand("dtx", "Run and manage transactions across spaces and SQL databases.");
   dtx->require_subcommand(1);
   auto arguments = std::make_shared<DtxArguments>();
   const auto add = [&](const char* name, const char* help, std::function<int()> run) {
@@ -148,21 +148,22 @@ void AddDtx(CLI::App& app, Action* action) {
     command->callback([action, run = std::move(run)] { *action = run; });
     return command;
   };
-  CLI::App* const ls = add("ls", "Those that are open, and the keys that they hold since when.",
+  CLI::App* const ls = add("ls", "List open transactions, the keys they lock, and their age.",
                            [arguments] { return ListTransactions(*arguments); });
-  ls->add_flag("--all", arguments->all, "also those that are decided");
-  CLI::App* const show =
-      add("show", "What became of one with databases.", [arguments] { return ShowTransaction(*arguments); });
-  show->add_option("ID", arguments->id, "the transaction")->required();
-  CLI::App* const resolve = add("resolve", "Decide where nobody else can; recorded with who and why.",
-                                [arguments] { return ResolveTransaction(*arguments); });
-  resolve->add_option("ID", arguments->id, "the transaction");
+  ls->add_flag("--all", arguments->all, "also list decided transactions");
+  CLI::App* const show = add("show", "Show the outcome of a transaction that includes SQL databases.",
+                             [arguments] { return ShowTransaction(*arguments); });
+  show->add_option("ID", arguments->id, "transaction ID")->required();
+  CLI::App* const resolve =
+      add("resolve", "Commit or abort a stuck transaction manually, recording the user and reason.",
+          [arguments] { return ResolveTransaction(*arguments); });
+  resolve->add_option("ID", arguments->id, "transaction ID");
   resolve->add_option("OUTCOME", arguments->outcome, "commit or abort");
-  resolve->add_option("--why", arguments->reason, "for those who come after");
-  resolve->add_option("--attempt", arguments->attempt, "which one, where there were several; without it the last")
+  resolve->add_option("--why", arguments->reason, "reason to record with the decision");
+  resolve->add_option("--attempt", arguments->attempt, "attempt to resolve, if there were several (default: the last)")
       ->check(CLI::Range(1u, txn::kAttemptsMax));
   resolve->add_flag("--restored", arguments->restored,
-                    "you have looked at the store that was restored: go on with what was begun before");
+                    "confirm that you have checked the restored store, and resume recovery of earlier transactions");
   for (CLI::App* const command : {ls, show, resolve}) AddConnectionOptions(*command, arguments.get());
 
   AddDriversCommands(*dtx, action);

@@ -105,29 +105,30 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
   const auto add = [&](const char* name, const char* help, std::function<int()> run) {
     CLI::App* const command = dtx.add_subcommand(name, help);
     command->callback([action, run = std::move(run)] { *action = run; });
-    command->add_option("--databases,--config", arguments->databases, "the file that names the databases")->required();
+    command->add_option("--databases,--config", arguments->databases, "file that lists the SQL databases")->required();
     AddEndpointOptions(*command, arguments.get());
-    command->add_option("--password-file", arguments->password_file, "of --user");
+    command->add_option("--password-file", arguments->password_file, "file that contains the password for --user");
     return command;
   };
-  CLI::App* const run = add("run", "Carry out the steps of a file: all of them, or none.",
+  CLI::App* const run = add("run", "Run the steps in a file as one atomic transaction.",
                             [arguments] { return RunStepsFile(*arguments); });
   run->get_option("--databases")->required(false);
   run->add_option("--commit", arguments->commit_protocol,
-                  "of spaces alone: one-round, or classic two-phase commit to compare")
+                  "commit protocol when no database takes part: one-round, or classic (two-phase commit)")
       ->check(CLI::IsMember({"one-round", "classic"}));
-  run->add_option("FILE", arguments->steps_file, "the steps, as docs/guide/transactions.md has them")->required();
-  run->add_option("--id", arguments->id, "of your own: with the same one it never happens twice");
-  run->add_option("--limit", arguments->time_limit, "seconds that it may take (30)");
-  run->add_flag("--dry-run", arguments->dry_run, "only say what would be done");
-  add("recover", "End what programs have left prepared in the databases, until it is stopped.",
+  run->add_option("FILE", arguments->steps_file, "file of steps; see docs/guide/transactions.md")->required();
+  run->add_option("--id", arguments->id,
+                  "your own transaction ID; a transaction with the same ID is applied at most once");
+  run->add_option("--limit", arguments->time_limit, "time limit in seconds (default: 30)");
+  run->add_flag("--dry-run", arguments->dry_run, "show what would be done, without doing it");
+  add("recover", "Resolve prepared transactions that clients left in the databases. Runs until stopped.",
       [arguments] { return ExecDrivers("recover", *arguments); });
-  CLI::App* const serve = add("serve", "Beside an etcd: do what a member of Quorate does for transactions.",
+  CLI::App* const serve = add("serve", "Serve Quorate's transaction API and run recovery for an etcd cluster.",
                               [arguments] { return ServeLedger(*arguments); });
-  serve->add_option("--listen", arguments->listen, "HOST:PORT for programs: gRPC, and JSON below /v3/dtx/")
+  serve->add_option("--listen", arguments->listen, "HOST:PORT to listen on for gRPC, and for JSON under /v3/dtx/")
       ->capture_default_str();
-  serve->add_option("--cert-file", arguments->cert_file, "PEM certificate of that port: it speaks TLS then");
-  serve->add_option("--key-file", arguments->key_file, "its key");
+  serve->add_option("--cert-file", arguments->cert_file, "PEM server certificate; enables TLS on --listen");
+  serve->add_option("--key-file", arguments->key_file, "private key for --cert-file");
 }
 
 }  // namespace quorate::cli

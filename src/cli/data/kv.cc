@@ -43,8 +43,8 @@ void AddGet(CLI::App& kv, Action* action) {
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(
-      "Prints a line with the key and a line with its value. A key that is not there prints nothing and is no "
-      "failure.\n"
+      "Prints the key on one line and its value on the next. A missing key prints\n"
+      "nothing and is not an error.\n"
       "Examples:\n"
       "  quorate kv get greeting\n"
       "  quorate kv get --prefix /services/ --keys-only\n"
@@ -71,7 +71,8 @@ void AddPut(CLI::App& kv, Action* action) {
   auto arguments = std::make_shared<Put>();
   CLI::App* command = kv.add_subcommand("put", "Write a key.");
   AddPutFlags(*command, &arguments->put);
-  CLI::Option* value = command->add_option("VALUE", arguments->put.value, "taken from standard input when absent");
+  CLI::Option* value =
+      command->add_option("VALUE", arguments->put.value, "value to write (default: read from standard input)");
   AddFenceOptions(*command, &arguments->connection.fence);
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
@@ -79,7 +80,7 @@ void AddPut(CLI::App& kv, Action* action) {
       "Examples:\n"
       "  quorate kv put greeting hello\n"
       "  quorate kv put config < config.json       the value is every byte of the file\n"
-      "  quorate kv put -- greeting --hello        behind -- nothing is a flag\n"
+      "  quorate kv put -- greeting --hello        nothing after -- is a flag\n"
       "  quorate kv put greeting hi --prev-kv");
   command->callback([arguments, action, value] {
     arguments->value_given = value->count() > 0;
@@ -146,19 +147,19 @@ Result<std::string> AskForTxn() {
 
 void AddTxn(CLI::App& kv, Action* action) {
   auto arguments = std::make_shared<Txn>();
-  CLI::App* command =
-      kv.add_subcommand("txn", "Compare, then write and read, in one atomic step. Read from standard input.");
-  command->add_flag("-i,--interactive", arguments->interactive, "ask for each part");
+  CLI::App* command = kv.add_subcommand("txn", "Run an atomic transaction read from standard input.");
+  command->add_flag("-i,--interactive", arguments->interactive, "prompt for each part");
   AddFenceOptions(*command, &arguments->fence);
   AddConnectionOptions(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->footer(
-      "Three parts, each ended by a blank line: compares, requests for when all hold, requests for when one does not.\n"
-      "Compares: version|create|mod|value|lease(\"KEY\") =|!=|<|> \"VALUE\". Requests: get, put, del with their "
-      "flags.\n"
-      "\"...\" knows \\\" \\\\ \\n \\t \\xHH. Prints SUCCESS or FAILURE (which requests ran) and their answers; both "
-      "exit 0.\n"
-      "Example: write it only if it is not there\n"
+      "The input has three parts, each ended by a blank line: the compares, the\n"
+      "requests to run if all compares succeed, and the requests to run otherwise.\n"
+      "Compares: version|create|mod|value|lease(\"KEY\") =|!=|<|> \"VALUE\".\n"
+      "Requests: get, put, del with their flags.\n"
+      "Quoted strings support the escapes \\\" \\\\ \\n \\t \\xHH.\n"
+      "Prints SUCCESS or FAILURE, then the responses. Exit status is 0 for both.\n"
+      "Example: write a key only if it does not exist\n"
       "  quorate kv txn <<'END'\n"
       "  create(\"greeting\") = \"0\"\n"
       "\n"
@@ -188,12 +189,12 @@ void AddKv(CLI::App& app, Action* action, const std::vector<std::string>* tail) 
   AddWatch(*kv, action, tail);
   AddTxn(*kv, action);
   kv->footer(
-      "The same without the word kv: quorate get, put, del, watch, txn.\n"
+      "You can omit the word kv: quorate get, put, del, watch, txn.\n"
       "Examples:\n"
       "  quorate kv put greeting hello\n"
       "  quorate kv get greeting\n"
       "  quorate kv watch --prefix \"\"\n"
-      "`quorate kv COMMAND --help` explains each.");
+      "Run `quorate kv COMMAND --help` for details.");
 }
 
 void AddShortKv(CLI::App& app, Action* action, const std::vector<std::string>* tail) {

@@ -25,43 +25,45 @@ const CLI::Range kFromZero(std::int64_t{0}, std::int64_t{INT64_MAX});
 constexpr std::string_view kEverything("\0", 1);  // as a range's end: from the key on
 
 void AddRangeFlags(CLI::App& command, bool* prefix, bool* from_key) {
-  command.add_flag("--prefix", *prefix, "every key that begins with KEY");
-  command.add_flag("--from-key", *from_key, "every key from KEY on, in byte order");
+  command.add_flag("--prefix", *prefix, "select all keys that start with KEY");
+  command.add_flag("--from-key", *from_key, "select KEY and all later keys, in byte order");
 }
 
 }  // namespace
 
 void AddGetFlags(CLI::App& command, GetArguments* arguments) {
   command.add_option("KEY", arguments->key)->required();
-  command.add_option("RANGE_END", arguments->range_end, "with it: every key of [KEY, RANGE_END)");
+  command.add_option("RANGE_END", arguments->range_end, "select all keys in the range [KEY, RANGE_END)");
   AddRangeFlags(command, &arguments->prefix, &arguments->from_key);
-  command.add_option("--limit", arguments->limit, "at most so many keys; 0 = no limit")->check(kFromZero);
-  command.add_option("--rev", arguments->revision, "as of this revision; 0 = now")->check(kFromZero);
-  command.add_flag("--keys-only", arguments->keys_only, "keys without their values");
-  command.add_flag("--print-value-only", arguments->print_value_only, "values without their keys");
-  command.add_flag("--count-only", arguments->count_only, "only how many keys");
-  command.add_option("--order", arguments->order, "ASCEND or DESCEND")
+  command.add_option("--limit", arguments->limit, "maximum number of keys; 0 = no limit")->check(kFromZero);
+  command.add_option("--rev", arguments->revision, "read at this revision; 0 = latest")->check(kFromZero);
+  command.add_flag("--keys-only", arguments->keys_only, "print only the keys");
+  command.add_flag("--print-value-only", arguments->print_value_only, "print only the values");
+  command.add_flag("--count-only", arguments->count_only, "print only the number of keys");
+  command.add_option("--order", arguments->order, "sort order: ASCEND or DESCEND")
       ->transform(CLI::IsMember(kOrders, CLI::ignore_case));
-  command.add_option("--sort-by", arguments->sort_by, "CREATE, KEY, MODIFY, VALUE or VERSION")
+  command.add_option("--sort-by", arguments->sort_by, "sort field: CREATE, KEY, MODIFY, VALUE or VERSION")
       ->transform(CLI::IsMember(kTargets, CLI::ignore_case));
-  command.add_flag("--serializable", arguments->serializable, "from the asked member's state, which may be behind");
-  command.add_option("--consistency", arguments->consistency, "l: linearizable; s: as --serializable")
+  command.add_flag("--serializable", arguments->serializable, "read the member's local state, which may be stale");
+  command
+      .add_option("--consistency", arguments->consistency,
+                  "l for linearizable, or s for serializable (same as --serializable)")
       ->check(CLI::IsMember({"l", "s"}));
 }
 
 void AddPutFlags(CLI::App& command, PutArguments* arguments) {
   command.add_option("KEY", arguments->key)->required();
-  command.add_option("--lease", arguments->lease, "the lease that the key lives by, in hexadecimal");
-  command.add_flag("--prev-kv", arguments->prev_kv, "show what was there before");
-  command.add_flag("--ignore-value", arguments->ignore_value, "keep the value that is there");
-  command.add_flag("--ignore-lease", arguments->ignore_lease, "keep the lease that is there");
+  command.add_option("--lease", arguments->lease, "ID of the lease to attach the key to, in hexadecimal");
+  command.add_flag("--prev-kv", arguments->prev_kv, "show the previous key and value");
+  command.add_flag("--ignore-value", arguments->ignore_value, "keep the current value");
+  command.add_flag("--ignore-lease", arguments->ignore_lease, "keep the current lease");
 }
 
 void AddDeleteFlags(CLI::App& command, DeleteArguments* arguments) {
   command.add_option("KEY", arguments->key)->required();
-  command.add_option("RANGE_END", arguments->range_end, "with it: every key of [KEY, RANGE_END)");
+  command.add_option("RANGE_END", arguments->range_end, "select all keys in the range [KEY, RANGE_END)");
   AddRangeFlags(command, &arguments->prefix, &arguments->from_key);
-  command.add_flag("--prev-kv", arguments->prev_kv, "show what was deleted");
+  command.add_flag("--prev-kv", arguments->prev_kv, "show the deleted keys and values");
 }
 
 Result<KeyRange> MakeRange(const std::string& key, const std::string& range_end, bool prefix, bool from_key) {

@@ -178,26 +178,26 @@ CLI::App* AddOne(CLI::App& lease, Action* action, const std::string& name, const
 }  // namespace
 
 void AddLease(CLI::App& app, Action* action) {
-  CLI::App* lease = app.add_subcommand("lease", "Leases: keys that are deleted when nobody renews them.");
+  CLI::App* lease = app.add_subcommand("lease", "Manage leases, which delete their keys unless they are renewed.");
   lease->require_subcommand(1);
   const auto arguments = std::make_shared<LeaseArguments>();
   const auto with_id = [&](CLI::App* command) {
-    command->add_option("LEASE", arguments->id, "its id, in hexadecimal")->required();
+    command->add_option("LEASE", arguments->id, "lease ID, in hexadecimal")->required();
     return command;
   };
-  CLI::App* grant = AddOne(*lease, action, "grant", "Make a lease.", Grant, arguments);
-  grant->add_option("TTL", arguments->ttl_seconds, "seconds that it lives without being renewed")
+  CLI::App* grant = AddOne(*lease, action, "grant", "Create a lease.", Grant, arguments);
+  grant->add_option("TTL", arguments->ttl_seconds, "seconds until the lease expires unless it is renewed")
       ->required()
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{9'000'000'000}));
-  grant->add_option("--id", arguments->id, "its id, in hexadecimal (default: the server chooses)");
+  grant->add_option("--id", arguments->id, "lease ID, in hexadecimal (default: chosen by the server)");
   grant->footer(
       "Example:\n"
       "  quorate lease grant 60        then: quorate kv put --lease ID service/a 10.0.0.1");
-  with_id(AddOne(*lease, action, "revoke", "End a lease and delete its keys.", Revoke, arguments));
+  with_id(AddOne(*lease, action, "revoke", "Revoke a lease and delete its keys.", Revoke, arguments));
   with_id(AddOne(*lease, action, "timetolive", "Show how long a lease has left.", TimeToLive, arguments))
-      ->add_flag("--keys", arguments->keys, "the keys that live by it, too");
+      ->add_flag("--keys", arguments->keys, "also list the keys attached to the lease");
   with_id(AddOne(*lease, action, "keep-alive", "Renew a lease until Ctrl-C.", KeepAlive, arguments))
-      ->add_flag("--once", arguments->once, "renew it one time only");
+      ->add_flag("--once", arguments->once, "renew once and exit");
   AddOne(*lease, action, "list", "Show all leases.", List, arguments);
 }
 

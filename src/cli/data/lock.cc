@@ -153,20 +153,19 @@ int RunElect(const ElectArguments& arguments) {
 void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail) {
   const auto arguments = std::make_shared<LockArguments>();
   CLI::App* lock = app.add_subcommand("lock", "Hold a lock until Ctrl-C, or while a command runs.");
-  lock->add_option("NAME", arguments->name, "of the lock")->required();
-  lock->add_option("--ttl", arguments->ttl_seconds, "seconds after which a holder that is gone loses it")
+  lock->add_option("NAME", arguments->name, "lock name")->required();
+  lock->add_option("--ttl", arguments->ttl_seconds, "seconds until an unresponsive holder loses the lock")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{9'000'000'000}))
       ->capture_default_str();
   AddConnectionOptions(*lock, arguments.get());
   AddOutputOptions(*lock, arguments.get());
   lock->prefix_command();  // what follows the name is the command
   lock->footer(
-      "With a command: `quorate lock NAME [--] COMMAND ARGUMENT...` runs it while it holds the lock, gives the lock "
-      "back\n"
-      "and ends with the command's exit status. The command finds ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment.\n"
-      "A lock guards only what honours it: give ETCD_LOCK_REV, which rises with each holder, to what is guarded, and "
-      "let\n"
-      "that refuse lower ones.\n"
+      "`quorate lock NAME [--] COMMAND ARGUMENT...` runs the command while holding the\n"
+      "lock, releases the lock, and exits with the command's exit status. The command's\n"
+      "environment has ETCD_LOCK_KEY and ETCD_LOCK_REV.\n"
+      "The lock is advisory. ETCD_LOCK_REV increases with each holder: pass it to the\n"
+      "protected resource, and have that resource reject lower values.\n"
       "Examples:\n"
       "  quorate lock deploy\n"
       "  quorate lock deploy -- ./deploy.sh production");
@@ -184,14 +183,15 @@ void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail
 
 void AddElect(CLI::App& app, Action* action) {
   const auto arguments = std::make_shared<ElectArguments>();
-  CLI::App* elect = app.add_subcommand("elect", "Stand for an election and hold the office until Ctrl-C, or look on.");
-  elect->add_option("NAME", arguments->name, "of the election")->required();
-  CLI::Option* value = elect->add_option("PROPOSAL", arguments->value, "what the elected one stands for");
-  elect->add_flag("-l,--listen", arguments->listen, "show who is elected, now and later, and do not stand");
+  CLI::App* elect =
+      app.add_subcommand("elect", "Campaign in an election and lead until Ctrl-C, or observe an election.");
+  elect->add_option("NAME", arguments->name, "election name")->required();
+  CLI::Option* value = elect->add_option("PROPOSAL", arguments->value, "value to publish if elected");
+  elect->add_flag("-l,--listen", arguments->listen, "show the current and later leaders, without campaigning");
   AddConnectionOptions(*elect, arguments.get());
   AddOutputOptions(*elect, arguments.get());
   elect->footer(
-      "Prints the elected one's key and proposal.\n"
+      "Prints the leader's key and proposal.\n"
       "Examples:\n"
       "  quorate elect primary host-1\n"
       "  quorate elect primary --listen");

@@ -43,12 +43,12 @@ struct Watch {
 };
 
 void AddWatchFlags(CLI::App& command, Watch* arguments) {
-  command.add_option("RANGE_END", arguments->range_end, "with it: every key of [KEY, RANGE_END)");
-  command.add_flag("--prefix", arguments->prefix, "every key that begins with KEY");
-  command.add_flag("--from-key", arguments->from_key, "every key from KEY on, in byte order");
-  command.add_option("--rev", arguments->revision, "begin with this revision's changes; 0 = from now on")
+  command.add_option("RANGE_END", arguments->range_end, "select all keys in the range [KEY, RANGE_END)");
+  command.add_flag("--prefix", arguments->prefix, "select all keys that start with KEY");
+  command.add_flag("--from-key", arguments->from_key, "select KEY and all later keys, in byte order");
+  command.add_option("--rev", arguments->revision, "start at this revision; 0 = from now on")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
-  command.add_flag("--prev-kv", arguments->prev_kv, "show what was there before, too");
+  command.add_flag("--prev-kv", arguments->prev_kv, "also show the previous key and value");
 }
 
 // What is watched may stand in the environment instead, as for etcdctl. False when nothing says it.
@@ -194,17 +194,19 @@ void AddWatch(CLI::App& app, Action* action, const std::vector<std::string>* tai
   CLI::App* command = app.add_subcommand("watch", "Show every change of a key or of a range as it happens.");
   CLI::Option* key = command->add_option("KEY", arguments->key);
   AddWatchFlags(*command, arguments.get());
-  command->add_option("--count", arguments->count, "stop after so many events; 0 = at Ctrl-C")
+  command->add_option("--count", arguments->count, "exit after this many events; 0 = run until Ctrl-C")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
   command->add_flag("-i,--interactive", arguments->interactive,
-                    "begin watches by lines: watch [flags] KEY [RANGE_END]");
+                    "read watches from standard input, one per line: watch [flags] KEY [RANGE_END]");
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(
-      "Prints PUT or DELETE, the key and the value. A member that is lost is replaced by another without missing a\n"
-      "change; it ends when none is reached for --timeout. Behind --, a command that is run on each change; it finds\n"
-      "ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE in its environment. Without KEY, ETCDCTL_WATCH_KEY and\n"
-      "ETCDCTL_WATCH_RANGE_END say what is watched.\n"
+      "Prints PUT or DELETE, the key and the value. If a member fails, the watch\n"
+      "resumes on another without missing a change. It exits if no member is reachable\n"
+      "for --timeout.\n"
+      "A command after -- runs on each change, with ETCD_WATCH_REVISION, _EVENT_TYPE,\n"
+      "_KEY and _VALUE in its environment.\n"
+      "If KEY is omitted, ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END are used.\n"
       "Examples:\n"
       "  quorate watch greeting\n"
       "  quorate watch --prefix /services/ --json\n"

@@ -72,37 +72,39 @@ int RunImport(const ImportArguments& arguments) {
 }  // namespace
 
 void AddImport(CLI::App& app, Action* action) {
-  CLI::App* import = app.add_subcommand("import", "Take over the data of another server.");
+  CLI::App* import = app.add_subcommand("import", "Import data from etcd, ZooKeeper or Consul.");
   import->require_subcommand(1);
   auto arguments = std::make_shared<ImportArguments>();
-  CLI::App* etcd = import->add_subcommand("etcd", "Copy a live etcd into a running cluster, and follow it.");
-  etcd->add_option("ENDPOINT", arguments->from.endpoints, "of the etcd that is copied: host:port,...")->required();
-  etcd->add_option("--to,--endpoints", arguments->to.endpoints, "members of the cluster that takes it: host:port,...")
+  CLI::App* etcd = import->add_subcommand("etcd", "Copy a live etcd into a running cluster, and follow its changes.");
+  etcd->add_option("ENDPOINT", arguments->from.endpoints, "endpoints of the source etcd: host:port,...")->required();
+  etcd->add_option("--to,--endpoints", arguments->to.endpoints, "members of the destination cluster: host:port,...")
       ->envname("QUORATE_ENDPOINTS")
       ->capture_default_str();
-  etcd->add_option("--prefix", arguments->options.prefix, "only the keys that begin with it");
-  etcd->add_flag("--force", arguments->options.force, "replace what the destination holds there");
-  etcd->add_flag("--once", arguments->options.once, "end when it has caught up, instead of at Ctrl-C");
-  etcd->add_option("--patience", arguments->options.patience_seconds, "how long a server may be away")
+  etcd->add_option("--prefix", arguments->options.prefix, "copy only the keys with this prefix");
+  etcd->add_flag("--force", arguments->options.force,
+                 "overwrite the destination's keys in the copied range, and delete those not in the source");
+  etcd->add_flag("--once", arguments->options.once, "exit once caught up, instead of waiting for Ctrl-C");
+  etcd->add_option("--patience", arguments->options.patience_seconds, "how long to retry an unreachable server")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
-  etcd->add_option("--timeout", arguments->to.timeout_seconds, "seconds for one call")
+  etcd->add_option("--timeout", arguments->to.timeout_seconds, "timeout for one call")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
-  etcd->add_flag("--json", arguments->to.json, "one JSON object in the end, for scripts");
+  etcd->add_flag("--json", arguments->to.json, "print one JSON object at the end");
   AddFenceOptions(*etcd, &arguments->to.fence);
   AddSpaceOption(*etcd, "", &arguments->to);
   AddSpaceOption(*etcd, "from-", &arguments->from);
   AddSecurityOptions(*etcd, "", &arguments->to);
   AddSecurityOptions(*etcd, "from-", &arguments->from);
   etcd->footer(
-      "Copies all keys as of one revision, then follows the changes. Ctrl-C, when nobody writes to the source any "
-      "more,\n"
-      "lets it catch up and compares both sides key by key; exit status 0 says that they are equal. Leases keep their "
-      "ids\n"
-      "and what they have left, and are renewed while their owners renew them at the source. A second Ctrl-C breaks "
-      "off.\n"
-      "Not copied: users and roles, alarms, members, history; create and mod revisions and versions are new.\n"
+      "Copies all keys at one revision, then follows changes. To finish, stop all\n"
+      "writes to the source and press Ctrl-C. The import then catches up and compares\n"
+      "both sides key by key. Exit status 0 means that they are equal. A second Ctrl-C\n"
+      "aborts.\n"
+      "Leases keep their IDs and remaining time, and are renewed as long as their\n"
+      "owners renew them at the source.\n"
+      "Users, roles, alarms, members and history are not copied. Keys get new create\n"
+      "revisions, mod revisions and versions.\n"
       "Examples:\n"
       "  quorate import etcd 10.0.0.9:2379 --to 10.0.0.1:2379,10.0.0.2:2379\n"
       "  quorate import etcd 10.0.0.9:2379 --prefix /registry/ --once --json");

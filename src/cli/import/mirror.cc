@@ -136,22 +136,22 @@ int RunMirror(const MirrorArguments& arguments) {
 
 void AddMirror(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<MirrorArguments>();
-  CLI::App* command =
-      app.add_subcommand("make-mirror", "Copy the keys to another cluster, and go on with each change.");
-  command->add_option("DESTINATION", arguments->to.endpoints, "members of the other cluster: host:port,...")
+  CLI::App* command = app.add_subcommand("make-mirror", "Copy keys to another cluster, and keep mirroring changes.");
+  command->add_option("DESTINATION", arguments->to.endpoints, "members of the destination cluster: host:port,...")
       ->required();
-  command->add_option("--prefix", arguments->prefix, "only the keys that begin with it");
-  command->add_option("--dest-prefix", arguments->to_prefix, "what they begin with there instead");
-  command->add_flag("--no-dest-prefix", arguments->strip_prefix, "without the prefix there");
-  command->add_option("--rev", arguments->revision, "only the changes from this revision on; 0 = all keys first")
+  command->add_option("--prefix", arguments->prefix, "copy only the keys with this prefix");
+  command->add_option("--dest-prefix", arguments->to_prefix, "replace --prefix with this prefix in the destination");
+  command->add_flag("--no-dest-prefix", arguments->strip_prefix, "remove --prefix from the keys in the destination");
+  command->add_option("--rev", arguments->revision, "copy only changes from this revision on; 0 = copy all keys first")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
   AddConnectionOptions(*command, &arguments->from);
   AddSpaceOption(*command, "dest-", &arguments->to);
   AddSecurityOptions(*command, "dest-", &arguments->to);
   command->footer(
-      "It runs until Ctrl-C, and prints every half minute how many keys were written. Leases are not copied: keys stay "
-      "there\n"
-      "until they are deleted here. `quorate import etcd` copies leases, too, and compares both sides in the end.\n"
+      "Runs until Ctrl-C, and prints the number of keys written every 30 seconds.\n"
+      "Leases are not copied: keys stay in the destination until they are deleted in\n"
+      "the source. `quorate import etcd` also copies leases, and compares both sides at\n"
+      "the end.\n"
       "Examples:\n"
       "  quorate make-mirror --prefix /config/ 10.0.1.1:2379\n"
       "  quorate make-mirror --prefix /config/ --dest-prefix /paris/config/ 10.0.1.1:2379");

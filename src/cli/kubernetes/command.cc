@@ -86,19 +86,20 @@ Status RestoreInPod(const PodArguments& arguments) {
 
 void AddKubernetes(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<kubernetes::PodArguments>();
-  CLI::App* group = app.add_subcommand("kubernetes", "What the pods of deploy/kubernetes run.")->require_subcommand(1);
+  CLI::App* group = app.add_subcommand("kubernetes", "Run or restore a member inside a pod of deploy/kubernetes.")
+                        ->require_subcommand(1);
   const auto add = [&](const std::string& name, const char* help, Status (*run)(const kubernetes::PodArguments&)) {
     CLI::App* command = group->add_subcommand(name, help);
     command->add_option("--config", arguments->config_file, "a TOML file with the flags of `quorate serve`")
         ->envname("QUORATE_CONFIG");
     command
         ->add_option("--service-account", arguments->account_dir,
-                     "the folder with token, ca.crt and namespace, if not the kubelet's")
+                     "directory with token, ca.crt and namespace (default: the one the kubelet mounts)")
         ->envname("QUORATE_SERVICE_ACCOUNT");
     command->footer(
-        "Settings are those of `quorate serve`, as variables or in the file.\n"
-        "QUORATE_NAME is the pod's name, QUORATE_ADVERTISE_PEER its address in the\n"
-        "headless service, QUORATE_DATA_DIR its volume.");
+        "Takes the settings of `quorate serve` from environment variables or --config.\n"
+        "QUORATE_NAME is the pod's name, QUORATE_ADVERTISE_PEER is its address in the\n"
+        "headless service, and QUORATE_DATA_DIR is its volume.");
     command->callback([=] {
       *action = [=, command_name = "kubernetes " + name] {
         const Status result = run(*arguments);
@@ -107,15 +108,14 @@ void AddKubernetes(CLI::App& app, Action* action) {
     });
     return command;
   };
-  add("serve", "Run a pod's member: it founds, joins and leaves as `replicas` says.", kubernetes::ServeInPod)
+  add("serve", "Run a pod's member, which creates, joins or leaves the cluster to match `replicas`.",
+      kubernetes::ServeInPod)
       ->add_option("--listen-probes", arguments->listen_probes,
-                   "HOST:PORT for /livez, /readyz and /metrics alone, in plain HTTP");
+                   "HOST:PORT that serves only /livez, /readyz and /metrics, over plain HTTP");
   CLI::App* restore =
-      add("restore", "Begin the cluster anew from a backup, on pod 0's volume.", kubernetes::RestoreInPod);
-  restore->add_option("FILE", arguments->backup, "a snapshot, or a folder: its newest *.snap")->required();
-  restore
-      ->add_option("--bump-revision", arguments->bump,
-                   "by how much the revision is raised; a thousand million unless set")
+      add("restore", "Create a new cluster from a backup, on pod 0's volume.", kubernetes::RestoreInPod);
+  restore->add_option("FILE", arguments->backup, "snapshot, or a directory to use its newest *.snap")->required();
+  restore->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: one billion)")
       ->envname("QUORATE_BUMP_REVISION");
 }
 

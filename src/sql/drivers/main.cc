@@ -74,35 +74,36 @@ std::string HostName() {
 }
 
 int Main(int argc, char** argv) {
-  CLI::App app{"Transactions over databases and keys: what needs the databases' own libraries."};
+  CLI::App app{"Run the transaction commands that need the SQL client libraries."};
   app.name("quorate-drivers");
   app.require_subcommand(1);
   Arguments arguments;
   const auto add_common_options = [&arguments](CLI::App* command) {
-    command->add_option("--databases", arguments.databases_file, "the file that names the databases")->required();
-    command->add_option("--endpoints", arguments.endpoints, "members of the store, or of an etcd")
+    command->add_option("--databases", arguments.databases_file, "file that lists the SQL databases")->required();
+    command->add_option("--endpoints", arguments.endpoints, "Quorate or etcd members to connect to")
         ->capture_default_str();
-    command->add_option("--user", arguments.user, "of the store, where it has users");
-    command->add_option("--password-file", arguments.password_file, "of --user");
-    command->add_option("--cacert", arguments.cacert, "PEM certificates of the CAs that members are known by, for TLS");
-    command->add_option("--cert", arguments.cert, "PEM certificate to show to the members");
-    command->add_option("--key", arguments.key, "its key");
+    command->add_option("--user", arguments.user, "user name, if the store requires authentication");
+    command->add_option("--password-file", arguments.password_file, "file that contains the password for --user");
+    command->add_option("--cacert", arguments.cacert, "PEM CA certificates used to verify the members");
+    command->add_option("--cert", arguments.cert, "PEM client certificate for TLS");
+    command->add_option("--key", arguments.key, "private key for --cert");
   };
-  CLI::App* const recover = app.add_subcommand("recover", "End what programs have left prepared, until it is stopped.");
+  CLI::App* const recover =
+      app.add_subcommand("recover", "Resolve prepared transactions that clients left behind. Runs until stopped.");
   add_common_options(recover);
-  recover->add_option("--space", arguments.space, "the space whose transactions are recovered; default without it");
-  recover->add_option("--name", arguments.name, "how others see who looks after transactions; without it this host");
+  recover->add_option("--space", arguments.space, "space whose transactions to recover (default: the space `default`)");
+  recover->add_option("--name", arguments.name, "name that identifies this recovery process (default: the host name)");
   // Used by `quorate serve --databases`, which cannot stop this process if it is killed itself.
-  recover->add_flag("--with-parent", arguments.with_parent, "end when the program that started this one has")
-      ->group("");
-  CLI::App* const run = app.add_subcommand("run", "Carry out the steps of a file as one transaction.");
+  recover->add_flag("--with-parent", arguments.with_parent, "exit when the parent process exits")->group("");
+  CLI::App* const run = app.add_subcommand("run", "Run the steps in a file as one atomic transaction.");
   add_common_options(run);
-  run->add_option("FILE", arguments.steps_file, "the steps")->required();
-  run->add_option("--id", arguments.run.id, "of your own: with the same one it never happens twice");
-  run->add_option("--limit", arguments.limit_seconds, "seconds that it may take")
+  run->add_option("FILE", arguments.steps_file, "file of steps")->required();
+  run->add_option("--id", arguments.run.id,
+                  "your own transaction ID; a transaction with the same ID is applied at most once");
+  run->add_option("--limit", arguments.limit_seconds, "time limit in seconds")
       ->capture_default_str()
       ->check(CLI::Range(1.0, 3600.0));
-  run->add_flag("--dry-run", arguments.run.dry_run, "only say what would be done");
+  run->add_flag("--dry-run", arguments.run.dry_run, "show what would be done, without doing it");
   CLI11_PARSE(app, argc, argv);
 
   const Result<std::vector<DatabaseConfig>> databases = dtx::ReadDatabases(arguments.databases_file);

@@ -81,16 +81,16 @@ void Add(CLI::App* auth, const char* name, const char* help, Action* action, int
 }  // namespace
 
 void AddAuth(CLI::App& app, Action* action) {
-  CLI::App* auth = app.add_subcommand("auth", "Whether users and permissions are asked for.");
+  CLI::App* auth = app.add_subcommand("auth", "Enable, disable or check authentication.");
   auth->require_subcommand(1);
   auth->footer(
       "First time:\n"
       "  quorate user add root:SECRET\n"
       "  quorate auth enable\n"
-      "  quorate --help; from here on: quorate COMMAND --user root:SECRET");
-  Add(auth, "enable", "Ask for them from now on; the user root must be there.", action, Enable);
-  Add(auth, "disable", "Let everybody do everything.", action, Disable);
-  Add(auth, "status", "Whether it is enabled, and the auth revision.", action, ShowStatus);
+      "From then on, run: quorate COMMAND --user root:SECRET");
+  Add(auth, "enable", "Enable authentication. The user root must exist.", action, Enable);
+  Add(auth, "disable", "Disable authentication, giving every client full access.", action, Disable);
+  Add(auth, "status", "Show whether authentication is enabled, and the auth revision.", action, ShowStatus);
 }
 
 }  // namespace quorate::cli

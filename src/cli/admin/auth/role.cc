@@ -133,10 +133,10 @@ RoleCommand AddRoleCommand(CLI::App* role, const char* name, const char* help, A
 void AddRange(const RoleCommand& command) {
   RoleArguments& arguments = *command.arguments;
   command.app->add_option("KEY", arguments.key)->required();
-  command.app->add_option("END", arguments.end, "the first key behind the range; without it, KEY alone")
+  command.app->add_option("END", arguments.end, "end of the range, exclusive (default: KEY only)")
       ->each([&arguments](const std::string&) { arguments.end_given = true; });
-  command.app->add_flag("--prefix", arguments.prefix, "every key that begins with KEY");
-  command.app->add_flag("--from-key", arguments.from_key, "KEY and every key behind it");
+  command.app->add_flag("--prefix", arguments.prefix, "select all keys that start with KEY");
+  command.app->add_flag("--from-key", arguments.from_key, "select KEY and all later keys, in byte order");
 }
 
 }  // namespace
@@ -169,23 +169,23 @@ void PrintRole(const std::string& role, const etcdserverpb::AuthRoleGetResponse&
 }
 
 void AddRole(CLI::App& app, Action* action) {
-  CLI::App* role = app.add_subcommand("role", "Roles, and the keys that they permit.");
+  CLI::App* role = app.add_subcommand("role", "Manage roles and their key permissions.");
   role->require_subcommand(1);
-  RoleCommand command = AddRoleCommand(role, "add", "Make a role.", action, CreateRole);
+  RoleCommand command = AddRoleCommand(role, "add", "Create a role.", action, CreateRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
-  command = AddRoleCommand(role, "delete", "Delete a role; its users lose it.", action, DeleteRole);
+  command = AddRoleCommand(role, "delete", "Delete a role and revoke it from all users.", action, DeleteRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
-  command = AddRoleCommand(role, "get", "Show what a role permits.", action, GetRole);
+  command = AddRoleCommand(role, "get", "Show a role's permissions.", action, GetRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
   AddRoleCommand(role, "list", "List all roles.", action, ListRoles);
-  command = AddRoleCommand(role, "grant-permission", "Permit keys.", action, GrantToRole);
+  command = AddRoleCommand(role, "grant-permission", "Grant a role access to a key or range.", action, GrantToRole);
   command.app->alias("grant");  // etcdctl takes beginnings of its commands' names
   command.app->add_option("ROLE", command.arguments->role)->required();
   command.app->add_option("TYPE", command.arguments->type, "read, write or readwrite")
       ->required()
       ->transform(CLI::IsMember({"read", "write", "readwrite"}, CLI::ignore_case));
   AddRange(command);
-  command = AddRoleCommand(role, "revoke-permission", "Permit keys no more; the range must be one that was granted.",
+  command = AddRoleCommand(role, "revoke-permission", "Revoke a permission. The range must match a granted range.",
                            action, RevokeFromRole);
   command.app->alias("revoke");
   command.app->add_option("ROLE", command.arguments->role)->required();

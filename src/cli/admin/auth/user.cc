@@ -160,20 +160,21 @@ UserCommand AddUserCommand(CLI::App* user, const char* name, const char* help, A
 
 void AddInteractive(const UserCommand& command) {
   command.app->add_flag("--interactive", command.arguments->interactive,
-                        "ask for the password twice; --interactive=false reads it from standard input");
+                        "prompt for the password twice; --interactive=false reads it from standard input");
 }
 
 }  // namespace
 
 void AddUser(CLI::App& app, Action* action) {
-  CLI::App* user = app.add_subcommand("user", "Users, their passwords and roles.");
+  CLI::App* user = app.add_subcommand("user", "Manage users, their passwords and their roles.");
   user->require_subcommand(1);
-  UserCommand command = AddUserCommand(user, "add", "Make a user.", action, CreateUser);
-  command.app->add_option("NAME", command.arguments->name, "or NAME:PASSWORD")->required();
-  command.app->add_option("--new-user-password", command.arguments->new_password, "its password");
-  command.app->add_flag("--no-password", command.arguments->no_password, "known by its client certificate alone");
+  UserCommand command = AddUserCommand(user, "add", "Create a user.", action, CreateUser);
+  command.app->add_option("NAME", command.arguments->name, "user name, or NAME:PASSWORD")->required();
+  command.app->add_option("--new-user-password", command.arguments->new_password, "password of the new user");
+  command.app->add_flag("--no-password", command.arguments->no_password,
+                        "create a user who authenticates only by client certificate");
   AddInteractive(command);
-  command = AddUserCommand(user, "passwd", "Change a password; who has a token must show the new one.", action,
+  command = AddUserCommand(user, "passwd", "Change a user's password. Logged-in clients must log in again.", action,
                            ChangePassword);
   command.app->add_option("NAME", command.arguments->name)->required();
   AddInteractive(command);
@@ -181,11 +182,11 @@ void AddUser(CLI::App& app, Action* action) {
   command.app->add_option("NAME", command.arguments->name)->required();
   command = AddUserCommand(user, "get", "Show a user's roles.", action, GetUser);
   command.app->add_option("NAME", command.arguments->name)->required();
-  command.app->add_flag("--detail", command.arguments->detail, "and what they permit");
+  command.app->add_flag("--detail", command.arguments->detail, "also show each role's permissions");
   AddUserCommand(user, "list", "List all users.", action, ListUsers);
   for (const bool grant : {true, false}) {
-    command = grant ? AddUserCommand(user, "grant-role", "Give a role to a user.", action, GrantToUser)
-                    : AddUserCommand(user, "revoke-role", "Take a role from a user.", action, RevokeFromUser);
+    command = grant ? AddUserCommand(user, "grant-role", "Grant a role to a user.", action, GrantToUser)
+                    : AddUserCommand(user, "revoke-role", "Revoke a role from a user.", action, RevokeFromUser);
     command.app->alias(grant ? "grant" : "revoke");  // etcdctl takes beginnings of its commands' names
     command.app->add_option("NAME", command.arguments->name)->required();
     command.app->add_option("ROLE", command.arguments->role)->required();

@@ -142,22 +142,24 @@ int RunDoctor(const DoctorArguments& arguments) {
 void AddDoctor(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<doctor::DoctorArguments>();
   CLI::App* command =
-      app.add_subcommand("doctor", "Say what is wrong with the cluster, how bad it is, and what mends it.");
+      app.add_subcommand("doctor", "Diagnose the cluster's problems, rate their severity and suggest fixes.");
   AddConnectionOptions(*command, &arguments->connection);
-  command->add_option("--data-dir", arguments->data_dir, "of this machine's member, which need not run")
+  command->add_option("--data-dir", arguments->data_dir, "data directory of the local member, which may be stopped")
       ->envname("QUORATE_DATA_DIR");
-  command->add_option("--config", arguments->config_file, "its settings, for its directory, ports and certificates")
+  command
+      ->add_option("--config", arguments->config_file,
+                   "config file of the local member, to find its directory, ports and certificates")
       ->envname("QUORATE_CONFIG");
   command->add_option("--backups", arguments->backups,
-                      "the folder of backups; else members say when one was last saved");
-  command->add_option("--backup-age", arguments->backup_age_seconds, "how old the newest backup may be (default 26h)");
-  command->add_option("--ignore", arguments->ignore,
-                      "checks whose notes and warnings are left out: backup,one-place,...");
+                      "backup directory to check (default: use the last backup time that members report)");
+  command->add_option("--backup-age", arguments->backup_age_seconds, "maximum age of the newest backup (default 26h)");
+  command->add_option("--ignore", arguments->ignore, "checks whose notes and warnings to hide: backup,one-place,...");
   command->footer(
-      "One endpoint is enough, a client or an admin port: the other members are found. Told of no member, it reads\n"
-      "/etc/quorate/quorate.toml if that is there. It changes nothing.\n"
-      "Exit status: 0 well, 1 a warning, 2 critical or nobody could be asked. The checks are in "
-      "docs/guide/monitor.md.\n"
+      "One client or admin endpoint is enough: the other members are discovered. If no\n"
+      "member is given, the command reads /etc/quorate/quorate.toml if it exists. It\n"
+      "changes nothing.\n"
+      "Exit status: 0 healthy, 1 warning, 2 critical or no member reachable.\n"
+      "The checks are described in docs/guide/monitor.md.\n"
       "Examples:\n"
       "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
       "  quorate doctor --data-dir /var/lib/quorate");

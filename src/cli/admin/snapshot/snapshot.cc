@@ -310,31 +310,34 @@ Result<SnapshotSummary> Summarize(const std::string& path) {
 }
 
 void AddSnapshot(CLI::App& app, Action* action) {
-  CLI::App* snapshot = app.add_subcommand("snapshot", "Save, look at and restore the state of a cluster.");
+  CLI::App* snapshot = app.add_subcommand("snapshot", "Save, inspect and restore snapshots of a cluster.");
   snapshot->require_subcommand(1);
 
   auto saving = std::make_shared<SaveArguments>();
   CLI::App* save = snapshot->add_subcommand("save", "Save the state of a running cluster to a file.");
-  save->add_option("FILE", saving->file, "where to; written to FILE.part first");
-  CLI::Option* to =
-      save->add_option("--to", saving->plan.folder, "in place of FILE: a folder, for quorate-<UTC time>.snap");
+  save->add_option("FILE", saving->file, "output file; written to FILE.part first");
+  CLI::Option* to = save->add_option("--to", saving->plan.folder,
+                                     "save to quorate-<UTC time>.snap in this directory instead of FILE");
   to->type_name("FOLDER");
-  save->add_option("--every", saving->plan.interval_seconds, "go on, and save one this often: 1h")
+  save->add_option("--every", saving->plan.interval_seconds,
+                   "keep running and save a snapshot at this interval, like 1h")
       ->check(CLI::Range(1, 366 * 86'400))
       ->needs(to);
-  save->add_option("--keep", saving->plan.keep_count, "remove all but the newest so many (default: remove none)")
+  save->add_option("--keep", saving->plan.keep_count,
+                   "number of newest snapshots to keep; older ones are deleted (default: keep all)")
       ->check(CLI::Range(1, 1'000'000))
       ->needs(to);
-  CLI::Option* all = save->add_flag("--all-spaces", saving->all_spaces, "every space, as of one time, in one file");
-  save->add_option("--ignore", saving->ignore, "spaces to leave out, between commas")->needs(all);
+  CLI::Option* all =
+      save->add_flag("--all-spaces", saving->all_spaces, "save all spaces in one file, at a single point in time");
+  save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip")->needs(all);
   AddEndpointOptions(*save, &saving->connection);
-  save->add_option("--timeout", saving->connection.timeout_seconds, "seconds that nothing may arrive for")
+  save->add_option("--timeout", saving->connection.timeout_seconds, "fail if no data arrives for this long")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
   save->footer(
-      "The state is that of the first endpoint that answers, as it has it then; writes go on. The file is checked as "
-      "it\n"
-      "arrives. With --to, only a member that is with the majority is asked, and all spaces are saved.\n"
+      "Saves the current state of the first endpoint that responds, without blocking\n"
+      "writes. The file is verified as it arrives. With --to, all spaces are saved, and\n"
+      "only from a member that is in contact with the majority.\n"
       "Examples:\n"
       "  quorate snapshot save --to /var/backups/quorate --every 1h --keep 24\n"
       "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
@@ -344,10 +347,12 @@ void AddSnapshot(CLI::App& app, Action* action) {
   });
 
   auto showing = std::make_shared<StatusArguments>();
-  CLI::App* status = snapshot->add_subcommand("status", "Check a saved snapshot and say what is in it.");
-  status->add_option("FILE", showing->file, "a snapshot, of ours or of etcdctl")->required();
-  status->add_flag("--json", showing->json, "one JSON object, for scripts");
-  status->footer("Reads and checks every byte. Exit status 1 when the file is damaged, cut off or no snapshot.");
+  CLI::App* status = snapshot->add_subcommand("status", "Check a saved snapshot and summarize its contents.");
+  status->add_option("FILE", showing->file, "snapshot saved by Quorate or etcdctl")->required();
+  status->add_flag("--json", showing->json, "print one JSON object");
+  status->footer(
+      "Reads and checks every byte. Exit status is 1 if the file is damaged, truncated\n"
+      "or not a snapshot.");
   status->callback([showing, action] { *action = [showing] { return ShowStatus(*showing); }; });
 
   AddSnapshotVerify(*snapshot, action);

@@ -223,10 +223,10 @@ Result<std::int64_t> ParseTime(std::string_view text) {
 
 void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<RestoreArguments>();
-  CLI::App* restore = snapshot.add_subcommand("restore", "Make the data directory of a member of a new cluster.");
-  restore->add_option("FILE", arguments->from,
-                      "a snapshot, also one of etcdctl or etcd, or the data directories of an etcd's members; every "
-                      "member restores the same one");
+  CLI::App* restore = snapshot.add_subcommand("restore", "Create the data directory for a member of a new cluster.");
+  restore->add_option(
+      "FILE", arguments->from,
+      "Quorate or etcd snapshot, or the data directories of an etcd cluster; use the same source for every member");
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
     const std::string name(spec.name);
     if (name != "name" && name != "data-dir" && name != "protocol" && name != "initial-cluster" &&
@@ -242,36 +242,37 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   static bool unused = false;  // a file without a digest is taken, one with a wrong digest never
   restore->add_flag("--skip-hash-check", unused)->group("");
   restore
-      ->add_option("--bump-revision", arguments->bump,
-                   "by how much the revision is raised; 0: it goes on as it was. Unless set: a thousand million, and 0 "
-                   "for an etcd's data directories")
+      ->add_option(
+          "--bump-revision", arguments->bump,
+          "amount to add to the revision; 0 = unchanged (default: one billion, or 0 for etcd data directories)")
       ->check(CLI::Range(Revision{0}, Revision{1} << 62));
   restore
       ->add_option("--etcd-wal-dir", arguments->etcd_wal_dirs,
-                   "where the log of an etcd is that had a --wal-dir; once for each of its directories")
+                   "log directory of an etcd member that used --wal-dir; repeat for each data directory")
       ->allow_extra_args(false);
   restore->add_option("--from-data-dir", arguments->from_data_dir,
-                      "a stopped member's directory: its log goes on where the snapshot ends");
+                      "data directory of a stopped member whose log to replay after the snapshot");
   auto* revision = restore->add_option("--to-revision", arguments->to_revision, "replay the log up to this revision");
-  restore->add_option("--to-time", arguments->to_time, "replay the log up to this moment, by the leader's clock")
+  restore->add_option("--to-time", arguments->to_time, "replay the log up to this time, by the leader's clock")
       ->excludes(revision);
-  restore->add_flag("--show-range", arguments->show_range, "only say what --from-data-dir could be replayed to");
-  restore->add_flag("--json", arguments->json, "one JSON object, for scripts");
+  restore->add_flag("--show-range", arguments->show_range,
+                    "only show the range that --from-data-dir can be replayed to");
+  restore->add_flag("--json", arguments->json, "print one JSON object");
   restore->footer(
-      "Makes --data-dir, which must not exist; then start `quorate serve` with it. The new cluster has a new id, the\n"
-      "members of --initial-cluster, all keys and leases (with the time they had left), no alarms. The revision is "
-      "raised\n"
-      "and everything before counts as compacted, so that no client takes a new revision for one it has seen.\n"
-      "An etcd that has stopped or crashed: name the data directories of its members, of more than half at least. The "
-      "one\n"
-      "whose log goes furthest counts, all of it; nothing is written there, and revisions go on as they were.\n"
+      "Creates --data-dir, which must not exist. Then start `quorate serve` with it.\n"
+      "The new cluster has a new ID, the members of --initial-cluster, all keys, all\n"
+      "leases with their remaining time, and no alarms. The revision is raised and all\n"
+      "earlier revisions count as compacted, so clients never see a revision reused.\n"
+      "For a stopped or crashed etcd, give the data directories of a majority of its\n"
+      "members. The most advanced log is restored in full. The directories are not\n"
+      "modified, and revisions continue unchanged.\n"
       "Examples:\n"
-      "  quorate snapshot restore backup.snap --name n1 --data-dir n1.data "
-      "--initial-cluster n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380\n"
+      "  quorate snapshot restore backup.snap --name n1 --data-dir n1.data --initial-cluster "
+      "n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380\n"
       "  quorate snapshot restore /var/lib/etcd --name n1 --data-dir n1.data\n"
       "  quorate snapshot restore backup.snap --from-data-dir old.data --to-time 2026-11-25T01:02:03Z --data-dir "
       "n1.data\n"
-      "A member keeps its log for the last kind with `quorate serve --log-retention 24h`.");
+      "The last example needs a log kept by `quorate serve --log-retention 24h`.");
   restore->callback([arguments, action] { *action = [arguments] { return RunRestore(*arguments); }; });
 }
 

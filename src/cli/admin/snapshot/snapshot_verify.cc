@@ -53,14 +53,15 @@ int RunVerify(const VerifyArguments& arguments) {
 
 void AddSnapshotVerify(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<VerifyArguments>();
-  CLI::App* verify = snapshot.add_subcommand("verify", "Restore a snapshot into a scratch place and read it.");
-  verify->add_option("FILE", arguments->file, "a snapshot, or a folder of backups for its newest")->required();
-  verify->add_option("--scratch", arguments->scratch, "a folder with room for twice the file")
+  CLI::App* verify =
+      snapshot.add_subcommand("verify", "Test a snapshot by restoring it to a temporary directory and reading it.");
+  verify->add_option("FILE", arguments->file, "snapshot, or a backup directory to use its newest snapshot")->required();
+  verify->add_option("--scratch", arguments->scratch, "temporary directory with free space for twice the file size")
       ->envname("TMPDIR")
       ->capture_default_str();
-  verify->add_flag("--json", arguments->json, "one JSON object, for scripts");
+  verify->add_flag("--json", arguments->json, "print one JSON object");
   verify->footer(
-      "Needs no cluster and opens no port. Exit status 1 when it does not work.\n"
+      "Needs no cluster and opens no port. Exit status is 1 if verification fails.\n"
       "Example:\n"
       "  quorate snapshot verify /var/backups/quorate");
   verify->callback([arguments, action] { *action = [arguments] { return RunVerify(*arguments); }; });

@@ -288,38 +288,44 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       return (BackupCommand(*arguments, spaces).*run)();
     });
     command.get_option("--timeout")->default_val(kBackupTimeoutSeconds);
-    command.add_option("NAME", arguments->name, "of the space")->required();
+    command.add_option("NAME", arguments->name, "space name")->required();
     return command;
   };
   add("save", "Save one space, with its settings, to a file.", &BackupCommand::Save)
-      .add_option("FILE", arguments->file, "where to; written to FILE.part first")
+      .add_option("FILE", arguments->file, "output file; written to FILE.part first")
       ->required();
 
-  CLI::App& restore = add("restore", "Make a space of a backup, a deleted space or an etcd.", &BackupCommand::Restore);
-  restore.add_option("FILE", arguments->files,
-                     "a snapshot, also one of etcd; or the data directories of a stopped etcd");
-  CLI::Option* deleted = restore.add_flag("--deleted", arguments->deleted, "from what its last deletion has left");
-  restore.add_option("--id", arguments->id, "of an earlier one, as `space deleted` shows it")->needs(deleted);
-  restore.add_option("--from-data-dir", arguments->data_dir, "from the copy in a stopped node's directory");
-  restore.add_option("--of", arguments->alternate_name, "the name that it had there (default: NAME)");
+  CLI::App& restore =
+      add("restore", "Create a space from a backup, a deleted space or etcd data.", &BackupCommand::Restore);
+  restore.add_option("FILE", arguments->files, "Quorate or etcd snapshot, or the data directories of a stopped etcd");
+  CLI::Option* deleted =
+      restore.add_flag("--deleted", arguments->deleted, "restore the snapshot kept when the space was last deleted");
+  restore.add_option("--id", arguments->id, "ID of an earlier deleted space, as shown by `space deleted`")
+      ->needs(deleted);
+  restore.add_option("--from-data-dir", arguments->data_dir,
+                     "restore from the replica in a stopped node's data directory");
+  restore.add_option("--of", arguments->alternate_name, "name of the space in the source (default: NAME)");
 
-  CLI::App& copy = add("copy", "Copy a space, as it is now, to another cluster.", &BackupCommand::Copy);
-  copy.add_option("--to", arguments->destination.endpoints, "endpoints of that cluster, between commas")->required();
-  copy.add_option("--as", arguments->alternate_name, "its name there (default: NAME)");
+  CLI::App& copy = add("copy", "Copy the current state of a space to another cluster.", &BackupCommand::Copy);
+  copy.add_option("--to", arguments->destination.endpoints, "comma-separated endpoints of the destination cluster")
+      ->required();
+  copy.add_option("--as", arguments->alternate_name, "name of the space in the destination (default: NAME)");
   AddSecurityOptions(copy, "dest-", &arguments->destination);
 
-  CLI::App& recover = add("recover", "Go on from one copy of a space when most are lost.", &BackupCommand::Recover);
-  recover.add_flag("--dry-run", arguments->dry_run, "only say what the copies have");
+  CLI::App& recover =
+      add("recover", "Rebuild a space from one replica after losing the majority.", &BackupCommand::Recover);
+  recover.add_flag("--dry-run", arguments->dry_run, "only show the revision of each surviving replica");
 
   for (CLI::App* command : {&restore, &copy, &recover}) {
     if (command != &recover)
-      command->add_flag("--replace", arguments->replace, "delete the space of that name once this one is whole");
+      command->add_flag("--replace", arguments->replace,
+                        "replace an existing space of the same name once the new one is complete");
     AddSettingsOptions(*command, &arguments->settings);
-    command
-        ->add_option("--bump-revision", arguments->bump,
-                     "by how much the revision is raised (default: a thousand million)")
+    command->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: one billion)")
         ->check(CLI::Range(Revision{0}, Revision{1} << 62));
-    command->add_option("--scratch", arguments->scratch, "a folder with room for twice the space")
+    command
+        ->add_option("--scratch", arguments->scratch,
+                     "temporary directory with free space for twice the size of the space")
         ->envname("TMPDIR")
         ->capture_default_str();
   }

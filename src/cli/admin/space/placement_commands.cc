@@ -107,37 +107,38 @@ void AddNodes(CLI::App& space, Action* action) {
   const auto change = std::make_shared<v1::FleetPolicyRequest>();
   const auto run = [change](SpacesClient& spaces) { return ShowNodes(*change, spaces); };
   CLI::App& nodes =
-      AddCommand(space, "nodes", "Show what each node carries; set when and how fast copies move.", action, run);
+      AddCommand(space, "nodes", "Show each node's load, and set when and how fast replicas move.", action, run);
   nodes.add_option_function<std::uint32_t>(
       "--replace-after", [change](std::uint64_t seconds) { change->set_replace_after_ms(seconds * 1'000); },
-      "a silent node's copies are made elsewhere after this; 0: never (at first: 10m)");
+      "replace a node's replicas after it is unreachable for this long; 0 = never (initially 10m)");
   nodes.add_option_function<std::uint32_t>(
       "--moves-at-once", [change](std::uint32_t moves) { change->set_moves_at_once(moves); },
-      "how many spaces (at first: 16)");
-  CLI::App& node = AddCommand(space, "node", "Put a node into a zone, or empty it.", action, run);
-  node.add_option("NAME", *change->mutable_node(), "of the member")->required();
+      "maximum number of spaces that move at once (initially 16)");
+  CLI::App& node = AddCommand(space, "node", "Assign a node to a zone, or drain it.", action, run);
+  node.add_option("NAME", *change->mutable_node(), "member name")->required();
   node.add_option_function<std::string>(
-      "--zone", [change](const std::string& zone) { change->set_zone(zone); }, "its rack or site; '' for none");
+      "--zone", [change](const std::string& zone) { change->set_zone(zone); }, "the node's rack or site; '' for none");
   node.add_flag_function(
       "--drain", [change](std::int64_t times) { change->set_drain(times > 0); },
-      "move its copies away; --drain=false lets it have some again");
+      "move all replicas off the node; --drain=false allows replicas again");
 }
 
 }  // namespace
 
 void AddPlacementCommands(CLI::App& space, Action* action) {
   const auto dry_run = std::make_shared<bool>(false);
-  AddCommand(space, "balance", "Spread copies and leaders by load and size, and show each move.", action,
+  AddCommand(space, "balance", "Balance replicas and leaders by load and size, and show each move.", action,
              [dry_run](SpacesClient& spaces) { return *dry_run ? ShowBalancePlan(spaces) : RunBalance(spaces); })
-      .add_flag("--dry-run", *dry_run, "only show what it would move");
+      .add_flag("--dry-run", *dry_run, "only show the planned moves");
   const auto request = std::make_shared<v1::SpaceMove>();
-  CLI::App& move = AddCommand(space, "move", "Move one copy, or let another lead.", action,
+  CLI::App& move = AddCommand(space, "move", "Move a replica to another node, or transfer leadership.", action,
                               [request](SpacesClient& spaces) { return RunMove(*request, spaces); });
-  move.add_option("NAME", *request->mutable_name(), "of the space")->required();
-  move.add_option("--from", *request->mutable_from(), "the node that gives its copy up");
-  move.add_option("--to", *request->mutable_to(), "the node that gets it")->required();
+  move.add_option("NAME", *request->mutable_name(), "space name")->required();
+  move.add_option("--from", *request->mutable_from(), "node to move the replica from");
+  move.add_option("--to", *request->mutable_to(), "node that receives the replica or the leadership")->required();
   move.add_flag_callback(
-      "--leader", [request] { request->set_leader(true); }, "the copy that is there leads; none moves");
+      "--leader", [request] { request->set_leader(true); },
+      "transfer leadership to the replica on --to instead of moving a replica");
   AddNodes(space, action);
 }
 

@@ -64,30 +64,32 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
 }  // namespace
 
 void AddSpace(CLI::App& app, Action* action) {
-  CLI::App& space = *app.add_subcommand("space", "Independent keyspaces on one cluster, and where their copies are.");
+  CLI::App& space =
+      *app.add_subcommand("space", "Manage spaces (independent keyspaces in one cluster) and their replicas.");
   space.require_subcommand(1);
   const auto request = std::make_shared<v1::SpaceRequest>();
   const auto add_named_command = [&](const char* name, const char* help,
                                      Status (*run)(const v1::SpaceRequest&, SpacesClient&)) -> CLI::App& {
     CLI::App& command =
         AddCommand(space, name, help, action, [request, run](SpacesClient& spaces) { return run(*request, spaces); });
-    command.add_option("NAME", *request->mutable_name(), "of the space: small letters, digits and dashes")->required();
+    command.add_option("NAME", *request->mutable_name(), "space name: lowercase letters, digits and dashes")
+        ->required();
     return command;
   };
-  AddSettingsOptions(add_named_command("create", "Make a space.", CreateSpace), request.get());
-  AddCommand(space, "list", "Show all spaces, with leader, copies, size and load.", action, ListSpaces);
-  add_named_command("describe", "Show one space and each of its copies.", DescribeSpace);
+  AddSettingsOptions(add_named_command("create", "Create a space.", CreateSpace), request.get());
+  AddCommand(space, "list", "List all spaces with their leader, replicas, size and load.", action, ListSpaces);
+  add_named_command("describe", "Show a space and each of its replicas.", DescribeSpace);
   AddSettingsOptions(
-      add_named_command("update", "Change a space's copies, quota or ports while it serves.", UpdateSpace),
+      add_named_command("update", "Change a space's replicas, quota or ports while it is running.", UpdateSpace),
       request.get());
 
   const auto deletion = std::make_shared<v1::DeleteSpaceRequest>();
-  CLI::App& remove = AddCommand(space, "delete", "Delete a space. A snapshot of it stays for a day.", action,
+  CLI::App& remove = AddCommand(space, "delete", "Delete a space. A snapshot of it is kept for a day.", action,
                                 [deletion](SpacesClient& spaces) { return DeleteSpace(*deletion, spaces); });
-  remove.add_option("NAME", *deletion->mutable_name(), "of the space")->required();
-  remove.add_option("--confirm", *deletion->mutable_confirm(), "its name once more; without it, it is asked for");
+  remove.add_option("NAME", *deletion->mutable_name(), "space name")->required();
+  remove.add_option("--confirm", *deletion->mutable_confirm(), "the space name again, to skip the confirmation prompt");
   remove.add_flag_callback(
-      "--force", [deletion] { deletion->set_force(true); }, "also without a majority of its copies");
+      "--force", [deletion] { deletion->set_force(true); }, "delete even if a majority of the replicas is unavailable");
   AddPlacementCommands(space, action);
   AddBackupCommands(space, action);
 }

@@ -98,24 +98,26 @@ void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
         flag, [request, field](const std::string& given) { *(request->*field)() = given; }, help);
   };
   add_string_option("--protocol", &v1::SpaceRequest::mutable_protocol,
-                    "raft, paxos or zab, for good (default: the cluster's)");
+                    "consensus protocol: raft, paxos or zab; cannot be changed (default: the cluster's)");
   command
       .add_option_function<std::uint32_t>(
-          "--copies", [request](std::uint32_t replicas) { request->set_copies(replicas); }, "how many (default: 3)")
+          "--copies", [request](std::uint32_t replicas) { request->set_copies(replicas); },
+          "number of replicas (default: 3)")
       ->check(CLI::Range(1, 9));
   add_string_option("--on", &v1::SpaceRequest::mutable_nodes,
-                    "the nodes that may have a copy, between commas; '' for any");
+                    "comma-separated nodes that may hold a replica; '' for any");
   command.add_flag_function(
       "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
-      "no two copies in one zone");
+      "place each replica in a different zone");
   command.add_option_function<std::int64_t>(
       "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
-      "of keys and their history; 0 for none (default: the cluster's)");
+      "size limit for keys and their history; 0 for none (default: the cluster's)");
   add_string_option("--listen", &v1::SpaceRequest::mutable_listen,
-                    ":PORT that every node opens for its etcd clients; '' for none");
-  add_string_option("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
-  add_string_option("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
-  add_string_option("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");
+                    ":PORT that every node opens for the space's etcd clients; '' for none");
+  add_string_option("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper,
+                    "like --listen, for ZooKeeper clients");
+  add_string_option("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "like --listen, for Consul clients");
+  add_string_option("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "like --listen, for DNS queries");
 }
 
 }  // namespace quorate::cli::space

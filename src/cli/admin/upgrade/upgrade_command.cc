@@ -183,33 +183,34 @@ int FinishUpgrade(const UpgradeArguments& arguments) {
 }  // namespace
 
 void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* tail) {
-  CLI::App* upgrade = app.add_subcommand("upgrade", "Take the members to a new build, one at a time.");
+  CLI::App* upgrade = app.add_subcommand("upgrade", "Upgrade the members to a new version, one at a time.");
   upgrade->require_subcommand(1);
   const auto add = [&](const char* name, const char* help, int (*run)(const UpgradeArguments&), double wait_seconds) {
     auto arguments = std::make_shared<UpgradeArguments>();
     arguments->wait_seconds = wait_seconds;
     arguments->command = tail;
     CLI::App* command = upgrade->add_subcommand(name, help);
-    command->add_option("--wait", arguments->wait_seconds, "how long to wait until all members are well")
+    command->add_option("--wait", arguments->wait_seconds, "how long to wait for all members to be healthy")
         ->check(CLI::Range(0.0, 86400.0))
         ->capture_default_str();
     AddConnectionOptions(*command, arguments.get());
     command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
     return command;
   };
-  add("check", "Say whether the next step is safe, and until when one can go back.", CheckUpgrade, 0)
+  add("check", "Show whether the next step is safe, and until when a downgrade is possible.", CheckUpgrade, 0)
       ->footer(
-          "Exit status 1 when a member is away, behind or has an alarm.\n"
+          "Exit status is 1 if a member is unreachable, is lagging or has an alarm.\n"
           "Example:\n"
           "  quorate upgrade check --wait 5m && systemctl restart quorate");
-  add("run", "Run a command for each member in turn; stop when one is unwell.", RunUpgrade, kRestartTimeoutSeconds)
+  add("run", "Run a command for each member in turn; stop if a member is unhealthy.", RunUpgrade,
+      kRestartTimeoutSeconds)
       ->footer(
-          "The command behind -- restarts the member UPGRADE_NAME on UPGRADE_HOST. The next\n"
-          "follows when that one is back and all are well; the leader is the last.\n"
+          "The command after -- must restart the member UPGRADE_NAME on UPGRADE_HOST. The\n"
+          "next member follows once all members are healthy again. The leader goes last.\n"
           "Example:\n"
           "  quorate upgrade run -- sh -c 'ssh \"$UPGRADE_HOST\" systemctl restart quorate'");
-  add("finish", "Raise the feature level now: what is new works, the way back ends.", FinishUpgrade, 0)
-      ->footer("Without it the level rises a day after the last member was upgraded.");
+  add("finish", "Raise the feature level now. This enables new features and prevents downgrades.", FinishUpgrade, 0)
+      ->footer("Without this command, the level rises a day after the last member is upgraded.");
 }
 
 }  // namespace quorate::cli

@@ -227,7 +227,7 @@ struct LocksCommands {
   }
   CLI::App* AddNamed(const std::string& name, const char* help, const Runner& run) const {
     CLI::App* const command = Add(name, help, run);
-    command->add_option("NAME", arguments->name, "the lock")->required();
+    command->add_option("NAME", arguments->name, "lock name")->required();
     return command;
   }
 
@@ -237,88 +237,96 @@ struct LocksCommands {
 };
 
 void AddLockRequestOptions(CLI::App& command, LockRequestArguments* request) {
-  CLI::Option* const shared = command.add_flag("--shared", request->shared, "as a reader, beside other readers");
-  command.add_option("--places", request->places, "one of so many places: a semaphore")
+  CLI::Option* const shared =
+      command.add_flag("--shared", request->shared, "take a read lock, shared with other readers");
+  command.add_option("--places", request->places, "use the lock as a semaphore with this many permits")
       ->check(CLI::Range(1u, UINT32_MAX))
       ->excludes(shared);
-  command.add_option("--ttl", request->ttl_seconds, "how long it stays taken without a renewal")
+  command.add_option("--ttl", request->ttl_seconds, "how long the lock stays held without a renewal")
       ->check(CLI::Range(2, 86400))
       ->capture_default_str();
   const auto set_wait = [request](double seconds) {
     request->wait = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
   };
-  CLI::Option* const wait =
-      command.add_option_function<double>("--wait", set_wait, "give up after so long in the queue")
-          ->check(CLI::Range(0.0, kLockWaitSecondsMax));
+  CLI::Option* const wait = command.add_option_function<double>("--wait", set_wait, "give up after waiting this long")
+                                ->check(CLI::Range(0.0, kLockWaitSecondsMax));
   command
       .add_flag_callback(
-          "--try", [set_wait] { set_wait(0); }, "give up unless it is free now")
+          "--try", [set_wait] { set_wait(0); }, "give up if the lock is not available immediately")
       ->excludes(wait);
   request->owner = UserAtHost() + " pid " + std::to_string(::getpid());
-  command.add_option("--owner", request->owner, "what others see; without it USER@HOST and the process");
+  command.add_option("--owner", request->owner, "owner name shown to others (default: USER@HOST and the process ID)");
 }
 
 void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std::string>* tail) {
   LocksArguments& args = *commands.arguments;
-  CLI::App* const run = commands.AddNamed("run", "Run the command behind -- while a lock is held, and no longer.",
-                                          [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
+  CLI::App* const run =
+      commands.AddNamed("run", "Run the command after -- while holding a lock; stop it if the lock is lost.",
+                        [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
   AddLockRequestOptions(*run, &args);
   run->footer(
-      "The command finds its token in QUORATE_FENCING_TOKEN. Signals are passed on to it.\n"
-      "Without renewals it and all that it started get TERM after 0.7 of the TTL, and KILL after 0.9.\n"
-      "Exit status: the command's; 75 others hold the lock, 76 it was lost, 77 a deadlock.\n"
+      "The command gets its fencing token in QUORATE_FENCING_TOKEN. Signals are\n"
+      "forwarded to it. If renewals fail, the command and its child processes get\n"
+      "SIGTERM at 70% of the TTL and SIGKILL at 90%.\n"
+      "Exit status: the command's own, or 75 lock held by others, 76 lock lost, 77\n"
+      "deadlock.\n"
       "Example:\n"
       "  quorate locks run backup --wait 1m -- ./backup.sh");
   CLI::App* const acquire =
-      commands.AddNamed("acquire", "Take a lock for one TTL; prints TOKEN TICKET.", AcquireTicket);
+      commands.AddNamed("acquire", "Acquire a lock for one TTL and print TOKEN TICKET.", AcquireTicket);
   AddLockRequestOptions(*acquire, &args);
-  for (CLI::App* const command : {commands.AddNamed("renew", "Keep it for another TTL.", RenewTicket),
-                                  commands.AddNamed("release", "Give it up.", ReleaseTicket)}) {
-    command->add_option("TICKET", args.handle, "as acquire has printed it")->required();
+  for (CLI::App* const command : {commands.AddNamed("renew", "Renew a lock for another TTL.", RenewTicket),
+                                  commands.AddNamed("release", "Release a lock.", ReleaseTicket)}) {
+    command->add_option("TICKET", args.handle, "ticket printed by `locks acquire`")->required();
   }
   CLI::App* const check =
-      commands.AddNamed("check", "Does a token still hold its lock? Exit status 0 says yes.", CheckLock);
+      commands.AddNamed("check", "Check whether a token still holds its lock; exit with status 0 if so.", CheckLock);
   check->add_option("TOKEN", args.token, "the fencing token")->required();
-  check->add_flag("--write", args.require_write, "a reader's token does not count");
+  check->add_flag("--write", args.require_write, "reject the token of a shared (read) lock");
 }
 
 void AddLockOperatorCommands(const LocksCommands& commands) {
   LocksArguments& args = *commands.arguments;
-  CLI::App* const ls = commands.Add("ls", "The locks that are held or guard keys.", ListLocks);
-  ls->add_flag("--incidents", args.incidents, "instead: breaks, forced writes, deadlocks, guarded keys that expired");
-  commands.AddNamed("show", "Holders, queue and incidents of one lock.", ShowLock);
-  CLI::App* const graph = commands.Add("graph", "Who holds what, and waits for whom.", GraphLocks);
-  graph->add_flag("--dot", args.dot, "for Graphviz")->excludes("--json");
-  for (CLI::App* const command : {ls, graph}) command->add_option("PREFIX", args.prefix, "of the locks' names");
+  CLI::App* const ls = commands.Add("ls", "List the locks that are held or that guard keys.", ListLocks);
+  ls->add_flag("--incidents", args.incidents,
+               "list incidents instead: broken locks, forced writes, deadlocks and expired guarded keys");
+  commands.AddNamed("show", "Show a lock's holders, waiters and incidents.", ShowLock);
+  CLI::App* const graph = commands.Add("graph", "Show the wait-for graph of lock holders and waiters.", GraphLocks);
+  graph->add_flag("--dot", args.dot, "print in Graphviz DOT format")->excludes("--json");
+  for (CLI::App* const command : {ls, graph})
+    command->add_option("PREFIX", args.prefix, "show only locks whose names have this prefix");
 
-  CLI::App* const guard = commands.AddNamed("guard", "Let keys be written with the lock's token only.",
+  CLI::App* const guard = commands.AddNamed("guard", "Require the lock's token for writes to keys with a prefix.",
                                             [](const auto& given) { return SetGuard(given, true); });
-  CLI::App* const unguard =
-      commands.AddNamed("unguard", "End that; recorded.", [](const auto& given) { return SetGuard(given, false); });
+  CLI::App* const unguard = commands.AddNamed("unguard", "Remove a guard from a prefix. The removal is recorded.",
+                                              [](const auto& given) { return SetGuard(given, false); });
   for (CLI::App* const command : {guard, unguard}) {
-    command->add_option("PREFIX", args.prefix, "of the keys")->required();
-    command->add_flag("--znode", args.znode, "PREFIX is a path: that znode and all below it");
-    command->add_flag("--consul", args.consul, "PREFIX is one of the keys on Consul's port")->excludes("--znode");
+    command->add_option("PREFIX", args.prefix, "key prefix")->required();
+    command->add_flag("--znode", args.znode, "treat PREFIX as a znode path, including its descendants");
+    command->add_flag("--consul", args.consul, "treat PREFIX as a Consul key prefix")->excludes("--znode");
   }
-  CLI::App* const break_command = commands.AddNamed("break", "Take a lock from its holders; recorded.", BreakHolders);
-  break_command->add_option("--ticket", args.ticket, "this holder or waiter alone, as show names it")
+  CLI::App* const break_command =
+      commands.AddNamed("break", "Force the release of a lock. The action is recorded.", BreakHolders);
+  break_command
+      ->add_option("--ticket", args.ticket,
+                   "remove only the holder or waiter with this ticket, as listed by `locks show`")
       ->check(CLI::PositiveNumber);
   for (CLI::App* const command : {unguard, break_command}) {
-    command->add_option("--why", args.reason, "for those who come after")->required(command == break_command);
-    command->add_option("--who", args.author, "without it USER@HOST");
+    command->add_option("--why", args.reason, "reason to record")->required(command == break_command);
+    command->add_option("--who", args.author, "author to record (default: USER@HOST)");
   }
 }
 
 }  // namespace
 
 void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tail) {
-  CLI::App* const locks = app.add_subcommand("locks", "Locks with fencing tokens, which the store enforces.");
+  CLI::App* const locks = app.add_subcommand("locks", "Manage locks with fencing tokens that the store enforces.");
   locks->require_subcommand(1);
   const LocksCommands commands{*locks, action};
   AddLockHolderCommands(commands, tail);
   AddLockOperatorCommands(commands);
   locks->footer(
-      "These are other locks than those of `quorate lock`, which are etcd's.\n"
+      "These locks are separate from the etcd locks of `quorate lock`.\n"
       "Examples:\n"
       "  quorate locks guard billing billing/\n"
       "  quorate locks run billing -- sh -c 'quorate put billing/total 12 --fence \"$QUORATE_FENCING_TOKEN\"'");
