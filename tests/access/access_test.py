@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The flags that restrict or close ports, and the `access` check of the doctor, the status page and the log."""
+"""Tests the flags that restrict or close ports, and the `access` check in the doctor, the status page and the log."""
 import itertools
 import json
 import pathlib

@@ -1,4 +1,4 @@
-"""Every route of every listener, and who may use it. routes_test.py fails if the sources have a route that is missing here."""
+"""Lists every route of every listener, and the access it requires. routes_test.py fails if a route in the sources is missing here."""
 import base64
 import pathlib
 import sys
@@ -6,15 +6,15 @@ import sys
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "zookeeper"))
 import wire as zk  # noqa: E402
 
-SECRET = "s3cret"  # It is part of the name or value of all test data. A protected listener never returns it.
+SECRET = "s3cret"  # Appears in the name or value of all test data. A protected listener never returns it.
 KEY = base64.b64encode(SECRET.encode()).decode()
 
-PUBLIC = "public"  # It needs no credentials.
-USER = "user"  # It needs a user, if the space has users.
-ROOT = "root"  # It administers spaces. The users of `default` decide, and other spaces refuse it.
-GUARDED = "guarded"  # An ACL refuses it.
-FILTERED = "filtered"  # It succeeds, and the ACLs remove data from the response.
-MANAGEMENT = "management"  # Consul's ACLs refuse it even if they allow by default.
+PUBLIC = "public"  # The route needs no credentials.
+USER = "user"  # The route needs a user, if the space has users.
+ROOT = "root"  # The route administers spaces. The users of `default` authorize it, and other spaces refuse it.
+GUARDED = "guarded"  # An ACL refuses the request.
+FILTERED = "filtered"  # The request succeeds, but the ACLs remove data from the response.
+MANAGEMENT = "management"  # Consul's ACLs refuse the request even if their default policy is allow.
 
 # ---- etcd's API: for each gRPC service, rows of (method, access, its paths in the JSON gateway)
 
@@ -71,7 +71,8 @@ def field(number, value):
     return bytes([number << 3 | 2, len(value)]) + value
 
 
-# Most methods authorize the call before they read it, so an empty request is enough. These need one, as protobuf and as JSON.
+# Most methods authorize a call before they read its body, so an empty request is enough. These methods need a real request, which is given
+# as protobuf and as JSON.
 ETCD_REQUESTS = {
     "/etcdserverpb.KV/Range": (field(1, SECRET.encode()), {"key": KEY}),
     "/etcdserverpb.Watch/Watch": (field(1, field(1, SECRET.encode())), {"create_request": {"key": KEY}}),
@@ -84,7 +85,7 @@ ETCD_REQUESTS = {
                                      {"parts": [{"success": [{"request_range": {"key": KEY}}]}]}),
 }
 
-# ---- pages for monitoring, and the listeners that have each. "own" is the etcd port of a space. None returns data.
+# ---- monitoring pages, and the listeners that serve each. "own" is the etcd port of a space. No page returns stored data.
 
 PAGES = {
     "/health": {"etcd", "admin", "metrics", "own"}, "/livez": {"etcd", "admin", "metrics", "own"}, "/readyz": {"etcd", "admin", "metrics", "own"},

@@ -21,7 +21,7 @@ from cluster import ROOT as TREE
 sys.path.append(str(TREE / "tests/consul"))
 import dns_wire  # noqa: E402
 
-os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # It would log each refused handshake.
+os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # Otherwise gRPC logs each refused handshake.
 SERVED, DENIED, ABSENT, NO_CONNECTION = "served", "denied", "absent", "no connection"
 DENIAL = re.compile(r"user name is empty|permission denied|admin port serves no data|ask through the space default")
 INSECURE_ADMIN = "--insecure-admin-gateway"
@@ -45,7 +45,7 @@ def methods_of_the_protos():
 def every_route_has_a_row():
     etcd = [(service, *row) for service, rows in routes.ETCD.items() for row in rows]
     operations = re.search(r"enum class Op .*?};", (TREE / "src/frontend/zookeeper/jute.h").read_text(), re.DOTALL)[0]
-    consul = "src/frontend/consul/*.cc"
+    consul = "src/frontend/consul/routes/*.cc"
     for what, in_sources, in_table in [
             ("gRPC methods", set(methods_of_the_protos()), {row[:2] for row in etcd}),
             ("gateway paths", found(r'\{"([\w/-]+)", "([\w.]+)", "(\w+)"\}', "src/frontend/etcd/http/gateway.cc"),
@@ -207,7 +207,7 @@ def probes(security):
 
 
 def case(name, security, default, tenant):
-    """`default` and `tenant` are the doctor's findings for those spaces: the ports that it warns of, or the words of its note."""
+    """Builds a test case. `default` and `tenant` are the texts of the doctor's expected findings for those two spaces."""
     def doctor_agrees(member):
         done = member.quorate("doctor", "--json", check=False)
         said = [(one["severity"], one["what"].partition(": ")[2]) for one in json.loads(done.stdout)["findings"] if one["check"] == "access"]
@@ -226,7 +226,7 @@ def case(name, security, default, tenant):
     return test
 
 
-# ---- programs that stand in front of a member and have credentials of their own
+# ---- proxies that run in front of a member and have their own credentials
 
 @contextlib.contextmanager
 def in_front_of(member, *arguments):
@@ -241,7 +241,7 @@ def in_front_of(member, *arguments):
                 process.terminate()
 
 
-def an_agent_lends_its_token_to_no_route():
+def an_agent_never_uses_its_own_token_for_anonymous_requests():
     with SecuredMember(Security(consul_policy="deny")) as member:
         token = member.consul_tokens["default"]
         (file := member.directory / "token").write_text(token)
@@ -258,7 +258,7 @@ def an_agent_lends_its_token_to_no_route():
                 assert token not in text and not (status == 200 and SECRET in text), (method, path, text)
 
 
-def dtx_serve_lends_its_user_to_no_route():
+def dtx_serve_never_uses_its_own_user_for_anonymous_requests():
     with SecuredMember(Security(users=("default",))) as member:
         (file := member.directory / "databases.toml").write_text(f'[orders]\nkind = "postgresql"\nhost = "{member.directory}"\nuser = "shop"\n')
         (password := member.directory / "password").write_text("password")
@@ -309,4 +309,5 @@ SLOW_CASES = [
 if __name__ == "__main__":
     slow = "--slow" in sys.argv
     sys.argv = [word for word in sys.argv if word != "--slow"]
-    run(SLOW_CASES if slow else [every_route_has_a_row, *DEFAULT_CASES, an_agent_lends_its_token_to_no_route, dtx_serve_lends_its_user_to_no_route])
+    run(SLOW_CASES if slow else [every_route_has_a_row, *DEFAULT_CASES, an_agent_never_uses_its_own_token_for_anonymous_requests,
+                                 dtx_serve_never_uses_its_own_user_for_anonymous_requests])

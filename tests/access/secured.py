@@ -1,4 +1,4 @@
-"""One member that has every kind of listener, a second space, and test data in both spaces. A Security says how it is protected."""
+"""Starts one member with every kind of listener, a second space, and test data in both spaces. Security selects the protections."""
 import base64
 import contextlib
 import dataclasses
@@ -25,7 +25,7 @@ NO_GATEWAY = "--enable-grpc-gateway=false"
 class Security:
     users: tuple = ()  # The spaces that have users.
     tls: bool = False
-    certificates: bool = False  # The clients of etcd and Consul need one.
+    certificates: bool = False  # Whether etcd and Consul clients need a client certificate.
     flags: tuple = ()
     consul_policy: str = ""  # "allow" or "deny" enables Consul's ACLs.
     znode_acls: bool = False
@@ -34,7 +34,7 @@ class Security:
 
 
 def exchange(connection, method, path, body=None, headers=None):
-    """Returns the status and the text of the response. Of a stream, it reads the first line only and closes the connection."""
+    """Returns the status and the text of the response. For a stream, it reads only the first line and closes the connection."""
     connection.request(method, path, body if body is None or isinstance(body, str) else json.dumps(body), headers or {})
     response = connection.getresponse()
     text = (response.readline() if response.chunked else response.read()).decode(errors="replace")

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Two programs outside this tree, one for each way of getting the C++ client library, built as docs/guide/clients.md says and run against three members.
+"""Builds programs that use the C++ client library as docs/guide/clients.md describes, and runs them against a three-node cluster.
 
-The program of the page takes what `cmake --install` has put in place. The other one clones the project from a git URL, and loses the
-member that it speaks to. Both are built from nothing at the same place each time, so that ccache remembers.
+The guide's example programs use the library from `cmake --install`. Another program fetches the library from a git URL, and must survive
+the failure of its node. Each program is built from scratch in a fixed directory, so that ccache can reuse earlier results. The guide's
+Python and JavaScript examples are run too.
 """
 import os
 import pathlib
@@ -21,11 +22,11 @@ from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Skipped, run, wait
 
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/client_library"
-BUILD_SECONDS = 1800  # on a busy machine
+BUILD_SECONDS = 1800  # Allows for a busy machine.
 
 
 def page(language):
-    """The examples of the page in that language, in order."""
+    """Returns the guide's code blocks in the given language, in order."""
     return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/clients.md").read_text(), re.MULTILINE | re.DOTALL)
 
 
@@ -45,14 +46,14 @@ def project(name, rules, source):
 
 
 def build(folder, *options):
-    """The program of the folder's last add_executable."""
+    """Builds the project in `folder`, and returns the path of the target of its last add_executable."""
     launcher = [f"-DCMAKE_CXX_COMPILER_LAUNCHER={ccache}"] if (ccache := shutil.which("ccache")) else []
     done("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror", *launcher, *options)
     done("cmake", "--build", folder / "build")
     return folder / "build" / re.findall(r"add_executable\((\w+)", (folder / "CMakeLists.txt").read_text())[-1]
 
 
-def the_page_s_program_runs_with_the_installed_library():
+def guide_cpp_examples_run_with_the_installed_library():
     prefix = WORK / "prefix"
     shutil.rmtree(prefix, ignore_errors=True)
     done("cmake", "--install", BUILD, "--component", "development", "--prefix", prefix)
@@ -70,10 +71,10 @@ def the_page_s_program_runs_with_the_installed_library():
         assert done(across, cluster.endpoints) == page("text")[2]
 
 
-def a_program_that_fetches_the_library_survives_the_death_of_its_member():
+def program_built_with_the_fetched_library_survives_a_node_failure():
     origin = WORK / "origin"
     shutil.rmtree(origin, ignore_errors=True)
-    # As it is here, committed or not; the rest of the tree is not needed.
+    # Copy from the working tree, so that uncommitted changes are tested. The library needs only these parts.
     for part in ("CMakeLists.txt", "include", "src/base", "src/client", "src/env", "src/net", "src/txn"):
         (origin / part).parent.mkdir(parents=True, exist_ok=True)
         (shutil.copytree if (ROOT / part).is_dir() else shutil.copy)(ROOT / part, origin / part)
@@ -84,12 +85,12 @@ def a_program_that_fetches_the_library_survives_the_death_of_its_member():
     rules, found = re.subn(r"GIT_REPOSITORY \S+ GIT_TAG \w[\w.]*", f"GIT_REPOSITORY file://{origin} GIT_TAG main", page("cmake")[1])
     assert found == 1
     program = build(project("fetched", rules, (HERE / "through_a_failure.cc").read_text()),
-                    f"-DCMAKE_PREFIX_PATH={ROOT}/build/deps/usr")  # Boost's headers, where this project keeps them
+                    f"-DCMAKE_PREFIX_PATH={ROOT}/build/deps/usr")  # This project keeps Boost's headers here.
     with Cluster(3) as cluster:
         process = subprocess.Popen([program, cluster.endpoints], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         try:
             assert process.stdout.readline() == "half\n"
-            cluster.members[0].kill(signal.SIGKILL)  # the first that it was told of
+            cluster.members[0].kill(signal.SIGKILL)  # The first endpoint in the program's list.
             output, _ = process.communicate("\n", timeout=PATIENCE_SECONDS)
         finally:
             process.kill()
@@ -104,16 +105,16 @@ def run_script(interpreter, language):
         assert done(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")}) == "hello\n"
 
 
-def the_page_s_python_script_runs():
+def guide_python_example_runs():
     run_script(sys.executable, "python")
 
 
-def the_page_s_javascript_script_runs():
+def guide_javascript_example_runs():
     if not npm_test.install():
         raise Skipped("there is no node, or no registry")
     run_script("node", "js")
 
 
 if __name__ == "__main__":
-    run([the_page_s_program_runs_with_the_installed_library, a_program_that_fetches_the_library_survives_the_death_of_its_member,
-         the_page_s_python_script_runs, the_page_s_javascript_script_runs])
+    run([guide_cpp_examples_run_with_the_installed_library, program_built_with_the_fetched_library_survives_a_node_failure,
+         guide_python_example_runs, guide_javascript_example_runs])

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Quorate's program under the names etcdctl and etcdutl, beside the real ones: the same words typed to both, to two equal clusters of Quorate.
+"""Compares the quorate binary, invoked as etcdctl or etcdutl, with the real etcdctl.
 
-The cases are those of etcdctl_test.py and client_cases.py; standard output, standard error and exit status must be the same. What may differ is in
-MASKS and comparable(). Usage: called_etcdctl_test.py [--all] [--nodes N] [--show] [case...]
+Both programs run the same commands, each against its own Quorate cluster. The cases come from etcdctl_test.py and client_cases.py. Standard
+output, standard error and exit status must be equal, except for the differences in MASKS and comparable().
+
+Usage: called_etcdctl_test.py [--all] [--nodes N] [--show] [case...]
 """
 import argparse
 import os
@@ -26,19 +28,20 @@ MASKS = [
     (r'^\{"level":.*\n', "", "log lines of the Go client"),
     (r"^\S+ \S+ [WC] \| .*\n", "", "older log lines of the Go client"),
     (r"^API version: 3\.\d+$", "API version: 3", "which etcd it says it is"),
-    (r"^NAME:\n\t(\S+)[\s\S]*?-w, --write-out[^\n]*\n\n?", r"(usage of \1)\n", "its explanations are Quorate's own: see usages_have_the_same_shape"),
+    (r"^NAME:\n\t(\S+)[\s\S]*?-w, --write-out[^\n]*\n\n?", r"(usage of \1)\n",
+     "its explanations are Quorate's own: see help_has_every_command_and_flag_of_the_real_etcdctl"),
     (r'"key":"bS[89][^"]*"', '"key":"OF A LOCK"', "m/ and the lease's id, in base64"),
     (r"Usage:\n +(get|put|del) [\s\S]*?\n\n(?=Error)", "", "what cobra says of a line of a transaction"),
 ]
-# In `make test`; with --all those of etcdctl_test.py besides, but for these, which are about the server, long, or meet a bug of the real one:
-# it cuts words in '...' short.
+# QUICK runs by default. --all adds the other cases of etcdctl_test.py, except those in LEFT_OUT. These test the server, are slow, or hit a
+# bug in the real etcdctl, which truncates single-quoted words.
 QUICK = client_cases.CASES + [kv_cases.put_and_get, live_cases.leases, auth_cases.roles, live_cases.members, live_cases.endpoint_reports]
 LEFT_OUT = {"many_keys", "big_values", "get_sorted_with_equal_values", "txn_size_limit", "watch_a_long_history", "passwords_of_any_length",
             "txn_every_compare", "txn_operations"}
 
 
 class Typed(Console):
-    """Keeps each command's output apart, with standard error as it came."""
+    """A Console that runs the given program and applies MASKS to the output of each command."""
 
     def __init__(self, target, program, nowhere):
         super().__init__(target, is_etcd=False)
@@ -54,8 +57,11 @@ class Typed(Console):
 
 
 def comparable(real, ours):
-    """The two transcripts, without what the real one says when it crashes, and without what 3.5 does otherwise than 3.4: it prints who is healthy on
-    standard output, and heeds --hex for members."""
+    """Returns both transcripts as strings, without the known differences.
+
+    Commands that crash the real etcdctl are dropped. So are two differences between etcdctl 3.4 and 3.5: version 3.5 prints healthy
+    endpoints on standard output, and applies --hex to the member list.
+    """
     assert len(real) == len(ours), (len(real), len(ours))
     real = [re.sub(r"^stderr: (?=.* is healthy)", "", one, flags=re.MULTILINE) for one in real]
     kept = [(a, b) for a, b in zip(real, ours) if "(the client panics here)" not in a and not a.startswith("$ member list --hex -w json")]
@@ -73,8 +79,8 @@ def run(*words, **environment):
     return done.returncode, done.stdout, done.stderr
 
 
-def usages_have_the_same_shape(program, utility, target):
-    """Every command of the real one is there, and the flags of those that have some, with the same arguments and defaults."""
+def help_has_every_command_and_flag_of_the_real_etcdctl(program, utility, target):
+    """The help of each command has the real etcdctl's usage line, and all of its subcommands and flags, with the same defaults."""
     def flags(text):
         return set(re.findall(r"^ +(?:-\w, )?(--[\w-]+\S*)", text, flags=re.MULTILINE))
 
@@ -91,7 +97,7 @@ def usages_have_the_same_shape(program, utility, target):
         assert commands(real[1]) <= commands(ours[1]), (name, commands(real[1]) - commands(ours[1]))
 
 
-def variables_stand_for_flags(program, utility, target):
+def etcdctl_environment_variables_act_as_flags(program, utility, target):
     endpoint = target.cluster.members[0].etcd
     assert run(program, "put", "a", "b", ETCDCTL_ENDPOINTS=endpoint) == (0, "OK\n", "")
     got = run(program, "get", "a", ETCDCTL_ENDPOINTS="http://" + endpoint, ETCDCTL_WRITE_OUT="fields", ETCDCTL_HEX="x")
@@ -104,8 +110,8 @@ def variables_stand_for_flags(program, utility, target):
     assert refused[0] == 4 and "--endpoints" in refused[2], refused
 
 
-def snapshots_go_to_and_fro(program, utility, target):
-    """Saved by either, the file says the same to both, and either restores it; Quorate goes on from the directory."""
+def snapshots_are_interchangeable_with_the_real_etcdctl(program, utility, target):
+    """Both programs report the same status for a snapshot that either one saved, and both restore it. Quorate starts from the result."""
     endpoint = target.cluster.members[0].etcd
     run(program, "--endpoints", endpoint, "put", "kept", "yes")
     folder = pathlib.Path(tempfile.mkdtemp(dir=target.cluster.directory))
@@ -138,11 +144,12 @@ def snapshots_go_to_and_fro(program, utility, target):
         server.wait()
 
 
-OWN = [usages_have_the_same_shape, variables_stand_for_flags, snapshots_go_to_and_fro]
+OWN = [help_has_every_command_and_flag_of_the_real_etcdctl, etcdctl_environment_variables_act_as_flags,
+       snapshots_are_interchangeable_with_the_real_etcdctl]
 
 
 def compare(case, tools, show):
-    """tools: {target: program}."""
+    """Runs `case` on both targets, and compares the transcripts and final revisions. `tools` maps each target to its program."""
     def play(target):
         console = Typed(target.cluster, tools[target], f"127.0.0.1:{free_ports(1)[0]}")
         try:
@@ -187,7 +194,7 @@ def main():
                     side_by_side(lambda target: target.start(), [target for target in targets if not target.alive()])
                     if case in OWN:
                         case(program, utility, targets[0])
-                        targets[0].stop()  # both begin at equal revisions again
+                        targets[0].stop()  # Both clusters restart empty, so that their revisions are equal again.
                         targets[1].stop()
                     else:
                         compare(case, dict(zip(targets, (ETCDCTL, program))), arguments.show)

@@ -1,12 +1,16 @@
-"""Certificates as people make them: what the documentation of Kubernetes, kubeadm, cfssl, cert-manager, easy-rsa, step and openssl leads
-to, with the real etcd's word on each. A recipe has a certificate, what is shown after it, and the file of CAs that it is judged by."""
+"""Generates the certificates that users get by following the documentation of Kubernetes, kubeadm, cfssl, cert-manager, easy-rsa, step and
+openssl.
+
+A recipe consists of a certificate, the chain that is sent with it, the CA file that verifies it, and the real etcd's verdict on it.
+"""
 import collections
 import itertools
 import pathlib
 import subprocess
 
 Certificate = collections.namedtuple("Certificate", "file key")  # PEM files
-# client, server: whether etcd 3.4 lets in who shows it, and whether etcdctl talks to a server that shows it (None: Python cannot show it).
+# `client` is whether etcd 3.4 accepts a client that presents the certificate. `server` is whether etcdctl accepts a server that presents
+# it, or None if a Python server cannot present it.
 Recipe = collections.namedtuple("Recipe", "name certificate chain trusted client server")
 
 HOSTS = "subjectAltName=DNS:localhost,IP:127.0.0.1\n"
@@ -25,7 +29,7 @@ def openssl(*arguments, text=None):
 
 
 class Maker:
-    """Makes them in a folder."""
+    """Creates keys and certificates as files in one folder."""
 
     def __init__(self, folder):
         self.folder, self.count, self.keys = pathlib.Path(folder), itertools.count(1), {}
@@ -38,13 +42,15 @@ class Maker:
         return path
 
     def key(self, kind="p256", which=0):
-        """The same one for the same words: keys take long."""
+        """Returns the key for (kind, which). Keys are cached because generating them is slow."""
         if (kind, which) not in self.keys:
             self.keys[kind, which] = self.new("key", openssl("genpkey", *KEYS[kind]))
         return self.keys[kind, which]
 
     def sign(self, subject, extensions, by=None, key=None, days=2, old=False):
-        """`by` whom: a Certificate; None: itself. `old`: version 1, without extensions."""
+        """Returns a certificate signed by the Certificate `by`, or self-signed if `by` is None. `old` selects version 1, without
+        extensions.
+        """
         key = key or self.key()
         request = openssl("req", "-new", "-key", key, "-subj", subject)
         signer = ["-CA", by.file, "-CAkey", by.key] if by else ["-signkey", key]
@@ -56,12 +62,12 @@ class Maker:
         return self.sign(name if name.startswith("/") else f"/CN={name}", extensions, **{"key": self.key("p256", name), **how})
 
     def file(self, *parts):
-        """Certificates and texts, one after the other."""
+        """Concatenates certificates and byte strings into a new file, and returns its path."""
         return self.new("pem", b"".join(p.file.read_bytes() if isinstance(p, Certificate) else p for p in parts))
 
 
 def of_tools(make):
-    """(name, certificate, chain, [CA], client, server)."""
+    """Yields (name, certificate, chain, trusted CAs, client, server) for the certificates that common tools produce."""
     rsa, root = make.key("rsa"), make.root
     yield ("Kubernetes' page on certificates", make.sign(
         "/C=US/ST=state/L=city/O=organization/OU=unit/CN=10.0.0.1",
@@ -142,7 +148,7 @@ def of_keys(make):
     pair = make.sign("/CN=x", HOSTS, by=root, key=make.key("rsa"))
     pkcs1 = make.new("key", openssl("rsa", "-in", pair.key, "-traditional"))
     yield "PKCS #1", Certificate(pair.file, pkcs1), [], [root], True, True
-    sec1 = make.new("key", openssl("ecparam", "-name", "prime256v1", "-genkey"))  # with its EC PARAMETERS
+    sec1 = make.new("key", openssl("ecparam", "-name", "prime256v1", "-genkey"))  # The file includes an EC PARAMETERS block.
     pair = make.sign("/CN=x", HOSTS, by=root, key=sec1)
     yield "SEC 1 with its parameters", pair, [], [root], True, True
     both = make.file(pair, sec1.read_bytes())
@@ -150,7 +156,7 @@ def of_keys(make):
 
 
 def of_authorities(make):
-    """Several CAs: of one name, renewed, signed by each other; in any order."""
+    """Yields recipes with several CAs in various orders: CAs that share a name, renewed CAs and cross-signed CAs."""
     for what, identifiers in (("", IDENTIFIERS), (" without key identifiers", NO_IDENTIFIERS)):
         extensions = ANY_CA + identifiers
         one, two, three = (make.ca("ca", extensions, key=make.key("p256", which)) for which in "123")
@@ -177,7 +183,7 @@ def of_authorities(make):
 
 
 def of_files(make):
-    """One certificate, and the file of CAs as editors and scripts leave it."""
+    """Yields recipes that use one certificate, and CA files with the formatting quirks that editors and scripts introduce."""
     root, other, expired = make.root, make.ca("other"), make.ca("expired", days=-1)
     leaf = make.sign("/CN=x", HOSTS, by=root)
     pem = root.file.read_bytes()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Who is let in with which certificate: etcd and Quorate judge the recipes of certificate_recipes.py, as servers and as clients."""
+"""Checks that etcd and Quorate, as servers and as clients, accept the same certificates from certificate_recipes.py."""
 import concurrent.futures
 import http.client
 import socket
@@ -11,12 +11,13 @@ from certificate_recipes import HOSTS, Maker, recipes
 from etcd_peer import ETCD
 from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 
-# What etcd refuses and we take: files that people can read and Go cannot, and a trusted CA that says by its keyUsage alone that it is one.
+# Quorate accepts these recipes although etcd rejects them: CA files that Go cannot parse, and a trusted CA that only its keyUsage marks as
+# a CA.
 TAKEN_HERE = {"a file of CAs: a byte order mark", "a file of CAs: no line's end between", "a file of CAs: indented", "a CA with keyUsage=keyCertSign"}
 
 
 def shown(make, recipe, purpose):
-    """A context that shows the recipe's certificate. TLS 1.2: there a handshake ends with the other end's verdict."""
+    """Returns an SSL context that presents the recipe's certificate. It uses TLS 1.2, where the handshake fails if the peer rejects it."""
     context = ssl.SSLContext(purpose)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(str(make.file(recipe.certificate, *recipe.chain)), str(recipe.certificate.key))
@@ -24,7 +25,7 @@ def shown(make, recipe, purpose):
 
 
 class Server:
-    """etcd or Quorate, which lets in whom the file `trusted` allows."""
+    """An etcd or Quorate server that requires a client certificate, and verifies it against the CA file `trusted`."""
 
     def __init__(self, make, folder, name):
         self.folder, self.is_etcd, self.process = folder, name == "etcd", None
@@ -35,7 +36,7 @@ class Server:
         self.address = ("127.0.0.1", self.port)
 
     def trust(self, file):
-        """Quorate takes a changed file; etcd is started again."""
+        """Replaces the server's CA file. Quorate reloads the file while it runs, but etcd must be restarted."""
         text = file.read_bytes()
         if text == self.in_use:
             return
@@ -82,7 +83,10 @@ class Server:
 
 
 def client_takes(command, context, recipe):
-    """Whether the command goes on talking to a server that shows the certificate. It shows the same itself, so it must be able to read it."""
+    """Returns whether `command` completes a TLS handshake with a server that presents the recipe's certificate.
+
+    The command uses the same certificate as its client certificate, so it must also be able to load it.
+    """
     context.set_alpn_protocols(["h2"])
     with socket.create_server(("127.0.0.1", 0)) as listener:
         url = f"https://127.0.0.1:{listener.getsockname()[1]}"
@@ -107,14 +111,14 @@ def client_takes(command, context, recipe):
             client.wait()
 
 
-def certificates_are_judged_as_etcd_does():
+def certificates_are_accepted_and_rejected_as_by_etcd():
     with tempfile.TemporaryDirectory(prefix="quorate-certificates-") as folder:
         make = Maker(folder)
         servers = {name: Server(make, make.folder, name) for name in ("etcd", "quorate")}
         clients = {"etcd": [ETCDCTL, "get", "k"], "quorate": [QUORATE, "kv", "get", "k"]}
 
         def judge(recipe, who, as_client):
-            """What is not as recorded, in words; else nothing."""
+            """Describes how the result differs from the recipe's verdict. Returns an empty string if they agree."""
             recorded = recipe.client if as_client else recipe.server
             if recorded is None:
                 return ""
@@ -140,8 +144,8 @@ def certificates_are_judged_as_etcd_does():
     print(f"      {count} recipes")
 
 
-def a_certificate_that_comes_alone_is_shown_with_the_cas_between():
-    """Where the file of CAs has them: clients may know the root alone."""
+def server_adds_missing_intermediate_cas_to_its_certificate_chain():
+    """The server completes its chain from its CA file, because a client may trust only the root CA."""
     with tempfile.TemporaryDirectory(prefix="quorate-certificates-") as folder:
         make = Maker(folder)
         between = make.ca("between", by=make.root)
@@ -159,4 +163,4 @@ def a_certificate_that_comes_alone_is_shown_with_the_cas_between():
 
 
 if __name__ == "__main__":
-    run([certificates_are_judged_as_etcd_does, a_certificate_that_comes_alone_is_shown_with_the_cas_between])
+    run([certificates_are_accepted_and_rejected_as_by_etcd, server_adds_missing_intermediate_cas_to_its_certificate_chain])

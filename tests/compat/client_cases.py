@@ -1,4 +1,4 @@
-"""How etcdctl reads its command line, refuses and formats: what the other cases, which are about the server, do not type."""
+"""Cases for etcdctl's own behavior: command-line parsing, error messages and output formats. The other case files test the server."""
 import shlex
 
 
@@ -7,7 +7,7 @@ def type_lines(c, text, **options):
         c(*shlex.split(line), **options)
 
 
-def flags_stand_anywhere(c):
+def flags_are_accepted_in_any_position(c):
     c("get", "a", "--endpoints", c.member(0).etcd)
     type_lines(c, """
         put a 1
@@ -112,7 +112,7 @@ def wrong_words(c):
         check perf --load z""")
 
 
-def help_is_asked_for(c):
+def every_form_of_help_prints_the_usage(c):
     type_lines(c, """
         --help
         help
@@ -123,7 +123,7 @@ def help_is_asked_for(c):
 
 
 def nobody_there(c):
-    """On a port that this test keeps for itself, and where nothing listens."""
+    """Sends commands to a port that the test has reserved, and on which nothing listens."""
     type_lines(c, """
         get a --command-timeout=300ms
         put a b --command-timeout=300ms
@@ -135,7 +135,7 @@ def nobody_there(c):
         member list --command-timeout=300ms""", on="nowhere")
 
 
-def transactions_by_line(c):
+def txn_input_lines_are_parsed_as_by_etcdctl(c):
     c("put", "k", "v")
     for line in ('value("k")="v"', 'value("k") = v', 'value(k) = "v"', 'value( "k") = "v"', 'value("k" ) = "v"', 'value("k")  =  "v"',
                  'value("k")= "v"', 'value("k") = "v" more', 'value(`k`) = "\\x76"'):
@@ -146,7 +146,7 @@ def transactions_by_line(c):
     c("txn", stdin="")
 
 
-def watches_by_line(c):
+def watch_input_and_arguments_are_parsed_as_by_etcdctl(c):
     for text in ("\n", "hello", "watch", "watch a b --prefix", "watch --", "watch a --nonsense"):
         watch = c.start("watch", "-i")
         watch.say(text).end()
@@ -160,7 +160,7 @@ def watches_by_line(c):
     watch.end()
 
 
-def locks_and_their_commands(c):
+def lock_runs_a_command_or_holds_until_interrupted(c):
     c("lock", "m", "--", "sh", "-c", 'test -n "$ETCD_LOCK_KEY" && test -n "$ETCD_LOCK_REV" && echo held')
     c("lock", "m", "--", "false")
     held = c.start("lock", "m", "-w", "json")
@@ -168,5 +168,5 @@ def locks_and_their_commands(c):
     held.interrupt()
 
 
-CASES = [flags_stand_anywhere, commands_may_be_shortened, wrong_flags, wrong_words, help_is_asked_for, nobody_there, transactions_by_line,
-         watches_by_line, locks_and_their_commands]
+CASES = [flags_are_accepted_in_any_position, commands_may_be_shortened, wrong_flags, wrong_words, every_form_of_help_prints_the_usage, nobody_there,
+         txn_input_lines_are_parsed_as_by_etcdctl, watch_input_and_arguments_are_parsed_as_by_etcdctl, lock_runs_a_command_or_holds_until_interrupted]

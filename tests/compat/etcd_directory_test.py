@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""An etcd is killed while it is written to, and its data directory makes a member of Quorate: with every write that a second life of that etcd
-has, the last ones included, which stand in its log alone. Nothing in the directory changes."""
+"""Kills an etcd under write load, and restores a Quorate node from its data directory.
+
+The node must have every write that etcd has after a restart, including the last writes, which are only in etcd's log. The restore must not
+modify etcd's directory.
+"""
 import base64
 import http.client
 import json
@@ -14,7 +17,7 @@ import zlib
 from etcd_peer import EtcdCluster
 from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 
-WRITES = 400  # before the kill
+WRITES = 400  # The number of writes before etcd is killed.
 LEASES = range(1001, 1006)
 ROOT = {"name": "root", "password": "secret"}
 
@@ -33,7 +36,7 @@ def call(connection, path, body, **headers):
 
 
 class Load(threading.Thread):
-    """Requests of all kinds, as fast as they are answered, until the member is gone."""
+    """A thread that sends random requests of all kinds, one after another, until the member is killed."""
 
     def __init__(self, member, seed, mark="mark", **headers):
         super().__init__(daemon=True)
@@ -77,11 +80,14 @@ class Load(threading.Thread):
                 if "error" not in answer:
                     self.answered += 1
         except (OSError, http.client.HTTPException, ValueError):
-            pass  # killed
+            pass  # The member was killed.
 
 
 def content_of(directory):
-    """Every name with time, size and bytes: what must stay. The log's files are long, and empty behind the records."""
+    """Returns the path, modification time, size and checksum of each file, to detect changes.
+
+    The checksum covers only the first 4 MiB, because log files are large and are empty after their records.
+    """
     def bytes_of(path):
         with open(path, "rb") as file:
             return zlib.crc32(file.read(4 << 20))
@@ -90,7 +96,7 @@ def content_of(directory):
 
 
 def restore(ours, folders, *flags):
-    """A member from the directories of an etcd. What the command says."""
+    """Restores and starts the first node of `ours` from etcd data directories. Returns the restore command's standard error."""
     member = ours.members[0]
     done = subprocess.run([QUORATE, "snapshot", "restore", *map(str, folders), "--bump-revision", "0", "--name", member.name, "--data-dir",
                            str(member.data_dir), "--protocol", ours.protocol, *flags], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
@@ -101,12 +107,12 @@ def restore(ours, folders, *flags):
 
 
 def hash_of(cluster, endpoint, *user):
-    """Of every record that is not compacted, with its revisions and lease: by etcd's own rule, which is not ours."""
+    """Returns the endpoint's HashKV. etcd hashes each uncompacted record with its revisions and lease. Quorate's hash is not comparable."""
     return json.loads(cluster.etcdctl(*user, "endpoint", "hashkv", "-w", "json", endpoints=endpoint).stdout)[0]["HashKV"]
 
 
 def back_to_etcd(ours, *user):
-    """The hash that an etcd gives for what Quorate holds."""
+    """Restores a snapshot of the Quorate cluster into a new etcd, and returns that etcd's HashKV."""
     with EtcdCluster(1, start=False) as etcd:
         member, file = etcd.members[0], str(etcd.directory / "saved.db")
         ours.etcdctl(*user, "snapshot", "save", file)
@@ -118,7 +124,7 @@ def back_to_etcd(ours, *user):
 
 
 def described(address, user=None):
-    """All that a client can ask for besides."""
+    """Returns the leases, users and roles of a server, which HashKV does not cover."""
     connection = http.client.HTTPConnection(address, timeout=PATIENCE_SECONDS)
     headers = {"Authorization": call(connection, "auth/authenticate", user)["token"]} if user else {}
 
@@ -136,7 +142,7 @@ def described(address, user=None):
 
 
 def compare(theirs, ours, member, user=None):
-    """What a second life of that etcd has, and what Quorate has."""
+    """Asserts that the restarted etcd `member` and the Quorate cluster hold the same state."""
     expected = wait_for("the etcd's second life", lambda: described(member.etcd, user))
     found = described(ours.members[0].etcd, user)
     assert found == expected, f"{expected} became {found}"
@@ -147,8 +153,8 @@ def compare(theirs, ours, member, user=None):
     assert after == before and before["revision"] > 100, f"{before} became {after}"
 
 
-def of_a_killed_etcd():
-    """Once with a database that lacks everything, once with one that lacks the last moment."""
+def restore_from_a_killed_etcd_keeps_every_write():
+    """Runs once with an etcd database that lacks all writes, and once with one that lacks only the latest writes."""
     for interval in ("1h", "100ms"):
         with EtcdCluster(1, start=False) as theirs, Cluster(1, start=False) as ours:
             member = theirs.members[0].start("--backend-batch-interval", interval, "--backend-batch-limit", "1000000")
@@ -168,7 +174,7 @@ def of_a_killed_etcd():
 
 
 def with_users():
-    """Requests in the log are executed for who made them: what etcd refused stays refused."""
+    """The restore applies each logged request with the permissions of its user, so a request that etcd denied stays denied."""
     with EtcdCluster(1, start=False) as theirs, Cluster(1, start=False) as ours:
         member = theirs.members[0].start("--backend-batch-interval", "1h", "--backend-batch-limit", "1000000")
         theirs.wait_healthy()
@@ -191,8 +197,8 @@ def with_users():
         compare(theirs, ours, member, ROOT)
 
 
-def of_three_members():
-    """The log that would win an election counts. A command says which, and the directories of another etcd do not go with them."""
+def restore_from_three_etcd_members_uses_the_latest_log():
+    """The restore uses the log that would win an election, and reports its choice. It rejects directories of different clusters."""
     with EtcdCluster(3) as theirs, Cluster(1, start=False) as ours, EtcdCluster(1) as others:
         first, second, third = theirs.members
         loads = [Load(member, seed) for seed, member in enumerate((second, third))]
@@ -208,7 +214,7 @@ def of_three_members():
         assert mixed.returncode != 0 and "different clusters" in mixed.stderr and not list(ours.directory.glob("mixed*")), mixed.stderr
         said = restore(ours, folders)
         taken = next(member for member in (second, third) if f"{member.data_dir} is taken" in said)
-        # With the one that was killed early: the other one alone can lead.
+        # Restart the chosen member with the one that was killed early, so that only the chosen member can become leader.
         first.start()
         taken.start()
         compare(theirs, ours, taken)
@@ -217,8 +223,8 @@ def of_three_members():
             assert int(ours.etcdctl("get", load.mark, "--print-value-only").stdout) >= load.answered - 1, "a write is lost"
 
 
-def of_a_running_etcd():
-    """Neither is touched, whoever asks."""
+def directory_of_a_running_etcd_is_refused():
+    """A restore refuses the directory of a running etcd. `quorate serve` refuses etcd's directory, and prints a working restore command."""
     with EtcdCluster(1) as theirs, Cluster(1, start=False) as ours:
         member = theirs.members[0]
         refused = subprocess.run([QUORATE, "snapshot", "restore", str(member.data_dir), "--data-dir", str(ours.directory / "new")],
@@ -236,8 +242,8 @@ def of_a_running_etcd():
         assert (member.data_dir.parent / (member.data_dir.name + ".quorate") / "cluster").exists()
 
 
-def of_damaged_files():
-    """What is wrong is named with its place, and nothing is left behind."""
+def damaged_or_missing_etcd_log_is_reported():
+    """The error message locates the problem, and a failed restore leaves no files behind."""
     with EtcdCluster(1) as theirs, Cluster(1, start=False) as ours:
         member = theirs.members[0]
         for key in range(20):
@@ -263,4 +269,5 @@ def of_damaged_files():
 
 
 if __name__ == "__main__":
-    run([of_a_killed_etcd, with_users, of_three_members, of_a_running_etcd, of_damaged_files])
+    run([restore_from_a_killed_etcd_keeps_every_write, with_users, restore_from_three_etcd_members_uses_the_latest_log,
+         directory_of_a_running_etcd_is_refused, damaged_or_missing_etcd_log_is_reported])

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Quorate started as an etcd is: unit files, environment files, containers' entry points, manifests and YAML files, unchanged but for the program.
+"""Starts Quorate from unchanged etcd setups: systemd units, environment files, container entry points, manifests and YAML files.
 
-Each setup is started with the real etcd and then with Quorate, on the same ports; members' list, health and versions must say the same.
+Each setup starts first the real etcd and then Quorate, on the same ports. Both must give the same member list, health and version fields.
 
-Usage: etcd_start_test.py [case...]; QUORATE_ETCD names another etcd.
+Usage: etcd_start_test.py [case...]. QUORATE_ETCD selects another etcd binary.
 """
 import hashlib
 import json
@@ -30,7 +30,7 @@ CLEAN = {key: value for key, value in os.environ.items() if not key.startswith((
 
 
 class Host:
-    """A folder in which `etcd` is one of the two programs, as a machine has it in its PATH. What runs is killed at the end."""
+    """A temporary folder that acts as a host on which `etcd` in PATH is the given program. Leaving the `with` block kills its processes."""
 
     def __init__(self, program):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-start-"))
@@ -51,7 +51,7 @@ class Host:
         shutil.rmtree(self.folder)
 
     def start(self, command, **environment):
-        """`command` as a shell would split it."""
+        """Starts `command`, which is split into words as a shell would split it, and returns the process."""
         path = f"{self.etcd.parent}:{CLEAN['PATH']}"
         with open(self.folder / "log", "ab") as log:
             self.processes.append(subprocess.Popen(shlex.split(command), cwd=self.folder, stdout=log, stderr=log,
@@ -75,7 +75,7 @@ def etcdctl(port, *arguments, check=True):
 
 
 def get(port, path, scheme="http"):
-    """Status and body."""
+    """Sends a GET request, and returns the status and the body."""
     try:
         context = ssl._create_unverified_context() if scheme == "https" else None  # noqa: SLF001: what it answers, not who
         with urllib.request.urlopen(f"{scheme}://localhost:{port}{path}", timeout=PATIENCE_SECONDS, context=context) as answer:
@@ -85,7 +85,7 @@ def get(port, path, scheme="http"):
 
 
 def report(port, members=1):
-    """What people and programs ask first, without what differs from run to run."""
+    """Returns the member list, version fields and health of a server, without the values that vary between runs."""
     wait_for("health", lambda: json.loads(get(port, "/health")[1])["health"] == "true")
     listed = wait_for("all members' addresses", lambda: (
         said := json.loads(etcdctl(port, "member", "list", "-w", "json").stdout),
@@ -97,7 +97,7 @@ def report(port, members=1):
 
 
 def same_of_both(setup):
-    """setup(host) starts something and says what it reports; both programs must say the same."""
+    """Calls setup(host) once for etcd and once for Quorate, and asserts that the results are equal."""
     said = []
     for program in (ETCD, QUORATE):
         with Host(program) as host:
@@ -106,7 +106,7 @@ def same_of_both(setup):
 
 
 def systemd_starts(host, unit, manager):
-    """ExecStart= of a unit as systemd runs it."""
+    """Runs the unit's ExecStart= command with the environment that systemd would give it. `manager` is the notification socket."""
     text = re.sub(r"\\\n", " ", unit)
     environment = {"NOTIFY_SOCKET": manager}
     for line in re.findall(r"^Environment=(.*)$", text, re.M):
@@ -120,7 +120,7 @@ def systemd_starts(host, unit, manager):
     return host.start(re.sub(r"\$\{?(\w+)\}?", lambda name: environment[name[1]], command), **environment)
 
 
-def a_unit_with_an_environment_file():
+def systemd_unit_with_an_environment_file_starts_as_with_etcd():
     client, peer = free_ports(2)
 
     def setup(host):
@@ -176,7 +176,7 @@ WantedBy=multi-user.target
     same_of_both(setup)
 
 
-def three_containers_in_any_order():
+def three_containers_started_in_any_order_form_a_cluster():
     ports = [free_ports(2) for _ in range(3)]
     names = ["etcd3", "etcd1", "etcd2"]
 
@@ -201,7 +201,7 @@ exec etcd "$@"
     same_of_both(setup)
 
 
-def a_pod_of_kubeadm():
+def kubeadm_pod_manifest_starts_as_with_etcd():
     client, peer, metrics = free_ports(3)
 
     def setup(host):
@@ -242,7 +242,7 @@ def a_pod_of_kubeadm():
     same_of_both(setup)
 
 
-def a_yaml_file():
+def yaml_config_file_starts_as_with_etcd():
     client, peer = free_ports(2)
 
     def setup(host):
@@ -287,7 +287,7 @@ auto-compaction-retention: "1"
     same_of_both(setup)
 
 
-def a_member_is_added():
+def added_member_joins_with_the_variables_that_etcdctl_prints():
     ports = [free_ports(2) for _ in range(2)]
 
     def setup(host):
@@ -295,7 +295,7 @@ def a_member_is_added():
         urls = "--listen-client-urls http://localhost:{0} --advertise-client-urls http://localhost:{0} --listen-peer-urls http://localhost:{1}"
         host.start(f"etcd --name a --initial-advertise-peer-urls http://localhost:{peer} {urls.format(client, peer)}")
         report(client)
-        # etcd 3.4 wants members to have been connected for a while, a lone one too.
+        # etcd 3.4 rejects a new member until the existing members have been connected for a while, even in a cluster of one.
         added = wait_for("a member to be taken", lambda: etcdctl(
             client, "member", "add", "b", f"--peer-urls=http://localhost:{second_peer}", check=False).stdout)
         environment = dict(re.findall(r'^(ETCD_\w+)="(.*)"$', added, re.M))
@@ -306,7 +306,7 @@ def a_member_is_added():
     same_of_both(setup)
 
 
-def what_etcd_refuses_is_refused_so():
+def invalid_flags_fail_with_the_message_and_status_of_etcd():
     refusals = [
         ("--peers x", {}, "flag provided but not defined: -peers"),
         ("--name", {}, "flag needs an argument: -name"),
@@ -341,7 +341,7 @@ def every_flag_of_etcd_is_known():
     assert [re.findall(r"^[\w /]+:", said, re.M) for said in versions] == [["etcd Version:", "Git SHA:", "Go Version:", "Go OS/Arch:"]] * 2, versions
 
 
-def an_etcds_directory_is_left_alone_and_its_data_brought_over():
+def etcd_directory_is_left_unchanged_and_the_suggested_restore_works():
     client, peer = free_ports(2)
     command = (f"etcd --data-dir data --name m1 --listen-client-urls http://localhost:{client} --advertise-client-urls http://localhost:{client} "
                f"--listen-peer-urls http://localhost:{peer} --initial-advertise-peer-urls http://localhost:{peer} "
@@ -375,5 +375,7 @@ def an_etcds_directory_is_left_alone_and_its_data_brought_over():
 
 
 if __name__ == "__main__":
-    run([a_unit_with_an_environment_file, three_containers_in_any_order, a_pod_of_kubeadm, a_yaml_file, a_member_is_added,
-         what_etcd_refuses_is_refused_so, every_flag_of_etcd_is_known, an_etcds_directory_is_left_alone_and_its_data_brought_over])
+    run([systemd_unit_with_an_environment_file_starts_as_with_etcd, three_containers_started_in_any_order_form_a_cluster,
+         kubeadm_pod_manifest_starts_as_with_etcd, yaml_config_file_starts_as_with_etcd, added_member_joins_with_the_variables_that_etcdctl_prints,
+         invalid_flags_fail_with_the_message_and_status_of_etcd, every_flag_of_etcd_is_known,
+         etcd_directory_is_left_unchanged_and_the_suggested_restore_works])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The rows of src/net/server/h1_rfc9112_test.cc, asked of a real etcd: what the table says of Go's server is so."""
+"""Runs the cases of src/net/server/h1_rfc9112_test.cc against a real etcd, to verify the statuses recorded there for Go's server."""
 import os
 import subprocess
 
@@ -9,7 +9,7 @@ from cluster import run
 NET_TEST = os.environ.get("QUORATE_NET_TEST", "build/release/src/net/net_test")
 
 
-def go_answers_as_the_table_says():
+def go_http_server_returns_the_recorded_statuses():
     with EtcdCluster(1) as cluster:
         done = subprocess.run([NET_TEST, "--gtest_filter=Rfc9112Test.GoServerYieldsExpectedStatuses"], capture_output=True, text=True,
                               env={**os.environ, "QUORATE_GO_SERVER": cluster.members[0].etcd}, timeout=600)
@@ -17,4 +17,4 @@ def go_answers_as_the_table_says():
 
 
 if __name__ == "__main__":
-    run([go_answers_as_the_table_says])
+    run([go_http_server_returns_the_recorded_statuses])

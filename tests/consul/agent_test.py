@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate agent` in front of members that run no checks themselves."""
+"""Tests `quorate agent` in front of servers that run no health checks themselves."""
 import json
 import pathlib
 import signal
@@ -14,7 +14,7 @@ def services_of(agent):
     return sorted(agent.get("agent/services").good)
 
 
-def it_is_its_hosts_agent_and_passes_the_rest_on():
+def agent_serves_its_own_node_and_forwards_other_requests():
     with Quorate() as servers, Agent(servers, "--node-meta", "rack=7") as agent:
         server = servers.members[0]
         same(agent.get("agent/self", headers={"X-Quorate-Node": "n1"}).good["Config"]["NodeName"], "host")
@@ -62,7 +62,7 @@ def local_checks_and_sessions_outlive_a_restart():
             becomes(server, "host", "service:web", "critical", "no definition")
 
 
-def sessions_and_services_end_with_the_host():
+def frozen_agent_loses_its_locks_and_fails_its_services():
     with Quorate() as servers:
         server = servers.members[0]
         with Agent(servers) as agent:
@@ -78,7 +78,7 @@ def sessions_and_services_end_with_the_host():
             becomes(server, "host", "serfHealth", "passing")
 
 
-def files_are_registered_reloaded_and_withdrawn():
+def agent_registers_reloads_and_removes_definitions_from_files():
     with Quorate() as servers, Patient() as web:
         (folder := servers.directory / "consul.d").mkdir()
         tcp = {"tcp": web.address, "interval": "1s"}
@@ -100,7 +100,7 @@ def files_are_registered_reloaded_and_withdrawn():
             wait_for("what is in no file to go", lambda: services_of(agent) == ["by-api"])
 
 
-def files_as_people_write_them():
+def agent_validates_hand_written_config_files():
     with tempfile.TemporaryDirectory() as folder:
         for text, status, words in (
                 (b'\xef\xbb\xbf{\r\n"Service": {"Name": "a", "token": "t"},\r\n"service": [{"name": "b"}]}\r\n', 0, "service a\nservice b\n"),
@@ -115,7 +115,7 @@ def files_as_people_write_them():
             assert done.returncode == status and words in done.stdout + done.stderr, (text, done)
 
 
-def clients_have_their_own_rights_and_not_the_agents():
+def agent_clients_do_not_get_the_rights_of_the_agent_token():
     with Quorate(acl="deny") as servers, Patient() as web:
         own, default, service = (make_token(servers.members[0], kind, f'{kind} "{name}" {{ policy = "write" }}')
                                  for kind, name in (("node", "host"), ("key", "open"), ("service", "web")))
@@ -129,7 +129,7 @@ def clients_have_their_own_rights_and_not_the_agents():
             same((agent.data_dir / "agent.json").stat().st_mode & 0o77, 0)
 
 
-def a_definition_that_is_refused_keeps_no_other_alive():
+def rejected_definition_does_not_stop_other_checks_from_expiring():
     with Quorate() as servers:
         (file := servers.directory / "checks.json").write_text(json.dumps({"checks": [
             {"name": "early", "service_id": "late", "ttl": "1m"}, {"name": "silent", "status": "passing", "ttl": "2s"}]}))
@@ -140,7 +140,7 @@ def a_definition_that_is_refused_keeps_no_other_alive():
             becomes(agent, "host", "early", "critical")
 
 
-def it_speaks_tls_to_the_members():
+def agent_connects_to_servers_over_tls():
     with Quorate(start=False) as servers:
         ca = Ca(servers.directory, "ca")
         certificate, key = ca.issue("both")
@@ -151,7 +151,7 @@ def it_speaks_tls_to_the_members():
                 same(agent.get("kv/a?raw").body, value)
 
 
-def a_server_that_is_gone_costs_no_write():
+def agent_skips_unreachable_servers_without_losing_a_write():
     with Quorate() as servers, Quorate(2, start=False) as absent:
         with Agent(servers, "--servers", ",".join(member.address for member in absent.members)) as agent:
             server = servers.members[0]
@@ -161,7 +161,7 @@ def a_server_that_is_gone_costs_no_write():
             assert agent.put("kv/a?cas=0", "once").good
 
 
-def locks_and_blocking_queries_outlive_each_server():
+def agent_locks_and_blocking_queries_survive_any_server_failure():
     with Quorate(3) as servers, Agent(servers) as agent:
         session = agent.put("session/create").good["ID"]
         assert agent.put(f"kv/lock?acquire={session}").good
@@ -178,7 +178,9 @@ def locks_and_blocking_queries_outlive_each_server():
 
 
 if __name__ == "__main__":
-    run([it_is_its_hosts_agent_and_passes_the_rest_on, local_checks_and_sessions_outlive_a_restart, sessions_and_services_end_with_the_host,
-         files_are_registered_reloaded_and_withdrawn, files_as_people_write_them, clients_have_their_own_rights_and_not_the_agents,
-         it_speaks_tls_to_the_members, a_server_that_is_gone_costs_no_write],
-        slow=[a_definition_that_is_refused_keeps_no_other_alive, locks_and_blocking_queries_outlive_each_server])
+    run([agent_serves_its_own_node_and_forwards_other_requests, local_checks_and_sessions_outlive_a_restart,
+         frozen_agent_loses_its_locks_and_fails_its_services,
+         agent_registers_reloads_and_removes_definitions_from_files, agent_validates_hand_written_config_files,
+         agent_clients_do_not_get_the_rights_of_the_agent_token,
+         agent_connects_to_servers_over_tls, agent_skips_unreachable_servers_without_losing_a_write],
+        slow=[rejected_definition_does_not_stop_other_checks_from_expiring, agent_locks_and_blocking_queries_survive_any_server_failure])

@@ -1,4 +1,4 @@
-"""Consul's HTTP API as it is on the wire: nothing is retried, followed or raised. Standard library only."""
+"""A minimal client for Consul's HTTP API. It does not retry, follow redirects or raise on an error status. Standard library only."""
 import base64
 import http.client
 import json
@@ -10,7 +10,7 @@ PATIENCE_SECONDS = 120
 
 class Answer(typing.NamedTuple):
     code: int
-    headers: dict  # names in lower case
+    headers: dict  # Header names are in lower case.
     body: bytes
 
     @property
@@ -27,7 +27,7 @@ class Answer(typing.NamedTuple):
 
     @property
     def good(self):
-        """What a 200 holds. Anything else is a ValueError, which within wait_for means "not yet"."""
+        """The decoded JSON body of a 200 response, or None if it is empty. Any other status raises ValueError, on which wait_for retries."""
         if self.code != 200:
             raise ValueError(f"{self.code} {self.text}")
         return self.json if self.body else None
@@ -38,7 +38,7 @@ def encoded(text):
 
 
 class Connection:
-    """A path is what follows /v1/, unless it begins with a slash. A body that is neither bytes nor a string is sent as JSON."""
+    """One HTTP connection. Paths are relative to /v1/ unless they start with a slash. A body other than bytes or a string is sent as JSON."""
 
     def __init__(self, address, token=None, patience=PATIENCE_SECONDS):
         self.http, self.token = http.client.HTTPConnection(address, timeout=patience), token

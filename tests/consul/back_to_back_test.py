@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""The same calls go to Quorate and to Consul 1.8.7. Each kind of difference is printed once, with a sequence that was made short.
+"""Sends the same requests to Quorate and to Consul 1.8.7, and prints each kind of difference once, with a minimized sequence.
 
-sequences.py and corners.py say what is sent, comparison.py what counts as equal, meant.py what differs on purpose.
+sequences.py and corners.py define the requests, comparison.py defines equality, and meant.py lists the intended differences.
 """
 import argparse
 import contextlib
@@ -14,7 +14,7 @@ from comparison import Pair
 from sequences import THEMES, guarded_sequence, sequence, shrink
 from servers import PATIENCE_SECONDS, REAL, Consul, datacenter, needs_consul, run
 
-AT_ONCE = {"check_update_interval": "0s"}  # or a check's output reaches Consul's catalogue minutes later
+AT_ONCE = {"check_update_interval": "0s"}  # Otherwise a check's output takes minutes to reach Consul's catalog.
 shown = set()
 
 
@@ -26,7 +26,7 @@ def side_by_side(size=1, acl=None):
 
 
 def shortened(pair, steps, difference, until=float("inf")):
-    """Fewer steps, and the differences that they show."""
+    """Returns a shorter sequence that still shows this kind of difference, and all differences of that sequence."""
     def fails(fewer):
         nonlocal found
         others = pair.differences(fewer) if time.monotonic() < until else []
@@ -67,18 +67,18 @@ def one_member():
 
 @needs_consul
 def three_members():
-    with side_by_side(3) as pair:  # their catalogue has two nodes more
+    with side_by_side(3) as pair:  # Quorate's catalog has two more nodes than Consul's.
         compare(pair, lambda seed: sequence(seed, ["keys", "locks", "checked", "queries"]), 0.3)
 
 
 @needs_consul
-def acls_that_deny():
+def responses_match_consul_when_acls_deny_by_default():
     with side_by_side(acl="deny") as pair:
         compare(pair, guarded_sequence, 0.4, corners.GUARDED)
 
 
 @needs_consul
-def acls_that_allow():
+def responses_match_consul_when_acls_allow_by_default():
     with side_by_side(acl="allow") as pair:
         compare(pair, guarded_sequence, 0.2)
 
@@ -104,7 +104,7 @@ PLANTED = [
 
 
 @needs_consul
-def planted_differences_are_noticed_and_made_short():
+def injected_differences_are_detected_and_minimized():
     with side_by_side() as pair:
         for kind, pair.distort in PLANTED:
             pair.patience = 0 if "slept" in kind else options.patience
@@ -127,5 +127,5 @@ if __name__ == "__main__":
     parser.add_argument("--tally", action="store_true", help="print how often each outcome was compared")
     options = parser.parse_args()
     sys.argv[1:] = options.tests
-    more = [three_members, acls_that_allow, planted_differences_are_noticed_and_made_short]
-    run([one_member, acls_that_deny, *(more if options.slow or options.tests else [])])
+    more = [three_members, responses_match_consul_when_acls_allow_by_default, injected_differences_are_detected_and_minimized]
+    run([one_member, responses_match_consul_when_acls_deny_by_default, *(more if options.slow or options.tests else [])])

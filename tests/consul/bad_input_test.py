@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What no good client sends to the HTTP API. Each is answered or hung up on, nothing of it is stored in part, and the server goes on."""
+"""Sends invalid and extreme requests to Consul's HTTP API. The server must answer or disconnect, store no partial write, and keep running."""
 import contextlib
 import gzip
 import http.client
@@ -27,7 +27,7 @@ def dial(member):
 
 
 def code_of(member, target, headers=b"", body=b""):
-    """Of a PUT, sent as it is; None: hung up on."""
+    """Sends a raw PUT request, and returns the status code. Returns None if the server closes the connection."""
     with dial(member) as connection, contextlib.suppress(ConnectionError):
         connection.sendall(b"PUT /v1/" + target + b" HTTP/1.1\r\nHost: consul\r\n" + headers + b"\r\n" + body)
         answer = http.client.HTTPResponse(connection)
@@ -40,7 +40,7 @@ def chunked(body, size):
 
 
 @ours
-def bodies_that_never_end_share_one_limit():
+def unfinished_request_bodies_share_one_memory_limit():
     def begin():
         connection = held.enter_context(dial(member))
         connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: consul\r\nContent-Length: %d\r\n\r\n" % (16 << 20) + bytes(15 << 20))
@@ -56,8 +56,8 @@ def bodies_that_never_end_share_one_limit():
 
 
 @ours
-def clients_that_ask_ahead_and_read_late_get_every_answer():
-    """Their sockets fill up in the middle of an answer, also of one that leaves together with those of others."""
+def pipelining_clients_that_read_late_get_every_response():
+    """The sockets fill up in the middle of a response, including responses that the server sends in a batch with those of other clients."""
     with datacenter() as servers, contextlib.ExitStack() as held:
         member, asked = servers.members[0], []
         for size, count in 4 * [(1_700, 300)] + [(60_000, 150)]:
@@ -76,7 +76,7 @@ def clients_that_ask_ahead_and_read_late_get_every_answer():
 
 
 @ours
-def values_of_all_sizes_and_encodings():
+def values_of_any_size_and_encoding_are_stored_whole_or_rejected():
     with datacenter() as servers:
         member = servers.members[0]
         for size in (0, 1, 2, 3, 4095, 65_536, VALUE_MAX, VALUE_MAX + 1, 20 << 20):
@@ -99,7 +99,7 @@ def values_of_all_sizes_and_encodings():
 
 
 @ours
-def odd_escapes_in_keys():
+def malformed_keys_are_rejected_and_escaped_keys_round_trip():
     with datacenter() as servers:
         member = servers.members[0]
         for key in (b"%", b"%4", b"%zz", b"a%00", b"a%0d%0aX-Planted:%201", b"a\x01", b"x" * (2 << 20), b"%2e%2e/%2e%2e/x", b"../kv/a"):
@@ -113,7 +113,7 @@ def odd_escapes_in_keys():
 
 
 @ours
-def what_users_write_is_no_page():
+def user_content_is_never_served_as_html():
     with datacenter() as servers:
         member, page = servers.members[0], "<html><script>alert(1)</script>"
         member.put("kv/page", page)
@@ -132,7 +132,8 @@ def broken_json_filters_and_rules_are_refused():
         for text in ("(" * 2000, "not " * 1500, 'Node == "', f'Node matches "{"(" * 2000}"', 'Node matches "((a{999}){999}){999}"', "Meta["):
             assert member.get(f"catalog/nodes?filter={urllib.parse.quote_plus(text)}").code in (400, 500), text[:30]
         member.register("a" * 200, "web")
-        same(member.get("catalog/nodes?filter=" + urllib.parse.quote('Node matches "(a*)*b"')).good, [])  # ages, for what backtracks
+        # A backtracking matcher would take exponential time.
+        same(member.get("catalog/nodes?filter=" + urllib.parse.quote('Node matches "(a*)*b"')).good, [])
         for rules in ("key {" * 50_000, '{"key":' * 40_000, 'key "a', "/*", "key = " + "[" * 100_000):
             assert member.put("acl/policy", {"Name": "p", "Rules": rules}).code in (400, 500), rules[:20]
 
@@ -146,7 +147,7 @@ def spoiled(value, draw):
 
 
 @ours
-def odd_values_in_good_calls_leave_a_state_that_starts_again():
+def state_survives_a_restart_after_requests_with_odd_values():
     with datacenter(acl="allow") as servers:
         member, draw = servers.members[0], random.Random(1)
         for step in (step for seed in range(14) for step in sequence(seed) + guarded_sequence(seed)):
@@ -162,7 +163,7 @@ def odd_values_in_good_calls_leave_a_state_that_starts_again():
 
 
 @ours
-def ten_thousand_blocked_queries_from_one_address():
+def ten_thousand_blocking_queries_from_one_address_are_served():
     def descriptors():
         return len(os.listdir(f"/proc/{member.process.pid}/fd"))
 
@@ -183,7 +184,7 @@ def ten_thousand_blocked_queries_from_one_address():
 
 
 @ours
-def tokens_are_in_no_log_metric_or_refusal():
+def tokens_never_appear_in_logs_metrics_or_errors():
     with datacenter(acl="deny", flags=["--log-level", "debug"]) as servers:
         member, said = servers.members[0], []
         tokens = [servers.token, member.put("acl/token", {}).good["SecretID"], "5ec2e700-0000-4000-8000-000000000000"]
@@ -198,6 +199,7 @@ def tokens_are_in_no_log_metric_or_refusal():
 
 
 if __name__ == "__main__":
-    run([values_of_all_sizes_and_encodings, odd_escapes_in_keys, what_users_write_is_no_page, broken_json_filters_and_rules_are_refused,
-         odd_values_in_good_calls_leave_a_state_that_starts_again, ten_thousand_blocked_queries_from_one_address,
-         clients_that_ask_ahead_and_read_late_get_every_answer, bodies_that_never_end_share_one_limit, tokens_are_in_no_log_metric_or_refusal])
+    run([values_of_any_size_and_encoding_are_stored_whole_or_rejected, malformed_keys_are_rejected_and_escaped_keys_round_trip,
+         user_content_is_never_served_as_html, broken_json_filters_and_rules_are_refused, state_survives_a_restart_after_requests_with_odd_values,
+         ten_thousand_blocking_queries_from_one_address_are_served, pipelining_clients_that_read_late_get_every_response,
+         unfinished_request_bodies_share_one_memory_limit, tokens_never_appear_in_logs_metrics_or_errors])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the port has and Consul has not, and what comparing with Consul cannot show."""
+"""Tests Quorate's extensions to Consul's API, and behavior that a comparison with Consul 1.8.7 cannot cover."""
 import contextlib
 import subprocess
 import urllib.parse
@@ -13,7 +13,7 @@ def locks(member, *words):
 
 
 @ours
-def a_guarded_key_wants_the_holders_token_by_every_door():
+def every_write_to_a_guarded_consul_key_needs_the_fencing_token():
     with datacenter() as servers:
         member = servers.members[0]
         session = member.session(Behavior="delete")
@@ -36,7 +36,7 @@ def a_guarded_key_wants_the_holders_token_by_every_door():
 
 
 @ours
-def a_put_tells_its_index_when_asked():
+def put_returns_its_modify_index_on_request():
     with datacenter() as servers:
         member, index = servers.members[0], 0
         for value in "abb":
@@ -47,7 +47,7 @@ def a_put_tells_its_index_when_asked():
 
 
 @ours
-def large_transactions_and_pages():
+def large_transaction_is_atomic_and_listings_are_paginated():
     def pages(query):
         after = ""
         while after is not None:
@@ -68,7 +68,7 @@ def large_transactions_and_pages():
 
 
 @ours
-def an_unchanged_report_is_logged_before_it_is_answered():
+def unchanged_check_update_is_logged_before_the_response():
     with datacenter() as servers, contextlib.ExitStack() as held:
         member = servers.members[0]
         etcd = held.enter_context(Connection(member.etcd))
@@ -88,8 +88,8 @@ def an_unchanged_report_is_logged_before_it_is_answered():
 
 
 @ours
-def a_report_counts_whatever_its_member_knew():
-    """To a member that has missed a change, the report seems to say nothing new."""
+def check_update_through_a_lagging_node_is_not_dropped():
+    """A node that has missed a change to the check must not drop a status update that looks redundant in its own state."""
     with datacenter(3) as servers:
         leader, behind, _ = servers.leader_first()
         behind.put("agent/service/register", {"ID": "web-1", "Name": "web", "Check": {"CheckID": "pulse", "TTL": "1h", "Status": "passing"}}).good
@@ -104,7 +104,7 @@ def a_report_counts_whatever_its_member_knew():
 
 
 @ours
-def what_newer_clients_send():
+def fields_of_newer_consul_clients_are_accepted_or_rejected():
     with datacenter(acl="deny") as servers:
         member = servers.members[0]
         here = {"Namespace": "default", "Partition": "default"}
@@ -131,7 +131,7 @@ def what_newer_clients_send():
 
 
 @ours
-def a_native_service_is_a_plain_one_and_proxies_are_refused():
+def connect_native_service_registers_and_proxies_are_refused():
     with datacenter() as servers:
         member = servers.members[0]
         for mesh, code in (({"Kind": "connect-proxy"}, 400), ({"Connect": {"SidecarService": {}}}, 400), ({"Connect": {"Native": True}}, 200)):
@@ -139,7 +139,7 @@ def a_native_service_is_a_plain_one_and_proxies_are_refused():
         same([len(member.get(f"catalog/{how}/web").good) for how in ("service", "connect")], [1, 0])
 
 
-def a_blocked_list_of_events_returns_with_the_next():
+def blocking_event_list_returns_on_the_next_matching_event():
     with datacenter() as servers, servers.members[0].connect() as blocked:
         member = servers.members[0]
         fired = [member.put("event/fire/deploy", "1").good["ID"]]
@@ -163,6 +163,7 @@ def near_sorts_by_coordinates():
 
 
 if __name__ == "__main__":
-    run([a_guarded_key_wants_the_holders_token_by_every_door, a_put_tells_its_index_when_asked, large_transactions_and_pages,
-         an_unchanged_report_is_logged_before_it_is_answered, a_report_counts_whatever_its_member_knew, what_newer_clients_send,
-         a_native_service_is_a_plain_one_and_proxies_are_refused,         a_blocked_list_of_events_returns_with_the_next, near_sorts_by_coordinates])
+    run([every_write_to_a_guarded_consul_key_needs_the_fencing_token, put_returns_its_modify_index_on_request,
+         large_transaction_is_atomic_and_listings_are_paginated, unchanged_check_update_is_logged_before_the_response,
+         check_update_through_a_lagging_node_is_not_dropped, fields_of_newer_consul_clients_are_accepted_or_rejected,
+         connect_native_service_registers_and_proxies_are_refused, blocking_event_list_returns_on_the_next_matching_event, near_sorts_by_coordinates])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""The checks that members run, against servers of the test's own on loopback. src/server/consul/checks/network_policy_test.cc judges other networks."""
+"""Tests the health checks that nodes run, against servers that the test starts on loopback.
+
+src/server/consul/checks/network_policy_test.cc covers the policy for other networks.
+"""
 import concurrent.futures
 import os
 import signal
@@ -19,13 +22,15 @@ def define(server, name, **how):
 
 
 def expect(server, cases):
-    """Each is a definition, the status that it leads to, and words of its output."""
+    """Registers a check for each (definition, expected status, expected text in the output), waits for the results, and returns the
+    outputs.
+    """
     for number, (how, _, _) in enumerate(cases):
         define(server, f"case{number}", **how)
     return [becomes(server, server.name, f"case{number}", status, words) for number, (_, status, words) in enumerate(cases)]
 
 
-def http_and_tcp():
+def http_and_tcp_checks_report_status_and_output():
     with Quorate(flags=LOOPBACK) as servers, Patient({"/busy": 429, "/broken": 503, "/moved": 302}) as web, socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         closed = "%s:%d" % deaf.getsockname()
@@ -50,10 +55,10 @@ def http_and_tcp():
         web.wait_for_more("/", 1)
         web.answers["/broken"] = 204
         becomes(server, "n1", "case3", "passing")
-        same(checks_of(server, "n1")["case1"]["ModifyIndex"], index)  # although its body is another each time
+        same(checks_of(server, "n1")["case1"]["ModifyIndex"], index)  # The index stays although each response has a different body.
 
 
-def tls_and_grpc():
+def https_and_grpc_checks_report_status_and_verify_certificates():
     def check(request, context):
         return {b"": b"\x08\x01", b"tired": b"\x08\x02"}.get(request[2:]) or context.abort(grpc.StatusCode.NOT_FOUND, "unknown service")
     with Quorate(flags=LOOPBACK, start=False) as servers:
@@ -85,7 +90,7 @@ def tls_and_grpc():
         rpc.stop(0).wait()
 
 
-def servers_that_hang_or_never_end():
+def checks_of_hanging_or_endless_targets_are_bounded():
     def endless(head, piece):
         def answer(call):
             call.wfile.write(head)
@@ -114,7 +119,7 @@ def servers_that_hang_or_never_end():
         same(server.process.returncode, 0)
 
 
-def only_the_named_networks_are_called():
+def checks_connect_only_to_the_allowed_networks():
     with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, Patient() as barred, Patient(host="127.0.0.2") as named:
         spellings = ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")
         refused = [{"HTTP": f"http://{host}:{barred.port}"} for host in spellings] + [{"TCP": barred.address}, {"GRPC": barred.address}]
@@ -122,7 +127,7 @@ def only_the_named_networks_are_called():
         assert not barred.calls
 
 
-def without_networks_nobody_is_called_and_aliases_follow():
+def without_check_networks_only_alias_checks_run():
     def db_is(status):
         register(server, "db", service={"Service": "pg"}, Check={"Name": "disk", "ServiceID": "pg", "Status": status, "Output": "full"})
     with Quorate() as servers, Patient() as web:
@@ -141,7 +146,7 @@ def without_networks_nobody_is_called_and_aliases_follow():
         assert not web.calls and checks_of(server, "far")["web"]["Status"] == "warning" and "without --check-networks" in server.log_text()
 
 
-def failures_in_a_row_end_sessions_and_then_the_service():
+def consecutive_check_failures_end_sessions_and_remove_the_service():
     with Quorate(settings={"check_deregister_interval_min": "1s"}, flags=LOOPBACK) as servers, Patient() as web:
         server = servers.members[0]
         check = {"HTTP": web.url, "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3, "DeregisterCriticalServiceAfter": "1s"}
@@ -157,7 +162,7 @@ def failures_in_a_row_end_sessions_and_then_the_service():
 
 
 class Shared:
-    """Thirty checks in the catalogue."""
+    """Registers thirty HTTP checks in the catalog, for the nodes to divide among themselves."""
 
     def __init__(self, server, web):
         self.web, self.paths = web, [f"/{number}" for number in range(30)]
@@ -170,7 +175,7 @@ class Shared:
         wait_for(f"all to be {status}", lambda: {check["Status"] for check in checks_of(members[0], "far").values()} == {status})
 
 
-def checks_are_shared_out_and_taken_over():
+def checks_are_divided_among_nodes_and_reassigned_on_failure():
     with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
         *others, last = servers.leader_first()
         checks = Shared(last, web)
@@ -181,7 +186,7 @@ def checks_are_shared_out_and_taken_over():
         becomes(others[0], last.name, "local", "critical", f"Only the member {last.name}")
 
 
-def a_frozen_leader_and_a_member_without_networks_have_no_share():
+def frozen_leader_and_node_without_check_networks_get_no_checks():
     with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
         leader, *others = servers.leader_first()
         checks = Shared(leader, web)
@@ -196,6 +201,7 @@ def a_frozen_leader_and_a_member_without_networks_have_no_share():
 
 
 if __name__ == "__main__":
-    run([http_and_tcp, tls_and_grpc, servers_that_hang_or_never_end, only_the_named_networks_are_called,
-         without_networks_nobody_is_called_and_aliases_follow, checks_are_shared_out_and_taken_over],
-        slow=[failures_in_a_row_end_sessions_and_then_the_service, a_frozen_leader_and_a_member_without_networks_have_no_share])
+    run([http_and_tcp_checks_report_status_and_output, https_and_grpc_checks_report_status_and_verify_certificates,
+         checks_of_hanging_or_endless_targets_are_bounded, checks_connect_only_to_the_allowed_networks,
+         without_check_networks_only_alias_checks_run, checks_are_divided_among_nodes_and_reassigned_on_failure],
+        slow=[consecutive_check_failures_end_sessions_and_remove_the_service, frozen_leader_and_node_without_check_networks_get_no_checks])

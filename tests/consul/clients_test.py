@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Consul's clients as Debian and npm ship them, unchanged, and Consul's own command line."""
+"""Runs unmodified Consul clients from Debian and npm, and Consul's own command line, against Quorate."""
 import contextlib
 import json
 import os
@@ -11,7 +11,7 @@ import consul
 
 from api import Connection, encoded
 from servers import CONSUL, PATIENCE_SECONDS, cluster, datacenter, free_ports, needs_consul, run, same, wait_for
-from daemons import patroni, running  # servers.py has made its folder known
+from daemons import patroni, running  # servers.py has added its folder to sys.path.
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "compat/npm"))
@@ -20,7 +20,7 @@ import npm_test  # noqa: E402
 PROMETHEUS = cluster.ROOT / "build/consul/usr/bin/prometheus"
 
 
-def the_python_client():
+def python_consul_client_works_unmodified():
     with datacenter() as servers:
         client = consul.Consul(*servers.members[0].address.split(":"))
         index, nothing = client.kv.get("a/ç")
@@ -42,7 +42,7 @@ def the_python_client():
         same(client.agent.self()["Member"]["Name"], "n1")
 
 
-def the_client_of_npm():
+def npm_consul_client_works_unmodified():
     if not npm_test.install():
         raise cluster.Skipped("it cannot be installed")
     with datacenter() as servers:
@@ -85,7 +85,7 @@ def enter(member, line, *expected, status=0, **how):
 
 
 @needs_consul
-def the_command_line():
+def consul_cli_works_unmodified():
     with datacenter(acl="deny") as servers:
         member = servers.members[0]
         enter(member, "kv put -flags 7 app/a first")
@@ -124,7 +124,7 @@ def its_snapshots():
 
 
 @needs_consul
-def its_locks_semaphores_and_watches():
+def consul_cli_locks_semaphores_and_watches_work():
     def begin(name, *words):
         return stack.enter_context(running([CONSUL, *words], folder / f"{name}.log", env=member.environment, cwd=folder))
 
@@ -140,7 +140,7 @@ def its_locks_semaphores_and_watches():
             same(len(list(folder.glob(f"began{places}-*"))), places)
             (folder / f"end{places}").touch()
             for holder in holders:
-                holder.wait(PATIENCE_SECONDS)  # not its status: they race to remove the lock's key
+                holder.wait(PATIENCE_SECONDS)  # Ignore the exit status, because the holders race to delete the lock's key.
             same(len(list(folder.glob(f"began{places}-*"))), places + 1)
 
 
@@ -168,5 +168,6 @@ def patroni_keeps_its_primary_and_then_fails_over():
 
 
 if __name__ == "__main__":
-    run([the_python_client, the_client_of_npm, the_command_line, its_snapshots, its_locks_semaphores_and_watches],
+    run([python_consul_client_works_unmodified, npm_consul_client_works_unmodified, consul_cli_works_unmodified, its_snapshots,
+         consul_cli_locks_semaphores_and_watches_work],
         slow=[prometheus_follows_services, patroni_keeps_its_primary_and_then_fails_over])

@@ -1,12 +1,14 @@
-"""Plays a sequence to Consul and to the server under test, and says where their answers differ.
+"""Runs a sequence of requests against Consul and against the server under test, and reports where the responses differ.
 
-Codes, texts, bodies and headers must be equal, but for this:
-- An id counts as the step that made it. So does an index in a body: after each write a mark is written, whose index parts the steps.
-- X-Consul-Index must move between two reads of a path as Consul's does, or better: it may stand while the answer does, and rise where Consul's
-  falls or misses a change.
-- A blocked query must return when its answer has changed, and must not while its index stands.
-- The X-Consul headers of a refusal do not count: Consul sends them on some routes, with values that say nothing.
-- What Consul orders by chance is sorted. Hashes, times, and what a server says of its own build count by their type.
+Status codes, bodies and headers must be equal, with these exceptions:
+- An id is replaced by the step that created it. So is an index in a body: a marker key is written after each write, and the marker's
+  indexes separate the steps.
+- Between two reads of a path, X-Consul-Index must move as Consul's does, or better. It may stay the same while the response does. It may
+  rise where Consul's index falls or misses a change.
+- A blocking query must return when its response has changed, and must not return while its index is unchanged.
+- The X-Consul headers of an error response are ignored. Consul sends them on some routes, with meaningless values.
+- Lists that Consul returns in random order are sorted. Only the type is compared for hashes and times. The port and metadata of the
+  `consul` service are ignored.
 """
 import bisect
 import collections
@@ -42,7 +44,7 @@ def modify_index(answer):
 
 
 class Side:
-    """One server's part in one sequence. Calls go to its first member, blocked queries to its last."""
+    """The state of one datacenter during one sequence. Requests go to its first member, and blocking queries go to its last."""
 
     def __init__(self, servers, run):
         self.servers, self.connection = servers, servers.members[0].connect()
@@ -50,7 +52,7 @@ class Side:
         self.mark()
 
     def mark(self):
-        value = f"{self.values['run']}{len(self.marks):04}"  # each another, and good base64
+        value = f"{self.values['run']}{len(self.marks):04}"  # Unique, and valid base64.
         self.marks.append(modify_index(self.connection.call("PUT", "txn", [{"KV": {"Verb": "set", "Key": "mark", "Value": value}}])))
 
     def filled(self, text):
@@ -87,7 +89,7 @@ class Side:
         return value
 
     def seen(self, step, answer):
-        """What is compared of an answer."""
+        """Returns the normalized parts of a response that are compared."""
         try:
             body = answer.json
         except ValueError:
@@ -98,12 +100,15 @@ class Side:
                 **{name: headers.get(name, ABSENT) for name in HEADERS}, **{name: name in headers for name in PRESENT_HEADERS}}
 
     def keep_blocked(self, path, now, changed, patience):
-        """`now` is the answer to a plain read. Gives what the query that was blocked did wrong."""
+        """Checks the pending blocking query on `path`, and starts a new one if needed. Returns a description of its fault, or None.
+
+        `now` is the response to a plain read of the path, and `changed` is whether that response differs from the previous one.
+        """
         fault = None
         if self.blocked[path]:
             connection, sent, asked = self.blocked[path]
             if asked != self.filled(path):
-                pass  # it names a session that another has replaced
+                pass  # The query names a session that has since been replaced.
             elif connection.answered(patience if changed and now.index > sent else 0):
                 woken = connection.receive()
                 fault = "returned without news" if woken.index <= sent else \
@@ -149,7 +154,7 @@ def identity(value):
 
 
 def unequal(expected, got, where=()):
-    """The places at which two values differ, each with both."""
+    """Yields (field path, expected, got) for each place where the two values differ."""
     if isinstance(expected, dict) and isinstance(got, dict):
         for name in expected | got:
             yield from unequal(expected.get(name, ABSENT), got.get(name, ABSENT), (*where, name))
@@ -161,7 +166,7 @@ def unequal(expected, got, where=()):
 
 
 def gist(value):
-    """What tells one kind of difference from another."""
+    """Returns a summary of `value` without its variable parts, so that differences can be grouped by kind."""
     if isinstance(value, str):
         return re.sub(r"""".*?"|'.*?'|<.*?>|\d+""", "_", value)[:60]
     return type(value).__name__ if value else json.dumps(value)
@@ -185,12 +190,16 @@ class Pair:
                 wait_for("Consul to have described its node", lambda: servers.members[0].get("catalog/node/n1").good["Node"]["TaggedAddresses"])
 
     def differences(self, steps, to_the_end=False):
-        """About once a minute Consul's agent writes its services anew. So where it has any, a difference must show twice."""
+        """Runs the steps, and returns the differences.
+
+        Consul's agent rewrites its services about once a minute. If the steps use the agent, a difference must therefore appear in two
+        runs.
+        """
         found = self.play(steps, to_the_end)
         return self.play(steps, to_the_end) if found and uses_agent(steps) else found
 
     def play(self, steps, to_the_end):
-        """Up to the write that had another outcome: from there on the states differ."""
+        """Runs the steps once. Unless `to_the_end` is set, stops at a write that succeeds on one side only, because the states then differ."""
         run, found = f"run{next(self.runs):05}", []
         self.meant = functools.partial(meant, uses_agent(steps))
         self.sides, self.last = [Side(servers, run) for servers in self.servers], {}

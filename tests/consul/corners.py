@@ -1,4 +1,4 @@
-"""Calls that chance would not find: mistakes of clients, limits, and the other spellings of things. Each list is played as one sequence."""
+"""Requests that random sequences would not generate: client mistakes, limits and alternative spellings. Each list is one sequence."""
 from api import encoded
 from sequences import Step, quoted
 

@@ -1,4 +1,4 @@
-"""What the tests of DNS, checks, the agent and the import share: entries of the catalogue, things to check, programs beside a datacenter."""
+"""Helpers for the DNS, health check, agent and import tests: catalog entries, check targets, and programs that run beside a datacenter."""
 import collections
 import contextlib
 import http.server
@@ -18,7 +18,7 @@ def register(server, node, address="10.0.0.1", service=None, **more):
 
 
 def register_many(server, name, count):
-    """Instances with addresses of their own, all on loopback, since load balancers are told of them."""
+    """Registers `count` instances, and returns their sorted addresses. All are on loopback, because load balancers may connect to them."""
     register(server, "many")
     services = [{"ID": f"{name}{i}", "Service": name, "Address": f"127.1.{i // 250}.{i % 250 + 1}", "Port": 80} for i in range(count)]
     for at in range(0, count, 64):
@@ -39,7 +39,7 @@ def checks_of(server, node):
 
 
 def becomes(server, node, name, status, words=""):
-    """Waits until a check has that status, and those words in its output, which is returned."""
+    """Waits until the check has `status` and its output contains `words`. Returns the output."""
     def look():
         check = checks_of(server, node).get(name)
         if not check or check["Status"] != status or words not in check["Output"]:
@@ -49,7 +49,11 @@ def becomes(server, node, name, status, words=""):
 
 
 class Patient(http.server.ThreadingHTTPServer):
-    """A web server to check. `answers` has a status for a path, or a function that is given the handler, and may return one."""
+    """An HTTP server that is the target of health checks.
+
+    `answers` maps a path to a status code, or to a function. The function takes the request handler, and either returns a status code or
+    writes the response itself.
+    """
     request_queue_size = 512
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -81,7 +85,7 @@ class Patient(http.server.ThreadingHTTPServer):
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def server_bind(self):
-        """Without asking the system for the address's name."""
+        """Binds without the reverse DNS lookup that HTTPServer performs."""
         http.server.socketserver.TCPServer.server_bind(self)
 
     def __exit__(self, *_):
@@ -89,7 +93,7 @@ class Patient(http.server.ThreadingHTTPServer):
         self.server_close()
 
     def handle_error(self, *_):
-        """Probes hang up when they have seen enough."""
+        """Ignores errors, because a probe disconnects as soon as it has read enough."""
 
     def wait_for_more(self, path, count):
         enough = len(self.calls[path]) + count
@@ -128,7 +132,7 @@ def make_token(server, name, rules):
 
 
 class Agent(Server):
-    """`quorate agent`, running within `with`, which may be entered again. It is called as a server is."""
+    """Runs `quorate agent` for the duration of a `with` block, which may be entered again. Takes requests as a Server does."""
 
     def __init__(self, servers, *flags, name="host"):
         super().__init__(servers, 0)

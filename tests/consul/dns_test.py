@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""DNS from outside: beside Consul's answers, where it is to be better, and under bad input."""
+"""Tests the DNS port: the comparison with Consul's answers, the intended improvements over Consul, and bad input."""
 import contextlib
 import ipaddress
 import random
@@ -32,12 +32,12 @@ def fill(server):
 
 
 def essence(reply):
-    """Consul repeats additional records, and adds the nodes' metadata to them."""
+    """Returns the parts of a reply that are compared. Ignores the duplicates and node metadata that Consul puts in the additional section."""
     return reply.code, sorted(reply.answer), reply.authority, {record for record in reply.additional if record.type != "TXT"}
 
 
 @needs_consul
-def answers_are_consuls():
+def dns_answers_match_consul():
     questions = [(f"{name}.consul", kind) for name in SERVICES.split() for kind in ("A", "AAAA", "SRV", "ANY", "MX")]
     questions += [(f"{name}.consul", kind) for kind, name in (word.split(":") for word in OTHERS.split())] + [("elsewhere.example", "A")]
     questions += [(ipaddress.ip_address(address).reverse_pointer, "PTR") for address in ("10.0.0.1", "10.0.0.2", "10.1.0.2", "fd00::3")]
@@ -50,7 +50,7 @@ def answers_are_consuls():
                 same(*((asked, essence(ask(server, *asked, **how))) for server in both))
 
 
-def what_is_not_there_is_denied_as_resolvers_expect():
+def missing_names_get_nxdomain_and_missing_types_get_no_data():
     with Quorate(dns=True, flags=["--dns", "negative_ttl=7s"]) as servers:
         fill(server := servers.members[0])
         no_data = """AAAA:web.service SOA:web.service NS:web.service AAAA:one.node SRV:one.node TXT:two.node AAAA:0a000001.addr A: A:dc1
@@ -89,7 +89,7 @@ def ask_from(server, source, *asked, **how):
         return Reply(link.recv(65535))
 
 
-def large_answers_are_cut_to_steady_parts():
+def large_dns_answers_are_truncated_to_a_stable_subset():
     with Quorate(dns=True) as servers:
         everybody = register_many(server := servers.members[0], "big", 300)
         same(ask(server, "big.service.consul", edns=8192).data, everybody)
@@ -110,7 +110,7 @@ def large_answers_are_cut_to_steady_parts():
         assert cut.code == "NOERROR" and not cut.truncated and 1450 < len(cut.answer) < 1600
 
 
-def a_query_puts_the_askers_own_host_first():
+def query_near_ip_puts_the_host_of_the_client_first():
     with Quorate(dns=True) as servers:
         server = servers.members[0]
         for host in range(1, 40):
@@ -120,7 +120,7 @@ def a_query_puts_the_askers_own_host_first():
             same(ask_from(server, f"127.0.0.{host}", "_close._tcp.query.consul").answer[0].data, f"127.0.0.{host}")
 
 
-def every_member_answers_the_same_and_goes_on_without_a_quorum():
+def all_nodes_give_the_same_dns_answer_even_without_a_quorum():
     with Quorate(3, dns=True) as servers:
         register_many(servers.members[0], "big", 100)
         for member in servers.members:
@@ -132,7 +132,7 @@ def every_member_answers_the_same_and_goes_on_without_a_quorum():
         same(tuple(ask(last, "big.service.consul").data), part)
 
 
-def only_what_its_token_may_read():
+def dns_answers_only_with_records_that_its_token_may_read():
     with Quorate(dns=True, acl="deny") as servers:
         fill(server := servers.members[0])
         token = make_token(server, "dns", 'node "One" { policy = "read" } service_prefix "" { policy = "read" }')
@@ -147,7 +147,7 @@ def only_what_its_token_may_read():
         same(ask(server, names[0]).code, "NXDOMAIN")
 
 
-def strangers_are_sent_to_tcp_beyond_their_rate():
+def untrusted_dns_clients_over_the_rate_limit_are_sent_to_tcp():
     with Quorate(dns=True, flags=["--dns", "rate=512,trusted=127.0.9.0/24"]) as servers:
         register_many(server := servers.members[0], "big", 200)
         asked = ("big.service.consul", "SRV", 8192)
@@ -187,7 +187,7 @@ def bad_datagrams():
         same(Reply(link.recv(512)).data, ["127.0.0.1"])
 
 
-def streams_that_hurry_dawdle_or_never_read():
+def dns_port_survives_pipelining_stalled_and_non_reading_clients():
     with Quorate(dns=True, start=False) as servers, contextlib.ExitStack() as stack:
         def connect():
             return stack.enter_context(socket.create_connection(("127.0.0.1", port_of(server.dns)), 120))
@@ -210,7 +210,9 @@ def streams_that_hurry_dawdle_or_never_read():
 
 
 if __name__ == "__main__":
-    run([answers_are_consuls, what_is_not_there_is_denied_as_resolvers_expect, settings_count, large_answers_are_cut_to_steady_parts,
-         a_query_puts_the_askers_own_host_first, only_what_its_token_may_read, strangers_are_sent_to_tcp_beyond_their_rate,
+    run([dns_answers_match_consul, missing_names_get_nxdomain_and_missing_types_get_no_data, settings_count,
+         large_dns_answers_are_truncated_to_a_stable_subset,
+         query_near_ip_puts_the_host_of_the_client_first, dns_answers_only_with_records_that_its_token_may_read,
+         untrusted_dns_clients_over_the_rate_limit_are_sent_to_tcp,
          an_answer_comes_from_the_address_that_was_asked, bad_datagrams],
-        slow=[every_member_answers_the_same_and_goes_on_without_a_quorum, streams_that_hurry_dawdle_or_never_read])
+        slow=[all_nodes_give_the_same_dns_answer_even_without_a_quorum, dns_port_survives_pipelining_stalled_and_non_reading_clients])

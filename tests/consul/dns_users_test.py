@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
-"""Programs that ask DNS (tools/install-packages dns; with --slow also resolvers). Each knows of no server but the one under test."""
+"""Runs real DNS clients against Quorate, and with --slow also resolvers. Each is configured with the server under test as its only
+upstream.
+
+`tools/install-packages dns` installs the clients.
+"""
 import pathlib
 import socket
 import subprocess
@@ -12,7 +16,7 @@ from discovery import Patient, port_of, register, register_many, running
 PROGRAMS = cluster.ROOT / "build/dns/usr/sbin"
 
 
-def dig_and_kdig():
+def dig_and_kdig_resolve_services_and_nodes():
     def lines(*words):
         command = [program, "@127.0.0.1", "-p", str(port_of(server.dns)), "+short", "+timeout=60", *words]
         printed = subprocess.run(command, capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS).stdout
@@ -25,7 +29,7 @@ def dig_and_kdig():
             same(lines("_pg._tcp.service.consul", "SRV", "+tcp"), ["1 1 5432 db.node.dc1.consul."])
             same(lines("db.node.consul", "TXT"), ['"rack=7"'])
             same(lines("-x", "fd00::1"), ["db.node.dc1.consul."])
-            same(lines("big.service.consul", "A"), everybody)  # truncated, then over TCP
+            same(lines("big.service.consul", "A"), everybody)  # The UDP answer is truncated, so the client retries over TCP.
 
 
 def haproxy(servers, service, address):
@@ -65,7 +69,7 @@ def haproxy_follows_srv_records():
             wait_for("the sick one to be left out", lambda: statuses() == {201, 203})
 
 
-def haproxys_part_of_300_instances_does_not_flap():
+def haproxy_keeps_a_stable_subset_of_300_instances():
     def slots():
         with socket.socket(socket.AF_UNIX) as link:
             link.connect(str(servers.directory / "haproxy.socket"))
@@ -82,11 +86,15 @@ def haproxys_part_of_300_instances_does_not_flap():
 
 
 def behind(command, configuration):
-    """`configuration` is given its own port and Quorate's, and follows `command` as a file."""
+    """Starts a resolver that forwards to Quorate, and checks its answers.
+
+    `configuration` is a template with the fields `own` (the resolver's port) and `quorate` (Quorate's DNS port). It is written to a file,
+    whose path is appended to `command`.
+    """
     def ask(*question, **how):
         return dns_wire.ask(port, *question, **how)
 
-    def gives(code, data, *question, **how):  # a resolver that is kept waiting says SERVFAIL
+    def gives(code, data, *question, **how):  # Retries on SERVFAIL, which a resolver returns if its upstream is slow.
         reply = wait_for(question, lambda: (got := ask(*question, **how)).code != "SERVFAIL" and got)
         same((question, reply.code, reply.data), (question, code, data))
     port, = free_ports(1)
@@ -120,7 +128,7 @@ def behind_dnsmasq():
 
 
 def behind_unbound():
-    """At its strictest: it asks label by label, in mixed case, and gives up at the first NXDOMAIN."""
+    """Uses Unbound's strictest settings: it queries label by label, in mixed case, and gives up at the first NXDOMAIN."""
     behind([PROGRAMS / "unbound", "-d", "-c"], """
         server:
             interface: 127.0.0.1@%(own)d
@@ -157,7 +165,10 @@ def behind_bind():
 
 
 def behind_systemd_resolved():
-    """It takes no file by name: a /run of its own holds that, and keeps it from the host's bus. As root it would want its own user."""
+    """Runs systemd-resolved with a private /run, which holds its configuration and hides the host's bus.
+
+    The program has no flag for a configuration file. It runs as a user other than root, because root would switch to a dedicated user.
+    """
     alone = ["unshare", "--map-user=1", "--map-group=1", "--mount", "--keep-caps", "sh", "-ec"]
     if subprocess.run([*alone, "mount -t tmpfs none /run"], capture_output=True).returncode:
         raise cluster.Skipped("this user gets no namespaces")
@@ -183,5 +194,5 @@ def behind_systemd_resolved():
 
 
 if __name__ == "__main__":
-    run([dig_and_kdig, haproxy_follows_srv_records],
-        slow=[haproxys_part_of_300_instances_does_not_flap, behind_dnsmasq, behind_unbound, behind_bind, behind_systemd_resolved])
+    run([dig_and_kdig_resolve_services_and_nodes, haproxy_follows_srv_records],
+        slow=[haproxy_keeps_a_stable_subset_of_300_instances, behind_dnsmasq, behind_unbound, behind_bind, behind_systemd_resolved])

@@ -1,4 +1,4 @@
-"""DNS messages for tests, as RFC 1035 and RFC 6891 have them: a question is made, sent to a port of this machine, and its answer read."""
+"""A minimal DNS client for tests (RFC 1035 and RFC 6891). It builds a query, sends it to a local port, and parses the reply."""
 import collections
 import socket
 import struct
@@ -55,7 +55,7 @@ class Reply:
             data = socket.inet_ntop(socket.AF_INET if kind == "A" else socket.AF_INET6, *self.take(f"{size}s"))
         elif kind == "SRV":
             data = "%d %d %d " % self.take("!3H") + self.name()
-        elif kind == "SOA":  # without its serial
+        elif kind == "SOA":  # The serial number is omitted.
             data = f"{self.name()} {self.name()} " + "%d %d %d %d" % self.take("!5I")[1:]
         elif kind == "TXT":
             data = ""

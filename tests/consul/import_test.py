@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate import consul` from a real Consul."""
+"""Tests `quorate import consul` with a real Consul as the source."""
 import base64
 import concurrent.futures
 import contextlib
@@ -16,7 +16,7 @@ def words(old, new, *more):
 
 
 class Move(contextlib.ExitStack):
-    """An import that follows."""
+    """Runs an import that keeps following the source. The constructor returns when the initial copy is complete."""
 
     def __init__(self, old, new):
         super().__init__()
@@ -34,7 +34,10 @@ class Move(contextlib.ExitStack):
 
 
 class Clients(contextlib.ExitStack):
-    """Each holds a lock, renews its session, and counts by cas with the index that it read last, wherever `server` points. None: nowhere."""
+    """Two client threads. Each holds a lock, renews its session, and increments a counter by CAS on the index that it last read.
+
+    Requests go to `server`, which the test may change. While `server` is None, the clients wait.
+    """
 
     def __init__(self, server):
         super().__init__()
@@ -61,7 +64,8 @@ class Clients(contextlib.ExitStack):
             same((entry["Session"], int(base64.b64decode(entry["Value"]))), (session, self.counts[number]))
             index = entry["ModifyIndex"]
             self.call(number, "PUT", f"session/renew/{session}").good
-            self.call(number, "PUT", f"kv/count{number}?cas={index}", str(self.counts[number] + 1)).good  # false: a lost try did it
+            # The CAS returns false if an earlier attempt succeeded but its response was lost.
+            self.call(number, "PUT", f"kv/count{number}?cas={index}", str(self.counts[number] + 1)).good
             self.counts[number] += 1
 
     def go_on(self):
@@ -70,7 +74,7 @@ class Clients(contextlib.ExitStack):
 
 
 def fill(server):
-    """Returns the paths of what it has made."""
+    """Writes keys, a service, a session, a query and a role. Returns the API paths that read them."""
     for key, value in (("a/%C3%A7%20b?flags=18446744073709551615", bytes(range(256))), ("a/", b""), ("doomed", "x"), ("large", "x" * 500_000)):
         server.put(f"kv/{key}", value).good
     service = {"Service": "pg", "Tags": ["a"], "Port": 5432, "Meta": {"v": "15"}, "Weights": {"Passing": 3, "Warning": 1}}
@@ -87,7 +91,7 @@ def without_hashes(answer):
 
 
 @needs_consul
-def a_live_consul_moves_under_running_clients():
+def live_consul_is_imported_while_its_clients_keep_running():
     with Consul(acl="deny") as old, Quorate(acl="deny") as new:
         source, target = old.members + new.members
         paths = fill(source)
@@ -127,7 +131,7 @@ def refusals(old, new, weak):
 
 
 @needs_consul
-def the_leader_alone_is_a_source_at_rest():
+def import_switches_when_only_the_consul_leader_is_left():
     with Consul(3, acl="deny") as old, Quorate(3, acl="deny") as new:
         wait_for("three voters", lambda: [s["Voter"] for s in old.leader().get("operator/raft/configuration").good["Servers"]] == [True] * 3)
         with Clients(old.leader()) as clients, Move(old, new) as move:
@@ -142,8 +146,8 @@ def the_leader_alone_is_a_source_at_rest():
 
 
 @needs_consul
-def no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end():
-    def relay(call):  # a write before each reading of the keys
+def switch_needs_an_idle_reachable_consul_and_ttls_start_after_it():
+    def relay(call):  # While `restless` is set, writes a key before each consistent read of the keys.
         if "kv/" in call.path and "consistent" in call.path and restless:
             source.put("kv/restless", str(source.get("kv/restless").index)).good
         answer = source.get(call.path)
@@ -169,8 +173,8 @@ def no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end():
 
 
 @needs_consul
-def the_checks_of_old_agents_go_on():
-    """Once on a member that has the old server's name, once on an agent that has it."""
+def checks_of_consul_agents_keep_running_after_the_import():
+    """The checks move once to a node that has the old server's name, and once to a `quorate agent` that has it."""
     with Consul() as old, Patient() as web:
         source = old.members[0]
         source.put("agent/service/register", {"Name": "web", "Checks": [{"HTTP": web.url, "Interval": "1s"}, {"TTL": "10m"}]}).good
@@ -192,6 +196,6 @@ def the_checks_of_old_agents_go_on():
 
 
 if __name__ == "__main__":
-    run([a_live_consul_moves_under_running_clients],
-        slow=[the_leader_alone_is_a_source_at_rest, no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end,
-              the_checks_of_old_agents_go_on])
+    run([live_consul_is_imported_while_its_clients_keep_running],
+        slow=[import_switches_when_only_the_consul_leader_is_left, switch_needs_an_idle_reachable_consul_and_ttls_start_after_it,
+              checks_of_consul_agents_keep_running_after_the_import])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Legal requests that are expensive. src/frontend/consul/cost_test.cc measures them; here they meet real threads, sockets and restarts."""
+"""Tests valid but expensive requests with real threads, sockets and restarts. src/frontend/consul/cost_test.cc measures their cost."""
 import concurrent.futures
 import contextlib
 import pathlib
@@ -25,7 +25,7 @@ def service_with_many_tags_and_checks_stores_its_tags_once():
             check = member.insist("PUT", "txn", [{"Check": {"Verb": "get", "Check": {"Node": member.name, "CheckID": "service:fat:400"}}}])
             same(len(check.good["Results"][0]["Check"]["ServiceTags"]), 100_000)
             assert member.metric("quorate_consul_state_bytes") < 1 << 20
-            cluster.assert_growth_below(1 << 30, 0, peak_bytes(member))  # A copy of the tags for each check took 1.3 GB.
+            cluster.assert_growth_below(1 << 30, 0, peak_bytes(member))  # A copy of the tags for each check would take 1.3 GB.
 
 
 @ours
@@ -41,7 +41,7 @@ def expensive_filter_delays_no_other_client_and_stops_when_its_client_leaves():
             member.put("txn", [{"Service": {"Verb": "set", "Node": member.name, "Service": {"Service": f"s{number}", "Address": address}}}
                                for number in range(first, first + 100)]).good
         with member.connect() as slow:
-            slow.send("GET", filtered(150))  # This is minutes of matching.
+            slow.send("GET", filtered(150))  # This filter takes minutes to evaluate.
             for number in range(6):
                 member.put(f"kv/big/{number}", bytes(400_000)).good
             same(len(member.get("kv/big?recurse").good), 6)
@@ -52,7 +52,7 @@ def expensive_filter_delays_no_other_client_and_stops_when_its_client_leaves():
 
 
 @ours
-def many_clients_list_at_once_while_the_keys_change():
+def concurrent_listings_stay_consistent_while_the_keys_change():
     with datacenter() as servers, contextlib.ExitStack() as stack:
         member = servers.members[0]
         for number in range(6):
@@ -70,4 +70,4 @@ def many_clients_list_at_once_while_the_keys_change():
 
 if __name__ == "__main__":
     run([service_with_many_tags_and_checks_stores_its_tags_once, expensive_filter_delays_no_other_client_and_stops_when_its_client_leaves,
-         many_clients_list_at_once_while_the_keys_change])
+         concurrent_listings_stay_consistent_while_the_keys_change])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Indexes, sessions and consistency while members die, come back and are restored. Of times only lower bounds are asserted, which no load breaks."""
+"""Tests indexes, sessions and consistency while nodes fail, restart and are restored.
+
+Durations are checked only against lower bounds, so a busy machine cannot fail a test.
+"""
 import contextlib
 import re
 import subprocess
@@ -9,7 +12,7 @@ from servers import PATIENCE_SECONDS, cluster, datacenter, ours, run, same, wait
 
 SHORT_TTLS = {"session_ttl_min": "1s"}
 CLOCKS_AGREE = 0.95
-# None of them shows a member's own health.
+# None of these responses includes the health of a cluster member.
 PATHS = ["kv/app/kept", "kv/app/gone", "kv/never", "kv/app/?recurse", "kv/?keys", "session/list", "health/service/web", "health/service/gone",
          "catalog/service/web", "catalog/service/never", "health/checks/web"]
 
@@ -44,7 +47,7 @@ def indexes_are_equal_on_all_members_and_after_a_restart():
 
 
 @ours
-def no_index_falls_over_a_restore():
+def no_consul_index_decreases_after_a_restore():
     def quorate(*words):
         subprocess.run([cluster.QUORATE, "snapshot", *words], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
 
@@ -66,7 +69,7 @@ def no_index_falls_over_a_restore():
 
 
 @ours
-def a_blocked_query_returns_for_its_own_change_alone():
+def blocking_query_returns_only_when_its_own_result_changes():
     with datacenter(3) as servers, contextlib.ExitStack() as stack:
         writer, reader, _ = servers.leader_first()
         fill(writer)
@@ -116,7 +119,7 @@ def a_dead_member_turns_critical_and_its_sessions_stay():
         wait_for("it to pass again", lambda: other.get("health/state/critical").good == [])
 
 
-def a_session_ends_at_twice_its_ttl_and_a_check_at_its_own():
+def session_expires_after_twice_its_ttl_and_check_after_its_ttl():
     with datacenter(1, SHORT_TTLS) as servers:
         member, begun = servers.members[0], time.monotonic()
         session = member.session(TTL="1s", Behavior="delete")
@@ -125,7 +128,7 @@ def a_session_ends_at_twice_its_ttl_and_a_check_at_its_own():
         same(wait_for("the check to expire", lambda: member.get("health/state/critical").good)[0]["Output"], "TTL expired")
         renewed = time.monotonic()
         assert renewed - begun > CLOCKS_AGREE
-        if member.put(f"session/renew/{session}").code == 200:  # a busy machine may come too late
+        if member.put(f"session/renew/{session}").code == 200:  # On a busy machine, the session may already have expired.
             begun = renewed
         wait_for("the key to go", lambda: member.get("kv/lock").code == 404)
         assert time.monotonic() - begun > 2 * CLOCKS_AGREE
@@ -153,7 +156,7 @@ def without_a_quorum_only_stale_reads_are_served():
 
 
 if __name__ == "__main__":
-    run([indexes_are_equal_on_all_members_and_after_a_restart, no_index_falls_over_a_restore, sessions_and_lock_delays_outlive_the_leader,
-         a_session_ends_at_twice_its_ttl_and_a_check_at_its_own],
-        slow=[a_blocked_query_returns_for_its_own_change_alone, a_dead_member_turns_critical_and_its_sessions_stay,
+    run([indexes_are_equal_on_all_members_and_after_a_restart, no_consul_index_decreases_after_a_restore, sessions_and_lock_delays_outlive_the_leader,
+         session_expires_after_twice_its_ttl_and_check_after_its_ttl],
+        slow=[blocking_query_returns_only_when_its_own_result_changes, a_dead_member_turns_critical_and_its_sessions_stay,
               without_a_quorum_only_stale_reads_are_served])

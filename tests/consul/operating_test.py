@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What operators meet on Consul's port: settings, TLS, the quota, etcd's backups, hosts that call any member, members that leave."""
+"""Tests the operation of Consul's port: settings, TLS, the quota, etcdctl backups, agent requests to any node, and member removal."""
 import contextlib
 import http.client
 import pathlib
@@ -27,24 +27,24 @@ def wrong_settings_are_named_and_secrets_not_shown():
 
 
 def ports_of(member):
-    """Of TCP and UDP, on which it waits for anybody."""
+    """Returns the TCP and UDP ports on which the member's process listens."""
     own = set()
     for descriptor in pathlib.Path(f"/proc/{member.process.pid}/fd").iterdir():
-        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+        with contextlib.suppress(FileNotFoundError):  # The descriptor was closed after the listing.
             own.add(descriptor.readlink().name)
     sockets = (line.split() for table in ("tcp", "tcp6", "udp", "udp6") if (file := pathlib.Path("/proc/net", table)).exists()
                for line in file.read_text().splitlines()[1:])
     return {int(one[1].split(":")[1], 16) for one in sockets if f"socket:[{one[9]}]" in own and one[2].endswith(":0000")}
 
 
-def ports_are_closed_unless_they_are_named():
+def only_configured_ports_are_open():
     with cluster.Cluster(1) as plain:
         member = plain.members[0]
         named = {int(address.split(":")[1]) for address in (member.etcd, member.admin, member.peer)}
         assert set() < ports_of(member) <= named, ports_of(member)
 
 
-def tls_beside_a_port_in_the_clear():
+def consul_api_serves_tls_and_plain_http_on_separate_ports():
     with Quorate(start=False) as servers:
         member, port = servers.members[0], free_ports(1)[0]
         certificate, key = servers.directory / "cert.pem", servers.directory / "key.pem"
@@ -69,7 +69,7 @@ def over_the_quota_sessions_live_and_keys_can_be_deleted():
         assert member.put("kv/small", "x").good
 
 
-def everything_comes_back_from_a_backup_of_etcdctl():
+def consul_state_is_restored_from_an_etcdctl_snapshot():
     with cluster.Cluster(1, start=False) as servers:
         member, port, backup = servers.members[0], consul_rows.open_port(servers), servers.directory / "etcd.db"
         member.start()
@@ -83,7 +83,7 @@ def everything_comes_back_from_a_backup_of_etcdctl():
         same(consul_rows.holdings(port), before)
 
 
-def a_host_may_call_any_member_and_a_member_may_leave():
+def agent_calls_work_on_any_node_and_removed_peer_leaves_the_catalog():
     with Quorate(3) as servers:
         first, second, third = servers.leader_first()
 
@@ -104,6 +104,6 @@ def a_host_may_call_any_member_and_a_member_may_leave():
 
 
 if __name__ == "__main__":
-    run([wrong_settings_are_named_and_secrets_not_shown, ports_are_closed_unless_they_are_named,
-         tls_beside_a_port_in_the_clear, over_the_quota_sessions_live_and_keys_can_be_deleted,
-         everything_comes_back_from_a_backup_of_etcdctl, a_host_may_call_any_member_and_a_member_may_leave])
+    run([wrong_settings_are_named_and_secrets_not_shown, only_configured_ports_are_open,
+         consul_api_serves_tls_and_plain_http_on_separate_ports, over_the_quota_sessions_live_and_keys_can_be_deleted,
+         consul_state_is_restored_from_an_etcdctl_snapshot, agent_calls_work_on_any_node_and_removed_peer_leaves_the_catalog])

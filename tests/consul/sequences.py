@@ -1,8 +1,12 @@
-"""Seeded sequences of calls to Consul's HTTP API, over few names, so that the calls meet each other.
+"""Generates seeded sequences of requests to Consul's HTTP API. The sequences use few names, so that the requests interact.
 
-What differs between servers stands in angle brackets, and comparison.py fills it in: <s1> is the id that the step which `makes` s1 was given,
-<t1.secret> a token's secret, <index kv/a> the ModifyIndex that a GET of that path shows now, <run> a word that no other sequence has.
-Nothing expires within a sequence, and no check calls anybody.
+Values that differ between servers are placeholders in angle brackets, which comparison.py fills in:
+- <s1> is the id returned to the step whose `makes` is s1.
+- <t1.secret> is the secret of the token t1.
+- <index kv/a> is the ModifyIndex that a GET of that path currently returns.
+- <run> is a word that is unique to this run of the sequence.
+
+Nothing expires during a sequence, and no check opens a connection.
 """
 import json
 import random
@@ -28,11 +32,11 @@ FILTERS |= {route: FILTERS["catalog/node"] for route in ("catalog/node-services"
 
 
 class Step(typing.NamedTuple):
-    method: str  # WATCH: a GET that from now on is kept blocked, and repeated after each write
+    method: str  # WATCH is a GET that is then kept open as a blocking query, and is repeated after each write.
     path: str
     body: object = None
     makes: str = ""
-    token: str | None = None  # None: the one that may do everything
+    token: str | None = None  # None selects the bootstrap token, which has every permission.
 
     def __str__(self):
         return " ".join(filter(None, [self.method, self.path, self.body is not None and json.dumps(self.body, ensure_ascii=False)[:600],
@@ -188,7 +192,7 @@ class Draw(random.Random):
     def policy(self, name):
         names = {"key": KEYS[1:4], "node": NODES, "service": SERVICES, "session": ["n1"], "event": ["<run>-stop"], "query": ["q1"]}
         rules = {}
-        if name != "p1":  # when Consul merges two rules about services, it changes them for all other tokens too
+        if name != "p1":  # When Consul merges two service rules, it also changes them for all other tokens.
             del names["service"]
         for kind in self.sample(list(names), 4):
             for form, what in self.sample([(f"{kind}_prefix", ""), (kind + self.one("", "_prefix"), self.choice(names[kind]))], self.one(1, 2, 2)):
@@ -213,7 +217,7 @@ class Draw(random.Random):
             Step("GET", self.one("acl/tokens", f"acl/token/<{token}>", "acl/token/self")))
 
 
-# What one sequence is drawn from.
+# Each sequence draws its steps from the generators of one theme.
 THEMES = {
     "keys": [Draw.kv, Draw.kv, Draw.txn],
     "locks": [Draw.kv, Draw.session, Draw.session, Draw.txn],
@@ -234,7 +238,7 @@ def sequence(seed, themes=tuple(THEMES)):
 
 
 def guarded_sequence(seed):
-    """For servers with ACLs. Nothing is watched: what a token may see changes without an index."""
+    """Returns a sequence for servers with ACLs. It has no WATCH steps, because a token's permissions can change without a new index."""
     draw = Draw(seed)
     steps = [*(Step("PUT", "acl/policy", draw.policy(name), name) for name in ("p1", "p2")),
              *(Step("PUT", "acl/token", draw.token() | {"Roles": []}, name) for name in ("t1", "t2")),
@@ -246,7 +250,7 @@ def guarded_sequence(seed):
 
 
 def shrink(steps, fails):
-    """Fewer steps that still fail; the last stays."""
+    """Returns a shorter sequence for which fails() is still true. The last step is always kept."""
     size = len(steps) - 1
     while size:
         for end in range(len(steps) - 1, 0, -size):

@@ -1,9 +1,10 @@
-"""Datacenters for the tests in this folder: Quorate with its Consul port, or Consul 1.8.7 (tools/install-packages consul), on loopback alone.
+"""Starts datacenters on loopback for the tests in this folder: Quorate with its Consul port, or Consul 1.8.7.
 
     with datacenter(3) as servers:
         assert servers.members[0].put("kv/a", "x").good
 
-QUORATE_REAL_CONSUL=1 puts a real Consul in Quorate's place, which shows that a test asks for what Consul does.
+QUORATE_REAL_CONSUL=1 runs a real Consul instead of Quorate, to verify that a test expects Consul's behavior. `tools/install-packages
+consul` installs Consul.
 """
 import contextlib
 import json
@@ -23,12 +24,13 @@ REAL = os.environ.get("QUORATE_REAL_CONSUL") == "1"
 CONSUL = cluster.ROOT / "build/consul/usr/bin/consul"
 if not CONSUL.exists() and "QUORATE_PEERS" in os.environ:
     CONSUL = pathlib.Path(os.environ["QUORATE_PEERS"]) / "consul/consul"
-ENVIRONMENT = {"PATH": os.defpath, "CHECKPOINT_DISABLE": "1"}  # for Consul's program: no settings of the user's, no call to its makers
+# Hides the user's settings from the consul binary, and disables its update check.
+ENVIRONMENT = {"PATH": os.defpath, "CHECKPOINT_DISABLE": "1"}
 SKIPPED = 77
 
 
 class Server(cluster.Member):
-    """`address` is the port of the HTTP API, `dns` that of DNS. Each call has a connection of its own and gives an api.Answer."""
+    """One server. `address` is its HTTP API and `dns` is its DNS port. Each request opens a new connection and returns an api.Answer."""
 
     def __init__(self, servers, index):
         super().__init__(servers, index, free_ports(3))
@@ -51,7 +53,7 @@ class Server(cluster.Member):
         return self.call("DELETE", path, **how)
 
     def insist(self, method, path, body=None):
-        """Repeats a call, as clients do during an election, until it is not answered with an error of the server's."""
+        """Retries a request until its status is below 500, as clients do during an election, and returns the response."""
         def attempt():
             answer = self.call(method, path, body)
             return answer if answer.code < 500 else answer.good
@@ -61,19 +63,19 @@ class Server(cluster.Member):
         return self.insist("PUT", "session/create", fields).good["ID"]
 
     def register(self, node, service, status="passing", **fields):
-        """Through the catalogue, with a check of the service's name that nobody runs."""
+        """Registers a service through the catalog, with a check that is named after the service and is never run."""
         self.insist("PUT", "catalog/register", {"Node": node, "Address": "127.0.0.1", "Service": {"Service": service, **fields},
                                                 "Check": {"Name": service, "ServiceID": service, "Status": status}}).good
 
     def healthy(self):
-        """It serves, and is in the catalogue, as its sessions need."""
+        """Returns whether the server's own node is passing in the catalog, which sessions require. Bootstraps ACLs first if needed."""
         assert self.process.poll() is None, f"{self.name} has ended"
         if self.cluster.acl and not self.cluster.token:
             self.cluster.token = self.put("acl/bootstrap").good["SecretID"]
         return any(check["CheckID"] == "serfHealth" and check["Status"] == "passing" for check in self.get(f"health/node/{self.name}").good)
 
     def cli(self, *words, **how):
-        """Runs Consul's command line against it."""
+        """Runs Consul's command line against this server."""
         return subprocess.run([CONSUL, *words], env=self.environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS, **how)
 
     @property
@@ -108,7 +110,7 @@ class QuorateServer(Server):
 
 
 class RealServer(Server):
-    """Its Raft is on the port `peer`, its gossip on `admin`."""
+    """A real Consul server. It uses the address `peer` for Raft, and the address `admin` for gossip."""
 
     def start(self, *extra):
         named = {"http": self.address, "server": self.peer, "serf_lan": self.admin, **({"dns": self.dns} if self.cluster.dns else {})}
@@ -128,7 +130,7 @@ class RealServer(Server):
     def healthy(self):
         if not super().healthy():
             return False
-        if self.cluster.acl:  # without a token of its own, its agent cannot tell its catalogue anything
+        if self.cluster.acl:  # The agent needs a token of its own to update the catalog.
             self.put("agent/token/agent", {"Token": self.cluster.token}).good
         return True
 
@@ -137,9 +139,11 @@ class RealServer(Server):
 
 
 class Datacenter(cluster.Cluster):
-    """`settings` are as in Consul's configuration files, `flags` for `quorate serve` or `consul agent`.
+    """A cluster of servers. `settings` uses the keys of Consul's configuration files. `flags` are passed to `quorate serve` or `consul
+    agent`.
 
-    `acl` is the default policy, "deny" or "allow"; then calls carry `token`, which the bootstrap gave, unless they name another or "".
+    `acl` enables ACLs with the default policy "deny" or "allow". Requests then carry the bootstrap token `token`, unless the caller passes
+    another token or an empty string.
     """
 
     def __init__(self, size=1, settings=None, start=True, flags=(), dns=False, acl=None, protocol=cluster.PROTOCOL):
@@ -171,7 +175,7 @@ class Quorate(Datacenter):
 
     def __init__(self, *arguments, **how):
         super().__init__(*arguments, **how)
-        if self.size > 1 and "--election-timeout" not in self.flags:  # an election fails calls; a busy machine is not to cause one
+        if self.size > 1 and "--election-timeout" not in self.flags:  # An election fails requests, so a busy machine must not trigger one.
             self.flags = [*self.flags, "--election-timeout", "1500ms"]
 
 
@@ -183,13 +187,13 @@ datacenter = Consul if REAL else Quorate
 
 
 def ours(test):
-    """Marks a test of what Consul does not promise."""
+    """Marks a test of behavior that Consul does not promise. With QUORATE_REAL_CONSUL=1, the test runs only if it is named."""
     test.ours = True
     return test
 
 
 def needs_consul(test):
-    """Marks a test that is skipped where Consul's program could not be had."""
+    """Marks a test that is skipped if the consul binary is not installed."""
     test.needs_consul = True
     return test
 
@@ -199,7 +203,7 @@ def same(got, expected):
 
 
 def run(tests, slow=()):
-    """`slow` ones run by name, or with --slow."""
+    """Runs the tests. The tests in `slow` run only if they are named, or with --slow."""
     if sys.argv[1:] == ["--slow"]:
         tests, sys.argv[1:] = slow, []
     elif sys.argv[1:]:

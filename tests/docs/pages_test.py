@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""The manual (README.md and docs/) against the product: its links lead somewhere, its commands work and print what it says, the messages
-that it explains exist.
+"""Checks the manual (README.md and docs/) against the product: links resolve, commands print the documented output, and the documented
+error messages exist.
 
-Usage: pages_test.py [case...]; QUORATE_PAGES=README.md,docs/guide/operate.md runs the commands of these pages alone.
+Usage: pages_test.py [case...]. QUORATE_PAGES=README.md,docs/guide/operate.md runs only the commands of those pages.
 
-What the marks of a block mean, in every page:
+The language tag of a code block determines how it is checked:
+- `console` blocks are run. All blocks of a page share one bash in an empty folder, with `quorate` and etcdctl in PATH and a three-node
+  cluster like that of `quorate local`. A line `$ COMMAND` is executed, and a trailing backslash continues it. The lines below it are the
+  expected output, in which `...` matches any text, or any number of lines if it stands alone. 127.0.0.1:PORT is mapped to a port that the
+  test owns, and PID-OF-n1 is replaced by that node's process id. Standard output and standard error are merged, and consecutive blanks
+  count as one.
+- `sh` blocks are not run, because they need root, other machines or Ctrl-C. Each `quorate` flag and make target in them must exist.
 
-    ```console   is run, all blocks of a page in one bash, in an empty folder, with `quorate` and etcdctl at hand and a cluster of three as
-                 `quorate local` makes it. `$ COMMAND` is typed (a backslash at the end: it goes on below), what follows is its output: `...`
-                 stands for any text, alone on a line for any lines. 127.0.0.1:PORT is mapped to a port of the test's own, and
-                 PID-OF-n1 is that member's process. Standard output and error are taken together, runs of blanks count as one.
-    ```sh        is not run (it needs root, other machines or Ctrl-C), but each flag of `quorate` and each target of make exists.
-
-In the first column of docs/guide/troubleshoot.md stand messages as people see them, `...` for what varies: each stands so in the sources.
+The first column of docs/guide/troubleshoot.md lists error messages, with `...` for the variable parts. The fixed parts of each message must
+appear in the sources.
 """
 import contextlib
 import functools
@@ -33,7 +34,7 @@ READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|a
 
 
 def blocks(page, language):
-    """(number of the first line, lines) of each block that is marked so."""
+    """Yields (first line number, lines) for each code block with the given language tag."""
     lines, begun = [], None
     for number, line in enumerate(page.read_text().splitlines(), 1):
         if begun is None and line == "```" + language:
@@ -50,7 +51,7 @@ def can_mount():
 
 
 def commands(page, language):
-    """(place, command, the lines below it) of each line that begins with `$ `; without such lines every line is a command."""
+    """Yields (location, command, expected output) for each line that starts with `$ `. In a block without one, every line is a command."""
     for first, lines in blocks(page, language):
         typed = any(line.startswith("$ ") for line in lines)
         if any(line.startswith("$ unshare") for line in lines) and not can_mount():
@@ -70,7 +71,7 @@ def commands(page, language):
 # ---- links
 
 def anchors(page):
-    """The names that GitHub gives to a page's headings."""
+    """Returns the anchors that GitHub generates for the page's headings."""
     text = re.sub(r"^```.*?^```$", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
     names = []
     for title in re.findall(r"^#+ +(.*?) *$", text, re.MULTILINE):
@@ -80,7 +81,7 @@ def anchors(page):
     return names
 
 
-def every_link_leads_somewhere():
+def every_link_resolves_and_every_page_is_linked():
     wrong, linked = [], {ROOT / "README.md"}
     for page in PAGES:
         text = re.sub(r"^```.*?^```$|`[^`\n]*`", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
@@ -98,14 +99,14 @@ def every_link_leads_somewhere():
     assert not wrong, "\n" + "\n".join(wrong)
 
 
-def pages_that_sources_name_are_there():
+def pages_named_in_source_files_exist():
     named = subprocess.run(["git", "grep", "-IhoE", r"docs/[A-Za-z0-9/_-]+\.(md|txt)", "--", ":!docs"], cwd=ROOT, capture_output=True, text=True)
     wrong = sorted({name for name in named.stdout.split() if not (ROOT / name).exists()})
     assert not wrong, wrong
 
 
-def the_map_draws_the_arrows_that_are_checked():
-    """docs/dev/architecture.md's table of folders says of each what tools/check_layers lets it include."""
+def documented_folder_dependencies_match_check_layers():
+    """The table of folders in docs/dev/architecture.md lists the dependencies that tools/check_layers allows for each folder."""
     checked = re.findall(r'^    "(\w+)": (set\(\)|\{[^}]*\})', (ROOT / "tools/check_layers").read_text(), re.MULTILINE)
     drawn = dict(re.findall(r"^\| `src/(\w+)` \| .* \| ([^|]*) \|$", (ROOT / "docs/dev/architecture.md").read_text(), re.MULTILINE))
     folders = {folder for folder, _ in checked}
@@ -118,7 +119,7 @@ def the_map_draws_the_arrows_that_are_checked():
 
 @functools.cache
 def help_of(*subcommand):
-    """Nothing where there is no such command."""
+    """Returns the subcommand's help text, or an empty string if the subcommand does not exist."""
     done = subprocess.run([QUORATE, *subcommand, "--help"], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     return done.stdout if done.returncode == 0 else ""
 
@@ -128,7 +129,7 @@ def flags_of(*subcommand):
 
 
 def subcommand_of(words):
-    """The longest beginning of `words` that is a command; None where it names one that is not there."""
+    """Returns the longest prefix of `words` that is a command, or None if the words name an unknown command."""
     named = [word for word in words[:2] if re.fullmatch(r"[a-z][a-z-]*", word)]
     if len(named) == 2 and help_of(*named):
         return named
@@ -137,7 +138,7 @@ def subcommand_of(words):
 
 
 def problems_of(command):
-    """What a command line names that is not there: commands and flags of `quorate`, targets of make."""
+    """Returns a message for each unknown `quorate` command, `quorate` flag or make target in the command line."""
     words = shlex.split(command.replace("\\\n", " "), comments=True)
     while words and (re.fullmatch(r"[A-Z_]+=.*", words[0]) or words[0] == "sudo"):
         words = words[1:]
@@ -156,7 +157,7 @@ def problems_of(command):
 
 
 def named_in_text(page):
-    """(place, text) of what stands between backticks, outside of blocks."""
+    """Yields (location, text) for each inline code span outside of code blocks."""
     text = re.sub(r"^```.*?^```$", lambda block: "\n" * block[0].count("\n"), page.read_text(), flags=re.MULTILINE | re.DOTALL)
     for number, line in enumerate(text.splitlines(), 1):
         yield from ((f"{page.relative_to(ROOT)}:{number}", code) for code in re.findall(r"`([^`]+)`", line))
@@ -172,14 +173,14 @@ def commands_that_are_not_run_exist():
 # ---- commands that are run
 
 class Shell:
-    """One bash for a page. Everything it has started ends with it."""
+    """The bash process that runs the commands of one page. close() also kills the processes that it started."""
 
     def __init__(self, directory, environment):
         self.process = subprocess.Popen(["bash", "--noprofile", "--norc"], cwd=directory, env=environment, stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
 
     def type(self, command):
-        """What the command prints, and its exit status."""
+        """Runs a command, and returns its output and exit status."""
         self.process.stdin.write(f"{command}\nprintf '\\036%s\\n' $?\n")
         self.process.stdin.flush()
         output = ""
@@ -247,7 +248,7 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
                 while True:
                     output, status = shell.type(here(command))
                     good = matches(wanted, output) and (status == 0 or expected)
-                    # A leader may have been killed a moment ago, and a server be about to start.
+                    # Retry failed commands and reads: the leader may have just been killed, or a server may still be starting.
                     if good or not (status or READS.search(command)) or time.monotonic() > until:
                         break
                     time.sleep(0.2)
@@ -256,7 +257,7 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
             shell.close()
 
 
-def the_commands_of_each_page_print_what_it_says():
+def console_blocks_print_the_documented_output():
     named = os.environ.get("QUORATE_PAGES")
     for page in [ROOT / name for name in named.split(",")] if named else PAGES:
         run_page(page)
@@ -265,7 +266,7 @@ def the_commands_of_each_page_print_what_it_says():
 # ---- messages
 
 def texts_of_the_sources():
-    """All string literals of the product; those that stand behind each other are one."""
+    """Returns all string literals of the product, separated by NUL characters. Adjacent literals are concatenated."""
     found = []
     for path in (ROOT / "src").rglob("*.*"):
         if path.suffix in (".cc", ".h", ".in") and not path.name.endswith("_test.cc"):
@@ -300,6 +301,6 @@ def every_metric_that_is_named_exists():
     assert not wrong, "\n" + "\n".join(wrong)
 
 
-run([every_link_leads_somewhere, pages_that_sources_name_are_there, the_map_draws_the_arrows_that_are_checked, commands_that_are_not_run_exist,
-     the_commands_of_each_page_print_what_it_says, every_message_that_is_explained_exists,
+run([every_link_resolves_and_every_page_is_linked, pages_named_in_source_files_exist, documented_folder_dependencies_match_check_layers,
+     commands_that_are_not_run_exist, console_blocks_print_the_documented_output, every_message_that_is_explained_exists,
      every_metric_that_is_named_exists])

@@ -1,4 +1,4 @@
-"""A record of every kind, written and read through Consul's port. For tools/make_golden and the tests of this folder."""
+"""Writes and reads a record of every kind through Consul's port. Used by tools/make_golden and the format tests."""
 import json
 import re
 import urllib.request
@@ -35,5 +35,5 @@ def fill(address: str, life: str) -> None:
 
 
 def holdings(address: str) -> dict[str, str]:
-    """Without what a restore raises."""
+    """Returns the body of each listing in LISTS. ModifyIndex is removed, because a restore increases it."""
     return {path: re.sub(r',"ModifyIndex":\d+', "", wait_for(path, lambda: ask(address, "GET", path))) for path in LISTS}

@@ -1,5 +1,7 @@
-"""Something of everything that a server can hold: written through its clients' port, asked for there, and found row by row in a snapshot file. For
-tools/make_golden and the tests of this folder."""
+"""Writes every kind of state through the etcd port, reads it back, and parses the rows of a snapshot file.
+
+Used by tools/make_golden and the format tests.
+"""
 import base64
 import functools
 import json
@@ -12,12 +14,12 @@ from cluster import free_ports
 PASSWORD = "secret"
 ALL = {"key": "AA==", "range_end": "AA=="}
 YEAR_SECONDS = 31536000
-Do = Callable[[str, dict[str, Any]], dict[str, Any]]  # one request to the gateway
+Do = Callable[[str, dict[str, Any]], dict[str, Any]]  # Sends one request to the JSON gateway.
 TABLE_LOCAL, TABLE_META, TABLE_TIME, TABLE_TOKEN, TABLE_KV, TABLE_VALUE = 0, 1, 11, 15, 32, 33
 
 
 def call(member, path, body, token=""):
-    """One request to the JSON gateway."""
+    """Sends one request to the JSON gateway, and returns the decoded response."""
     request = urllib.request.Request(f"http://{member.etcd}/v3/{path}", json.dumps(body).encode(), {"Authorization": token} if token else {})
     if hasattr(member, "space"):
         request.add_header("quorate-space", member.space)
@@ -72,7 +74,7 @@ def fill_users(do: Do, life: str) -> None:
 
 
 def fill_locks(do: Do, life: str) -> None:
-    """From feature level 6 on."""
+    """Writes lock state. Requires feature level 6 or higher."""
     lease = do("lease/grant", {"TTL": str(20 * YEAR_SECONDS)})["ID"]
     lock = {"name": f"{life}-lock", "session": lease}
     for prefix in ("guarded", "no-more"):
@@ -87,7 +89,7 @@ def fill_locks(do: Do, life: str) -> None:
 
 
 def fill_members(do: Do) -> None:
-    """A member that joins and is removed before it ever runs; its address is a port that this script holds."""
+    """Adds a learner and removes it without ever starting it. Its address is a port that this script has reserved."""
     added = do("cluster/member/add", {"peerURLs": [f"http://127.0.0.1:{free_ports(1)[0]}"], "isLearner": True})
     do("cluster/member/remove", {"ID": added["member"]["ID"]})
 
@@ -99,7 +101,7 @@ def requests(member: Any, token: str = "") -> Do:
 
 
 def fill(do: Do, life: str) -> dict[str, Any]:
-    """Something of everything; returns the alarm that it leaves."""
+    """Writes keys, leases, users and a membership change, and raises an alarm. Returns the alarm, which stays active."""
     fill_keys(do, life)
     fill_leases(do, life)
     fill_users(do, life)
@@ -117,7 +119,7 @@ def enable_auth(do: Do) -> None:
 
 
 def holdings(member, token):
-    """Everything that a client can learn of the state, but for what passes with time: the term, and how long leases have left."""
+    """Returns the state that a client can read, except for values that change with time: the term and the remaining TTL of leases."""
     def ask(path, body=None):
         answer = call(member, path, body or {}, token)
         answer["header"].pop("raft_term", None)
@@ -152,7 +154,7 @@ def varint(data, at):
 
 
 def rows(snapshot):
-    """{(table, key): value} of a snapshot file's bytes (docs/reference/disk-format.md); the program itself checks sums and digest."""
+    """Parses a snapshot file (docs/reference/disk-format.md) into {(table, key): value}. Does not verify the checksums or the digest."""
     assert snapshot[:4] == b"QSNP", snapshot[:4]
     found, at = {}, struct.unpack_from("<I", snapshot, 8)[0]
     while snapshot[at + 3] == 1:
@@ -169,12 +171,12 @@ def rows(snapshot):
 
 
 def feature_level(state: dict[tuple[int, bytes], bytes]) -> int:
-    """Of what rows() gives."""
+    """Returns the feature level that is stored in `state`, a result of rows()."""
     return int.from_bytes(state[TABLE_META, b"feature_level"][1:], "little")
 
 
 def case(test, *arguments):
-    """The test with these arguments, for run() under a name of its own."""
+    """Binds `arguments` to a test, and gives the result a distinct name for run()."""
     bound = functools.partial(test, *arguments)
     bound.__name__ = ".".join([test.__name__, *arguments])
     return bound

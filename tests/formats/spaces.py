@@ -1,4 +1,7 @@
-"""Spaces of every protocol, a restored and a deleted one, and a transaction across them. For tools/make_golden and golden_test.py."""
+"""Writes and reads a space of each protocol, a deleted and restored space, and a cross-space transaction.
+
+Used by tools/make_golden and golden_test.py.
+"""
 import functools
 import json
 import subprocess

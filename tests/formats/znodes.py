@@ -1,4 +1,4 @@
-"""A znode of every kind, written and read through ZooKeeper's port. For tools/make_golden and the tests of this folder."""
+"""Writes and reads a znode of every kind through ZooKeeper's port. Used by tools/make_golden and the format tests."""
 import pathlib
 import sys
 from typing import Any
@@ -25,7 +25,7 @@ def connect(address, session=None):
 
 
 def fill(address: str, life: str) -> list[Any]:
-    """Returns the session that it leaves."""
+    """Writes the znodes, and returns [id, password in hex] of the session that stays open."""
     top, quota = f"/{life}", f"/zookeeper/quota/{life}"
     leaving = connect(address)
     leaving.all_ok([zk.create(top, None), zk.create(f"{top}/gone", b"", zk.OPEN, zk.EPHEMERAL), zk.create(quota),
@@ -40,7 +40,7 @@ def fill(address: str, life: str) -> list[Any]:
 
 
 def holdings(address: str, session: list[Any]) -> dict[str, str]:
-    """As that session sees them."""
+    """Resumes `session`, and returns the data, Stat and ACL of every znode, by path."""
     with connect(address, zk.Session(session[0], bytes.fromhex(session[1]))) as client:
         paths = ["/"]
         for path in paths:
@@ -49,5 +49,5 @@ def holdings(address: str, session: list[Any]) -> dict[str, str]:
 
 
 def without_deadlines(state):
-    """Of a snapshot's rows: each new leader renews the sessions that may own znodes."""
+    """Returns a snapshot's rows without the session rows of sessions that may own znodes, because each new leader renews those sessions."""
     return {(table, key): value for (table, key), value in state.items() if table != TABLE_SESSION or (TABLE_ZNODE, b"s" + key) not in state}

@@ -1,4 +1,7 @@
-"""Plays kubelet, DNS and storage: a container is a process with a loopback address of its own, a volume a folder, a name a line of /etc/hosts."""
+"""Simulates the kubelet, DNS and storage of Kubernetes.
+
+A container is a process with its own loopback address, a volume is a folder, and a DNS name is a line in /etc/hosts.
+"""
 import base64
 import contextlib
 import fcntl
@@ -20,7 +23,10 @@ ADDRESSES = (f"127.1.{n // 250}.{n % 250 + 1}" for n in itertools.count())
 
 
 def isolate():
-    """Runs this program anew with a network, mounts and processes of its own, and without the machine's variables: it reaches no real Kubernetes."""
+    """Executes this program again in new network, mount and PID namespaces, so that it cannot reach a real Kubernetes cluster.
+
+    Only PATH, TMPDIR and the QUORATE_ variables are kept. In the new process, the call brings up the loopback interface and returns.
+    """
     if os.environ.get("QUORATE_ISOLATED"):
         set_flags, up = 0x8914, 1
         with socket.socket() as any_socket:
@@ -65,7 +71,7 @@ class Pod:
         return {"status.podIP": self.address, "metadata.name": self.name, "metadata.namespace": "quorate"}[source["fieldRef"]["fieldPath"]]
 
     def expand(self, text):
-        """With the variables so far, and what stands for the pod's mounts and its localhost."""
+        """Expands $(NAME) from the variables defined so far, and maps the pod's mount paths and 127.0.0.1 to their simulated equivalents."""
         for path, folder in self.mounts.items():
             if text.startswith(path):
                 return str(folder) + text.removeprefix(path)
@@ -78,7 +84,7 @@ class Pod:
         return [QUORATE, *map(self.expand, words)]
 
     def execute(self, *words):
-        """`quorate WORDS` in the pod, or the pod's own command."""
+        """Runs `quorate WORDS` in the pod's environment. Without words, runs the pod's own command."""
         variables = {"QUORATE_ENDPOINTS": f"{self.name}.quorate-peers.quorate.svc:2379", **self.variables}
         return subprocess.run([QUORATE, *words] if words else self.command(), env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
@@ -92,7 +98,7 @@ class Pod:
             return False
 
     def live(self):
-        """Its container, again and again, until the pod is deleted."""
+        """Runs the pod's container, and restarts it as its restart policy requires, until the pod is deleted."""
         kubelet = self.kubelet
         while not self.deleted:
             time.sleep(0.1)
@@ -131,7 +137,7 @@ class Pod:
 class Kubelet:
     def __init__(self, plane, folder):
         self.plane, self.folder, self.lock = plane, pathlib.Path(folder), threading.Lock()
-        self.way = Proxy(plane.address)  # the pods' to the API server
+        self.way = Proxy(plane.address)  # Pods reach the API server through this proxy.
         self.known, self.held, self.failures, self.closed = {}, set(), [], False
         self.hosts = self.folder / "hosts"
         self.hosts.touch()
@@ -157,7 +163,7 @@ class Kubelet:
             name, spec = service["metadata"]["name"], service["spec"]
             if spec["selector"].items() <= pod.manifest["metadata"]["labels"].items() and (pod.ready or spec.get("publishNotReadyAddresses")):
                 lines.append(f"{pod.address} " + (f"{pod.name}.{name}.quorate.svc" if pod.spec["subdomain"] == name else name))
-        with open(self.hosts, "r+") as hosts:  # never empty in between
+        with open(self.hosts, "r+") as hosts:  # Overwrite in place, so that readers never see an empty file.
             hosts.write("\n".join(lines).ljust(2000, "\n"))
 
     def folder_of(self, volume):
@@ -173,7 +179,7 @@ class Kubelet:
         return {pod.name: pod for pod in list(self.known.values()) if not pod.gone}
 
     def job(self, name):
-        """A pod of that CronJob, for the caller to execute."""
+        """Returns a pod built from the named CronJob's template. The caller runs it with execute()."""
         (job,) = (job for job in self.plane.of_kind("CronJob") if job["metadata"]["name"] == name)
         return Pod(self, {"metadata": {"name": name}, "spec": job["spec"]["jobTemplate"]["spec"]["template"]["spec"]})
 
@@ -189,7 +195,7 @@ class Kubelet:
 
     @contextlib.contextmanager
     def down(self, *names):
-        """They get SIGKILL, and are not started meanwhile."""
+        """Kills the named pods with SIGKILL, and keeps them from restarting until the block ends."""
         self.held |= set(names)
         self.kill(*names)
         yield

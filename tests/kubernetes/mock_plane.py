@@ -1,4 +1,7 @@
-"""As much of an API server and of the StatefulSet's controller as the pods of deploy/kubernetes/base need. real_plane.py has the real ones."""
+"""Mocks the parts of the API server and of the StatefulSet controller that the pods of deploy/kubernetes/base need.
+
+real_plane.py provides the same interface with the real programs.
+"""
 import http.server
 import json
 import re
@@ -40,7 +43,7 @@ class MockPlane:
         tls.load_cert_chain(*self.ca.issue("api"))
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-        server.plane, server.handle_error = self, lambda *_: None  # pods are killed in the middle of requests
+        server.plane, server.handle_error = self, lambda *_: None  # Ignore errors, because pods are killed in the middle of requests.
         self.address = f"127.0.0.1:{server.server_port}"
         threading.Thread(target=server.serve_forever, daemon=True).start()
 
@@ -106,7 +109,7 @@ class MockPlane:
             return list(self.made.values())
 
     def report(self, pod, phase):
-        """Nothing here waits for a pod's state."""
+        """Does nothing, because the mock does not depend on the status of pods."""
 
     def forget(self, pod):
         with self.lock:

@@ -1,7 +1,10 @@
 #!/usr/bin/python3
-"""deploy/kubernetes at work, under writes of which none that was acknowledged may be lost.
+"""Tests the manifests in deploy/kubernetes under continuous writes. No acknowledged write may be lost.
 
-Usage: pods_test.py short|mock|1.34|1.20 [case...]: a few cases or all against a mock, or against that Kubernetes.
+Usage: pods_test.py short|mock|1.34|1.20 [case...]
+
+`short` runs a few cases against a mock control plane, and `mock` runs all that the mock supports. A version number selects the real control
+plane of that Kubernetes version.
 """
 import base64
 import contextlib
@@ -34,7 +37,7 @@ def encoded(text):
 
 
 class Site(Kubelet):
-    """The pods, and a client that writes through them all the time."""
+    """The pods of one installation, and a client thread that continuously writes through the ready pods."""
 
     def __init__(self, folder):
         super().__init__(plane, folder)
@@ -68,7 +71,9 @@ class Site(Kubelet):
         return {member.get("name", member["ID"]): member["ID"] for member in self.call(name, "cluster/member/list", linearizable=True)["members"]}
 
     def settled(self, size):
-        """{name: id} once there are so many pods, all voters and ready, that take writes and have all that were acknowledged."""
+        """Waits until `size` pods are ready members and accept writes, and checks that each has every acknowledged write. Returns {name:
+        id}.
+        """
         def whole():
             pods = {name: pod for name, pod in self.pods().items() if name in Q}
             return sorted(pods) == Q[:size] and all(pod.passes("readinessProbe") and sorted(self.members(name)) == Q[:size]
@@ -101,7 +106,7 @@ class Site(Kubelet):
 
     @contextlib.contextmanager
     def saying(self, name, words):
-        """Ends when that pod has logged them once more."""
+        """At the end of the block, waits until the pod has logged `words` more often than at the start."""
         before = self.log(name).count(words)
         yield
         wait_for(f"{name} to say '{words}'", lambda: self.log(name).count(words) > before)
@@ -144,12 +149,12 @@ def the_manifests_name_the_image_of_this_version():
     assert f"newTag: {version}\n" in (BASE / "kustomization.yaml").read_text(), f"{BASE}/kustomization.yaml: newTag is not {version}"
 
 
-def members_follow_replicas_and_old_volumes_join_anew():
+def membership_follows_replicas_and_old_volumes_join_as_new_members():
     with installed(1) as site:
         one = site.settled(1)
         site.enable_auth()
         three, five = site.scaled(3), site.scaled(5)
-        with site.down(Q[4]):  # it never hears of its removal
+        with site.down(Q[4]):  # This pod never learns that it was removed.
             assert site.scaled(3) == three
         assert "has left the cluster" in site.log(Q[3])
         assert changed(five, site.scaled(5)) == Q[3:]
@@ -157,7 +162,7 @@ def members_follow_replicas_and_old_volumes_join_anew():
         assert site.scaled(1) == one
 
 
-def pods_come_back_as_they_were_and_an_empty_pod_0_joins():
+def restarted_pods_keep_their_ids_and_an_empty_pod_0_joins():
     with installed(3) as site:
         members, cluster = site.settled(3), record()["cluster"]
         with site.saying(Q[2], "stays a member"):
@@ -191,7 +196,7 @@ def a_lost_majority_waits_and_is_restored_from_a_survivor():
         assert (site.volume(Q[1]) / f"cluster-{cluster}/cluster").exists()
 
 
-def a_pod_killed_before_the_api_server_answers_founds_or_joins_once():
+def pod_killed_during_an_api_request_bootstraps_or_joins_only_once():
     with installed(0) as site:
         killed, clusters = set(), set()
 
@@ -206,7 +211,7 @@ def a_pod_killed_before_the_api_server_answers_founds_or_joins_once():
         assert killed == set(Q[:3]) and clusters - {None} == {record()["cluster"]}
 
 
-def pods_killed_while_they_join_and_leave_end_as_replicas_says():
+def membership_converges_when_pods_are_killed_during_scaling():
     with installed(0) as site:
         for size in (3, 5, 3, 5, 3):
             plane.scale(size)
@@ -216,7 +221,7 @@ def pods_killed_while_they_join_and_leave_end_as_replicas_says():
             site.settled(size)
 
 
-def all_pods_at_once_are_killed_or_deleted():
+def membership_survives_killing_or_deleting_all_pods_at_once():
     with installed(3) as site:
         members = site.settled(3)
         site.kill(*Q)
@@ -225,7 +230,7 @@ def all_pods_at_once_are_killed_or_deleted():
         assert site.settled(3) == members
 
 
-def who_leaves_waits_while_the_majority_needs_it():
+def leaving_pod_waits_while_the_quorum_depends_on_it():
     with installed(3) as site:
         members = site.settled(3)
         with site.down(Q[0]):
@@ -236,7 +241,7 @@ def who_leaves_waits_while_the_majority_needs_it():
         assert site.settled(1) == {Q[0]: members[Q[0]]}
 
 
-def who_could_not_leave_is_removed_later_or_asked_back():
+def pod_that_could_not_leave_is_removed_later_or_requested_back():
     with installed(5) as site:
         site.settled(5)
         with site.without_api_server():
@@ -248,7 +253,7 @@ def who_could_not_leave_is_removed_later_or_asked_back():
         assert site.scaled(3).keys() == members.keys()
 
 
-def two_lost_volumes_of_five_and_one_of_yesterday_are_replaced():
+def members_with_lost_or_rolled_back_volumes_are_replaced():
     with installed(5) as site:
         before = site.settled(5)
         site.enable_auth()
@@ -266,7 +271,7 @@ def two_lost_volumes_of_five_and_one_of_yesterday_are_replaced():
         assert changed(members, site.settled(5)) == [Q[1]]
 
 
-def a_lost_or_wrong_record_costs_no_data():
+def lost_or_wrong_cluster_configmap_loses_no_data():
     with installed(3) as site:
         members, cluster = site.settled(3), record()["cluster"]
         site.scaled(0)
@@ -282,7 +287,7 @@ def a_lost_or_wrong_record_costs_no_data():
         assert changed(members, site.settled(3)) == [Q[0]] and record()["cluster"] == cluster
 
 
-def a_drain_takes_one_pod_and_the_role_allows_no_more():
+def drain_evicts_only_one_pod_and_the_role_denies_other_requests():
     with installed(3) as site:
         members, drained = site.settled(3), site.pods()[Q[2]]
         site.held.add(Q[2])
@@ -296,7 +301,7 @@ def a_drain_takes_one_pod_and_the_role_allows_no_more():
             assert plane.ask(*request, token=plane.token("quorate"))[0] == 403, request
 
 
-def the_tls_overlay_takes_over_scales_and_backs_up_with_auth():
+def cluster_switched_to_tls_overlay_scales_and_restores_with_auth():
     with installed(3) as site:
         members = site.settled(3)
         site.scaled(0)
@@ -310,7 +315,8 @@ def the_tls_overlay_takes_over_scales_and_backs_up_with_auth():
         assert plain.getresponse().status in (404, 405)
         with site.writing:
             for name in members:
-                site.ask(name, "kv/range", key=encoded("any"))  # whoever is asked has everything
+                # A linearizable read makes each member catch up, so the backup may use any of them.
+                site.ask(name, "kv/range", key=encoded("any"))
             assert (done := site.job("quorate-backup").execute()).returncode == 0, done.stderr
             site.scaled(0)
         assert (done := site.job("quorate-restore").execute()).returncode == 0, done.stderr
@@ -329,7 +335,7 @@ def type_section(site, title):
             plane.execute("bash", "-o", "pipefail", "-c", line)
 
 
-def the_kubernetes_page_is_typed():
+def commands_of_the_kubernetes_guide_work():
     with installed(None) as site:
         type_section(site, "Install")
         members, before = site.settled(3), site.pods()
@@ -347,15 +353,15 @@ def the_kubernetes_page_is_typed():
         assert changed(members, site.settled(3)) == Q[:3]
 
 
-SHORT = [the_manifests_name_the_image_of_this_version, members_follow_replicas_and_old_volumes_join_anew,
-         pods_come_back_as_they_were_and_an_empty_pod_0_joins]
+SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
+         restarted_pods_keep_their_ids_and_an_empty_pod_0_joins]
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
-        pods_killed_while_they_join_and_leave_end_as_replicas_says, all_pods_at_once_are_killed_or_deleted,
-        who_leaves_waits_while_the_majority_needs_it, who_could_not_leave_is_removed_later_or_asked_back,
-        two_lost_volumes_of_five_and_one_of_yesterday_are_replaced, a_lost_or_wrong_record_costs_no_data]
-REAL = [a_drain_takes_one_pod_and_the_role_allows_no_more, the_tls_overlay_takes_over_scales_and_backs_up_with_auth]
-CASES = {"short": SHORT, "mock": [*LONG, a_pod_killed_before_the_api_server_answers_founds_or_joins_once],
-         "1.34": [*LONG, *REAL, the_kubernetes_page_is_typed], "1.20": [*SHORT, *REAL]}
+        membership_converges_when_pods_are_killed_during_scaling, membership_survives_killing_or_deleting_all_pods_at_once,
+        leaving_pod_waits_while_the_quorum_depends_on_it, pod_that_could_not_leave_is_removed_later_or_requested_back,
+        members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data]
+REAL = [drain_evicts_only_one_pod_and_the_role_denies_other_requests, cluster_switched_to_tls_overlay_scales_and_restores_with_auth]
+CASES = {"short": SHORT, "mock": [*LONG, pod_killed_during_an_api_request_bootstraps_or_joins_only_once],
+         "1.34": [*LONG, *REAL, commands_of_the_kubernetes_guide_work], "1.20": [*SHORT, *REAL]}
 
 if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in CASES:

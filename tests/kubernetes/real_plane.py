@@ -1,6 +1,7 @@
-"""Kubernetes' own API server and controllers, with their state in a Quorate; scheduler and cert-manager are played. Called as mock_plane.py is.
+"""Runs the real Kubernetes API server and controllers, with Quorate as their store. The interface is that of mock_plane.py.
 
-Their programs are in build/kubernetes/VERSION/bin (tools/install-packages kubernetes). They end with the test's namespace of processes.
+The scheduler and cert-manager are simulated. `tools/install-packages kubernetes` installs the programs in build/kubernetes/VERSION/bin.
+They are killed when the test's PID namespace ends.
 """
 import http.client
 import json
@@ -94,7 +95,7 @@ class RealPlane:
 
     # For the tests.
     def install(self, replicas, overlay):
-        """Without `replicas` the caller applies it."""
+        """Renders the overlay and applies it. If `replicas` is None, the caller applies the manifests instead."""
         self.objects = list(yaml.safe_load_all(self.kubectl("kustomize", f"deploy/kubernetes/{overlay}")))
         if replicas is None:
             return

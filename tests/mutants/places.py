@@ -1,7 +1,7 @@
-"""Finds the places of a C++ source where a small fault can be planted, and writes the source with faults behind a switch.
+"""Finds the places in a C++ source where a small fault can be injected, and rewrites the source with each fault behind a switch.
 
-The house format does most of the work: an operator of two operands has blanks around it, a template's bracket has none, a function's body
-opens behind a blank and an initializer without one. What is guessed wrong does not compile, and tools/mutants leaves it out.
+The parser relies on the project's formatting. A binary operator has spaces around it, and a template bracket has none. A function body's
+brace follows a space, and an initializer's brace does not. A wrong guess fails to compile, and tools/mutants then drops that fault.
 """
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import dataclasses
 import re
 
 SWITCH = "base/mutant_switch.h"
-NO_WARNINGS = "#pragma GCC system_header"  # every source is included by a unit (tools/compile_units)
+NO_WARNINGS = "#pragma GCC system_header"  # This works because every source is included by a unit (tools/compile_units).
 ON = "::quorate::mutants::On({number})"
 
 LEXEME = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9])'(?:\\.|[^'\\\n])+'""", re.DOTALL)
@@ -18,14 +18,14 @@ TOKEN = re.compile(r"""[A-Za-z_]\w*|[0-9][\w.']*|"[^"]*"|<=>|<<=|>>=|\.\.\.|::|-
 DECLARATION = re.compile(r"(?:const|static|auto|typename|constexpr|thread_local)\b|"
                          r"[\w:]+(?:<.*>)?(?:::\w+)*\s*[*&]*\s+[*&]*\w+\s*(?:[=;({\[]|$)")
 
-# How tightly operators bind.
+# Operators, from the lowest precedence to the highest.
 OPERATORS = ["= += -= *= /= %= |= &= ^= <<= >>= ? :", "||", "&&", "| ^ &", "== !=", "< <= > >=", "<< >>", "+ -", "* / %"]
 LEVELS = {word: level for level, words in enumerate(OPERATORS) for word in words.split()}
 EDGES = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 TURNED = {"==": "!=", "!=": "=="}
 OPENING, CLOSING = ("(", "[", "{"), (")", "]", "}")
 
-# Says or shows something, ends the process, is about speed alone, or is the explorer's fingerprint of a state.
+# These statements and functions get no faults. They only log, print, assert, tune performance, or compute the explorer's state hash.
 SILENT = re.compile(r"(?:D?CHECK\w*|Log[A-Z]\w*|QUORATE_\w+|static_cast<void>|assert)\s*\(|"
                     r".*(?:\bQUORATE_BUG|(?:\.|->)(?:reserve|shrink_to_fit)|\bh\.Add)\(")
 NOT_BEHAVIOUR = re.compile(r"Inspect|Describe|ToString|ToText|Invariant|Fingerprint|Print|Dump|operator|Explain")
@@ -35,12 +35,12 @@ NOT_PRODUCT = re.compile(r"_test\.cc$|_testing\.|_test_util\.|_under_test\.|_fix
 
 @dataclasses.dataclass(frozen=True)
 class Fault:
-    """One change: `prefix` and `suffix` go around the bytes from `start` to `end`, and the switch decides which of the two runs."""
+    """One mutation. `prefix` and `suffix` wrap the text from `start` to `end`, and the switch selects the original or the changed code."""
 
-    file: str  # below src/
+    file: str  # Relative to src/.
     line: int
     function: str
-    change: str  # in words; with file and function it is the fault's name, which survives edits elsewhere
+    change: str  # A description. With `file` and `function` it forms the fault's name, which edits elsewhere do not change.
     start: int
     end: int
     prefix: str
@@ -59,7 +59,7 @@ class Token:
     text: str
     start: int
     end: int
-    spaced: bool  # blanks on both sides
+    spaced: bool  # Whether the token has whitespace on both sides.
 
 
 def is_product(file: str) -> bool:
@@ -71,7 +71,7 @@ def _blank(text: str) -> str:
 
 
 class Source:
-    """One file: a walk over its functions, statements and expressions that notes the faults it meets."""
+    """Walks the functions, statements and expressions of one file, and collects the possible faults."""
 
     def __init__(self, file: str, text: str) -> None:
         self.file, self.text = file, text
@@ -96,17 +96,17 @@ class Source:
             self._scope(0, len(self.tokens))
         return self.faults
 
-    # ---- what stands where
+    # ---- token lookup
 
     def _is(self, at: int, *texts: str) -> bool:
         return 0 <= at < len(self.tokens) and self.tokens[at].text in texts
 
     def _code(self, begin: int, end: int) -> str:
-        """The tokens [begin, end) on one line."""
+        """Returns the source of the tokens [begin, end) as one line."""
         return " ".join(self.code[self.tokens[begin].start:self.tokens[end - 1].end].split()) if begin < end else ""
 
     def _until(self, at: int, end: int, *texts: str) -> int:
-        """The first of `texts` from `at` on that stands in no bracket; `end` if there is none."""
+        """Returns the index of the first token from `at` on that is in `texts` and outside brackets, or `end` if there is none."""
         while at < end and self.tokens[at].text not in texts:
             at = self.pair[at] + 1 if self.tokens[at].text in OPENING else at + 1
         return min(at, end)
@@ -118,7 +118,7 @@ class Source:
         return LEVELS.get(self.tokens[at].text) if self.tokens[at].spaced else None
 
     def _reach(self, at: int, begin: int, end: int, level: int) -> tuple[int, int]:
-        """The operands of the operator at `at`, as far as operators that bind more tightly than `level` go."""
+        """Returns the token range of the operator at `at` with its operands, which extend over operators of higher precedence than `level`."""
         def stops(here: int) -> bool:
             found = self._level(here)
             return self._is(here, ",", ";", "return") or (found is not None and found <= level)
@@ -141,7 +141,7 @@ class Source:
         self._note(begin, end, f"{_short(self._code(begin, end))} => {_short(by)}", f"({ON} ? ({by}) : (", "))")
 
     def _hold(self, begin: int, end: int, value: bool) -> None:
-        """The condition is asked and its answer not taken."""
+        """Adds a fault that still evaluates the condition, but forces its result to `value`."""
         if begin >= end or re.search(r"QUORATE_BUG|^true$|^false$", self._code(begin, end)):
             return
         change = f"{_short(self._code(begin, end))} => {'true' if value else 'false'}"
@@ -153,7 +153,7 @@ class Source:
     # ---- the walk
 
     def _scope(self, at: int, end: int) -> None:
-        """What a namespace or a class holds."""
+        """Walks the declarations of a namespace or a class."""
         while at < end:
             while self._is(at, "public", "private", "protected") and self._is(at + 1, ":"):
                 at += 2
@@ -186,7 +186,7 @@ class Source:
             at = after
 
     def _statement(self, at: int, end: int) -> int:
-        """Walks one statement and says where the next one begins."""
+        """Walks one statement, and returns the index at which the next one begins."""
         word = self.tokens[at].text
         if word == "{":
             self._block(at + 1, self.pair[at], False)
@@ -223,7 +223,7 @@ class Source:
         constant = self._is(opening, "constexpr")
         opening += constant
         close = self.pair[opening]
-        seeded = re.search(r"(?<!!)QUORATE_BUG", self._code(opening + 1, close))  # of the `bugs` preset alone
+        seeded = re.search(r"(?<!!)QUORATE_BUG", self._code(opening + 1, close))  # Such code runs only in the `bugs` preset.
         known = len(self.faults)
         if word in ("if", "while"):
             if not constant:
@@ -266,7 +266,7 @@ class Source:
         while at < end:
             if self._is(at, "{") and self._behind_blank(at) and (self._is(at - 1, ")", "]", ">", "&", "*") or self.tokens[at - 1].text[0].isalpha()
                                                                  and not self._is(at - 1, "return")):
-                self._block(at + 1, self.pair[at], False)  # a lambda's
+                self._block(at + 1, self.pair[at], False)  # The body of a lambda.
                 at = self.pair[at]
             else:
                 self._operator(at, begin, end, condition)
@@ -277,7 +277,7 @@ class Source:
         if level is not None and (word in EDGES or word in TURNED and not condition):
             left, right = self._reach(at, begin, end, level - 1)
             if word in TURNED and self._is(right, "?"):
-                return  # held below
+                return  # The case for "?" below covers this condition.
             self._replace(left, right, f"{self._code(left, at)} {EDGES.get(word) or TURNED[word]} {self._code(at + 1, right)}")
         elif level in (1, 2) and not self._is(at - 1, "...") and not self._is(at + 1, "..."):
             left, right = self._reach(at, begin, end, level)
@@ -305,7 +305,7 @@ class Source:
             self._pick(at, begin, end)
 
     def _pick(self, at: int, begin: int, end: int) -> None:
-        """std::max(a, b) is a, or b; std::exchange(a, b) leaves a as it is."""
+        """Adds faults that replace std::max(a, b) or std::min(a, b) with either argument, and std::exchange(a, b) with a."""
         opening = self._until(at, end, "(")
         if opening >= end:
             return
@@ -323,12 +323,12 @@ def _short(code: str) -> str:
 @dataclasses.dataclass(frozen=True)
 class Planted:
     text: str
-    spans: list[tuple[int, int, int, int]]  # line, first and last column, the fault's number: what the compiler's complaints are about
+    spans: list[tuple[int, int, int, int]]  # (line, first column, end column, fault number). Maps compiler errors to faults.
 
 
 def plant(text: str, faults: dict[int, Fault]) -> Planted:
-    """The source with `faults` behind the switch, each under its number. Lines stay where they are."""
-    inserts: list[tuple[int, int, int, int, int, str]] = []  # place, closings first, the wider span outside, order, fault, text
+    """Returns the source with each of `faults` behind the switch, under its number. Line numbers do not change."""
+    inserts: list[tuple[int, int, int, int, int, str]] = []  # (position, suffixes first, wider span outside, order, fault number, text)
     for order, (number, fault) in enumerate(faults.items()):
         prefix, suffix = fault.around(number)
         inserts.append((fault.start, 1, -fault.end, order, number, prefix))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What tools/mutants finds in a source, and that the planted source keeps its lines."""
+"""Tests which faults tools/mutants finds in a source, and that the mutated source keeps its line numbers."""
 import pathlib
 import re
 import sys

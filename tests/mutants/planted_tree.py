@@ -1,4 +1,4 @@
-"""A copy of the sources with faults behind the switch, in build/mutants/tree, and its build. The tree itself is never touched."""
+"""Writes and builds a mutated copy of the sources in build/mutants/tree. The original sources are never modified."""
 from __future__ import annotations
 
 import pathlib
@@ -21,20 +21,27 @@ priority = LOWEST
 
 
 def _write(path: pathlib.Path, text: bytes) -> None:
-    """Leaves a file that is right alone, so that ninja does."""
+    """Writes the file only if its content differs, so that ninja does not rebuild it needlessly."""
     if not path.is_file() or path.read_bytes() != text:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(text)
 
 
 def last(command: tuple[str, ...]) -> tuple[str, ...]:
-    """`command` at the priority; at the lowest also behind all other sessions, among which the kernel shares the processors first."""
+    """Wraps `command` so that it runs at the configured nice level.
+
+    At the lowest priority it also lowers the session's autogroup, because the kernel first divides CPU time among sessions.
+    """
     behind = "echo 19 2>/dev/null >/proc/self/autogroup; " if priority == LOWEST else ""
     return ("nice", "-n", str(priority), "sh", "-c", f'{behind}exec "$@"', "sh", *command)
 
 
 def _guilty(output: str, planted: dict[str, places.Planted], faults: dict[int, places.Fault]) -> set[int]:
-    """The faults that the compiler complains of: the one in whose text the error stands, else all of the line, else all of the file."""
+    """Returns the faults to blame for the compiler errors in `output`.
+
+    For each error it takes the first of these that exists: the fault at the error's column, the faults on its line, the faults that start
+    up to 14 lines above it, and all faults in the file.
+    """
     found: set[int] = set()
     for file, line, column in {(m[1], int(m[2]), int(m[3])) for m in ERROR.finditer(output)}:
         if file not in planted:
@@ -48,14 +55,14 @@ def _guilty(output: str, planted: dict[str, places.Planted], faults: dict[int, p
 
 
 class Tree:
-    """The sources as they are now: what is edited while the trials go on counts the next time."""
+    """Holds a snapshot of the sources. Edits made during a run take effect in the next run."""
 
     def __init__(self) -> None:
         self.sources = {path.relative_to(ROOT).as_posix(): path.read_bytes() for path in sorted((ROOT / "src").rglob("*")) if path.is_file()}
         self.configured = False
 
     def build(self, faults: dict[int, places.Fault], targets: list[str]) -> dict[int, places.Fault]:
-        """Builds `targets` with `faults` in them, and gives those that compile."""
+        """Builds `targets` with `faults` injected. Drops the faults that do not compile, and returns the rest."""
         log, known = WORK / "build.log", set(REFUSED.read_text().splitlines()) if REFUSED.exists() else set()
         faults = {number: fault for number, fault in faults.items() if fault.name not in known}
         for _ in range(ROUNDS_MAX):
@@ -79,7 +86,7 @@ class Tree:
         raise SystemExit(f"mutants: it does not build; see {log}")
 
     def _write(self, faults: dict[int, places.Fault]) -> dict[str, places.Planted]:
-        """All but src/ are links to the tree."""
+        """Writes the mutated copy of src/. Everything else in the tree is a symbolic link to the original."""
         TREE.joinpath("build").mkdir(parents=True, exist_ok=True)
         links = [path for path in ROOT.iterdir() if path.name not in ("src", "build") and path.name[0] != "."]
         links += [ROOT / "build/deps", ROOT / "build/peers"]
@@ -102,7 +109,7 @@ class Tree:
 
 
 def clean() -> None:
-    """Removes what trials of a run that was killed have left."""
+    """Removes the temporary files that a killed run has left behind."""
     for path in [*WORK.glob("try-*"), *WORK.glob("reached-*")]:
         if path.is_dir():
             shutil.rmtree(path, ignore_errors=True)

@@ -1,4 +1,7 @@
-"""Runs the tests that meet a fault, with the fault on, and says who notices: the folder's, then seeds of the simulator or real processes."""
+"""Runs the tests that reach a fault with that fault enabled, and reports which test catches it.
+
+A test is a unit test, a range of simulator seeds, or a suite that starts real processes.
+"""
 from __future__ import annotations
 
 import dataclasses
@@ -16,7 +19,7 @@ import time
 
 from planted_tree import BUILD, ROOT, TREE, WORK, last
 
-# Folder below src/ -> the test executables that know it best.
+# Maps each folder below src/ to the test executables that cover it.
 SUITES = {
     "consensus": ["consensus"], "wal": ["wal"], "replica": ["replica"], "store": ["store", "store_rocksdb"], "coord": ["coord"],
     "host": ["host"], "node": ["node"], "backup": ["backup"], "monitor": ["monitor"], "sql": ["sql"], "server": ["server"],
@@ -24,10 +27,10 @@ SUITES = {
 }
 PROGRAMS = {"store_rocksdb": "src/store/engine_rocksdb/store_rocksdb_test"}
 PROTOCOLS = ("raft", "paxos", "zab")
-# For what the simulator does not have; the shorter ones of tests/process.
+# The shorter suites of tests/process. They cover code that the simulator does not run.
 PROCESS_TESTS = ("metrics", "flags", "service", "tls", "auth", "membership", "snapshot", "damage", "set_back", "restore_faults")
-QUICK_SECONDS = 0.5  # tests below it share a process
-TOGETHER = 30        # as many
+QUICK_SECONDS = 0.5  # Tests that are faster than this share a process.
+TOGETHER = 30  # The maximum number of tests that share a process.
 MEMORY_BYTES_MAX = 8 << 30
 
 
@@ -35,13 +38,16 @@ MEMORY_BYTES_MAX = 8 << 30
 class Test:
     name: str
     command: tuple[str, ...]
-    program: str = ""  # of a GoogleTest, which can run several at once
+    program: str = ""  # The executable of a unit test or of the simulator. Empty for a process test.
     seconds: float = 0
-    meets: frozenset[int] = frozenset()  # faults
+    meets: frozenset[int] = frozenset()  # The numbers of the faults that the test reaches.
 
 
 def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str = "") -> tuple[int | None, str]:
-    """Exit status (None: it did not end) and what it said. It gets five times `seconds` of a processor; whatever it began ends with it."""
+    """Runs `command` with fault `number` enabled. Returns the exit status (None on timeout) and the output.
+
+    The CPU time limit is about five times `seconds`. Afterwards, the command's whole process group is killed.
+    """
     scratch = tempfile.mkdtemp(prefix="try-", dir=WORK)
     environment = {**os.environ, "TMPDIR": scratch, "TEST_TMPDIR": scratch + "/", "QUORATE_BINARY": str(BUILD / "quorate"),
                    "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
@@ -51,7 +57,7 @@ def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str 
         status: int | None = None
         said = ""
         try:
-            said, _ = process.communicate(timeout=120 + 10 * seconds)  # who waits for ever uses no processor
+            said, _ = process.communicate(timeout=120 + 10 * seconds)  # A blocked process never reaches the CPU limit.
             status = process.returncode
         except subprocess.TimeoutExpired:
             pass
@@ -69,7 +75,10 @@ def _build_of(program: str) -> str:
 
 
 def measure(test: Test) -> Test | None:
-    """Runs it without a fault, if its program was not measured before: what does it meet, and how long does it take? None if it fails."""
+    """Runs the test without a fault, to find its duration and the faults that it reaches. Returns None if the test fails.
+
+    Results are cached per build of the test's program.
+    """
     key = f"{_build_of(test.program)} {test.name}" if test.program else ""
     known = WORK / "measured" / hashlib.sha256(key.encode()).hexdigest()[:24]
     if key and known.exists():
@@ -97,7 +106,7 @@ def _measure(test: Test) -> Test | None:
 
 
 def unit_tests(suite: str) -> list[Test]:
-    """The tests of an executable, but those that are disabled."""
+    """Lists the tests of an executable, except the disabled ones."""
     program = str(BUILD / PROGRAMS.get(suite, f"src/{suite}/{suite}_test"))
     said = subprocess.run([program, "--gtest_list_tests"], cwd=TREE, capture_output=True, text=True, check=True).stdout
     names, group = [], ""
@@ -121,14 +130,17 @@ def process_test(name: str) -> Test:
 
 
 def _who(test: Test, status: int | None, said: str) -> str:
-    """The test of several that was running, or had failed, when the process ended, and how it ended."""
+    """Returns the name of the test that failed or was running when the process ended, with a note if it timed out or got a signal."""
     began = [line.split("]", 1)[1].split(" (")[0].split(",")[0].strip() for line in said.splitlines() if line.startswith(("[ RUN", "[  FAILED"))]
     end = " (does not end)" if status is None else f" (signal {-status})" if status < 0 else ""
     return (began[-1] if began else test.name) + end
 
 
 def judge(number: int, tests: list[Test]) -> str:
-    """Who notices fault `number`: the shortest tests first, some of a program in one process."""
+    """Returns the name of the first test that catches fault `number`, or an empty string if none does.
+
+    The shortest tests run first, and quick tests of the same program share a process.
+    """
     meeting = sorted((test for test in tests if number in test.meets), key=lambda test: test.seconds)
     turns: list[Test] = []
     together: dict[str, list[Test]] = {}

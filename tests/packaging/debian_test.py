@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Debian packages on a minimal system: installed, upgraded under a running server, removed, purged."""
+"""Tests the Debian packages on a minimal system: installation, an upgrade while the server runs, removal and purge."""
 import os
 import pathlib
 import re
@@ -22,7 +22,7 @@ def packages(version, folder):
     return {file.name.split("_")[0]: f"/packages/{file.name}" for file in pathlib.Path(folder).glob("*.deb")}
 
 
-def installed_used_upgraded_and_removed(machine, old, new):
+def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     def server():
         return machine.run("cat", "/run/quorate.service.pid").strip()
 
@@ -53,7 +53,7 @@ def installed_used_upgraded_and_removed(machine, old, new):
     assert machine.run("quorate", "kv", "get", "greeting") == "greeting\nhello\n"
 
 
-def purged_without_the_data_unless_told(machine, new):
+def purge_deletes_the_data_only_on_request(machine, new):
     said = machine.run("dpkg", "-P", "quorate")
     assert f"the data stays in {DATA}" in said, said
     assert machine.path(DATA + "/wal").exists() and not machine.path(CONFIGURATION).exists()
@@ -66,7 +66,7 @@ def purged_without_the_data_unless_told(machine, new):
 
 
 def the_unit_is_hardened():
-    """At most 2.5 of 10 points of exposure."""
+    """systemd-analyze must rate the unit's exposure at no more than 2.5 out of 10."""
     if shutil.which("systemd-analyze"):
         judged = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=25", ROOT / "packaging/quorate.service"],
                                 capture_output=True, text=True, check=False)
@@ -84,8 +84,8 @@ def main():
         old, new = packages("0.0.9", folder + "/old"), packages("9.9.9", folder + "/new")
         for name in ("old", "new"):
             shutil.copytree(f"{folder}/{name}", machine.path("/packages"), dirs_exist_ok=True)
-        installed_used_upgraded_and_removed(machine, old, new)
-        purged_without_the_data_unless_told(machine, new)
+        package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new)
+        purge_deletes_the_data_only_on_request(machine, new)
 
 
 if __name__ == "__main__":

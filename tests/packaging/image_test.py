@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""The container image, unpacked and run as a container runs it: by its own command and by etcd's, as a numbered user, first process, on a
-root that cannot be written."""
+"""Unpacks the container image and runs it as a container runtime would: as PID 1, with a numeric user and a read-only root.
+
+The image is started once with its default command and once with an etcd command line.
+"""
 import hashlib
 import json
 import os
@@ -33,7 +35,7 @@ def blob(folder, descriptor):
 
 
 def unpack(image, folder):
-    """The root's files below folder/root, and the configuration."""
+    """Extracts the image's layers into folder/root, and returns the image's configuration."""
     with tarfile.open(image) as archive:
         archive.extractall(folder)
     manifest = json.loads(blob(folder, json.loads((folder / "index.json").read_text())["manifests"][0]))
@@ -72,7 +74,7 @@ class Container:
         return self
 
     def reaps(self):
-        """What was left behind in the container is taken away when it ends."""
+        """Checks that the container's first process reaps an orphaned process."""
         first = first_process(self.process)
         subprocess.run(["nsenter", "--target", str(first), "--pid", "sh", "-c", "sleep 0.1 &"], check=True)
         children = pathlib.Path(f"/proc/{first}/task/{first}/children")

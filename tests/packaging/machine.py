@@ -1,5 +1,8 @@
-"""A minimal Debian in a folder, made from what is installed here: Debian's essential packages and adduser, with processes and a network of its
-own. systemd's part is played: its `systemctl` is a script that starts ExecStart as User. Standard library only; wants root."""
+"""Builds a minimal Debian system in a folder, from the essential packages and adduser as installed on this machine.
+
+The system has its own PID and network namespaces. systemd is simulated by a `systemctl` script that starts a unit's ExecStart as its User.
+Requires root. Standard library only.
+"""
 import pathlib
 import re
 import shutil
@@ -38,8 +41,11 @@ os.execvp("sh", ["sh", "-c", sys.argv[1]])
 
 
 def isolated(script):
-    """Runs `script`, which says "up" when it has mounted what it wants, as the first process of a network and a tree of processes of its own, and
-    gives it together with the words that run a command beside it, with its root. Whatever runs in there ends with it."""
+    """Runs `script` as the first process of new mount, network and PID namespaces. The script must print "up" once its mounts are ready.
+
+    Returns the process that holds the namespaces, and a command prefix that runs a command inside them with the script's root directory.
+    All processes in the namespaces end with the holder.
+    """
     holder = subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", sys.executable, "-c", FIRST_PROCESS, script],
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     first = holder.stdout.readline()
@@ -50,12 +56,12 @@ def isolated(script):
 
 
 def first_process(holder):
-    """Its number as it is known out here."""
+    """Returns the id of the namespace's first process, as seen from outside the namespace."""
     return int(pathlib.Path(f"/proc/{holder.pid}/task/{holder.pid}/children").read_text().split()[0])
 
 
 def minimal_packages():
-    """Names of what every Debian has, and adduser, with all that they need."""
+    """Returns the names of the essential packages, adduser, libgcc-s1 and mawk, with all their dependencies."""
     form = "${Package}\t${Essential}\t${Pre-Depends}, ${Depends}\n"
     rows = [line.split("\t") for line in subprocess.check_output(["dpkg-query", "-W", "-f", form], text=True).splitlines()]
     needs = {name: re.split(r"[,|] *", re.sub(r" *\(.*?\)|:any", "", depends)) for name, _, depends in rows}
@@ -76,7 +82,7 @@ class Machine:
         self._copy_packages(minimal_packages())
         self._play_systemd()
         mounts = f"mount -t proc proc {self.root}/proc && mount --bind /dev {self.root}/dev"
-        self.holder, self.enter = isolated(mounts + " && echo up && (sleep infinity & wait)")  # the shell reaps
+        self.holder, self.enter = isolated(mounts + " && echo up && (sleep infinity & wait)")  # The waiting shell reaps orphaned processes.
         self.run("ldconfig")
         return self
 
@@ -87,7 +93,7 @@ class Machine:
         self.folder.cleanup()
 
     def run(self, *command, check=True):
-        """What it printed, errors too."""
+        """Runs a command in the system, and returns its standard output and standard error together."""
         environment = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"]
         done = subprocess.run([*self.enter, "chroot", str(self.root), *environment, *map(str, command)],
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
@@ -98,7 +104,7 @@ class Machine:
         return self.root / path.lstrip("/")
 
     def wait_until_ready(self, service, times=1):
-        """Until it has said so that often since the machine is there."""
+        """Waits until READY=1 has been received `times` times since the machine was created."""
         deadline = time.monotonic() + PATIENCE_SECONDS
         while self.told().count("READY=1") < times:
             assert time.monotonic() < deadline, f"{service} is not ready: {self.heard}\n" + self.run("cat", f"/var/log/{service}.log", check=False)

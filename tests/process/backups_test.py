@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Backups on a schedule, their proof, and the commands that a restore prints."""
+"""Tests scheduled backups, `quorate snapshot verify`, and the start commands that a restore prints."""
 import json
 import shlex
 import subprocess
@@ -8,7 +8,7 @@ from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 from mending import must, quorate
 
 
-def a_schedule_keeps_the_newest_and_outlasts_a_lost_majority():
+def scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss():
     with Cluster(2) as cluster:
         folder, log = cluster.directory / "backups", cluster.directory / "schedule.log"
         folder.mkdir()
@@ -40,11 +40,11 @@ def a_schedule_keeps_the_newest_and_outlasts_a_lost_majority():
             assert quorate("snapshot", "save", *wrong, at=cluster.members).returncode == 2, wrong
 
 
-def a_backup_is_proved_and_restored_by_the_printed_commands():
+def a_verified_backup_restores_and_starts_with_the_printed_commands():
     with Cluster(1) as cluster, Cluster(2, protocol="zab", start=False) as restored:
         folder, scratch = cluster.directory / "backups", cluster.directory / "scratch"
         scratch.mkdir()
-        cluster.fill(9)  # more than is read at once
+        cluster.fill(9)  # This is more data than one read returns.
         keys = (9 << 20) // 16_000
         must("snapshot", "save", "--to", folder, at=cluster.members)
         cluster.etcdctl("snapshot", "save", str(folder / "etcds.db"))
@@ -65,4 +65,4 @@ def a_backup_is_proved_and_restored_by_the_printed_commands():
         assert len(must("get", "", "--prefix", "--keys-only", at=restored.members).split()) == keys
 
 
-run([a_schedule_keeps_the_newest_and_outlasts_a_lost_majority, a_backup_is_proved_and_restored_by_the_printed_commands])
+run([scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss, a_verified_backup_restores_and_starts_with_the_printed_commands])

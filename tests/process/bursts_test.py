@@ -55,7 +55,7 @@ def http_burst(address, *request):
 
 
 class WatchedCluster:
-    """Starts three members that have all ports, and checks after each burst that the same term goes on."""
+    """Starts three members with all ports open, and checks that a burst does not change the term."""
 
     def __init__(self, cluster):
         for member in cluster.members:

@@ -1,4 +1,4 @@
-"""Other people's programs that run beside a cluster, in its directory. Patroni comes with `tools/install-packages zookeeper-users`."""
+"""Runs third-party programs next to a test cluster, in its directory. `tools/install-packages zookeeper-users` installs Patroni."""
 import contextlib
 import json
 import os
@@ -12,7 +12,7 @@ from cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
 
 @contextlib.contextmanager
 def running(command, log, **how):
-    """The end of its log is shown when the block fails."""
+    """Runs `command` for the duration of the block. If the block fails, prints the last lines of `log`."""
     with open(log, "ab") as output, subprocess.Popen(command, stdout=output, stderr=output, **how) as process:
         try:
             yield process
@@ -28,11 +28,11 @@ def running(command, log, **how):
 
 @contextlib.contextmanager
 def patroni(servers, name, **store):
-    """Gives a function from a query to the answer of the PostgreSQL that it manages; it raises ValueError when that refuses."""
+    """Runs Patroni, and yields a function that queries the PostgreSQL it manages. The function raises ValueError if the query fails."""
     home, (rest, port) = servers.directory / name, free_ports(2)
     programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))
-    shutil.copytree(ROOT / "build/zookeeper/usr/lib/python3/dist-packages", home)  # where another user can read it
-    if user := "postgres" if os.getuid() == 0 else None:  # it refuses to run as root
+    shutil.copytree(ROOT / "build/zookeeper/usr/lib/python3/dist-packages", home)  # The postgres user must be able to read it.
+    if user := "postgres" if os.getuid() == 0 else None:  # PostgreSQL refuses to run as root.
         servers.directory.chmod(0o755)
         shutil.chown(home, user)
     (home / "patroni.yml").write_text(json.dumps({

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""Calls of files that fail in a real server, at its start and under load: it serves with everything, or ends with the error and what to do;
-the keyspace stays where it is, and nothing acknowledged is lost. QUORATE_DISK_FAULTS=all: every call with every errno."""
+"""Injects file system errors into a real server, at startup and under load.
+
+The server must either serve all of its data or exit with a message that names the error. It must not move a healthy keyspace aside or lose
+an acknowledged write. Set QUORATE_DISK_FAULTS=all to try every call with every errno.
+"""
 import errno
 import os
 import signal
@@ -15,7 +18,7 @@ ALL = os.environ.get("QUORATE_DISK_FAULTS") == "all"
 
 
 def cases(seed):
-    """Each call; with every errno, or with another one for each call."""
+    """Returns (call, errno) pairs: all combinations if ALL is set, and otherwise one errno per call, chosen by `seed`."""
     return [(call, error) for index, call in enumerate(CALLS)
             for error in (ERRORS if ALL else [ERRORS[(index + seed) % len(ERRORS)]])]
 
@@ -29,7 +32,7 @@ def ended(member):
 
 
 def judged(prepare, case):
-    """Runs case(cluster, faults, call, error, part) for all; names every one that went wrong."""
+    """Runs case(cluster, faults, call, error, part) for each fault in the keyspace and in the log, and reports all failures together."""
     wrong = []
     with Cluster(1) as cluster:
         faults, member = Faults(), cluster.members[0]
@@ -50,7 +53,7 @@ def judged(prepare, case):
         assert not wrong, "\n      ".join(wrong)
 
 
-def a_start_serves_everything_or_ends_with_the_error():
+def a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error():
     keys = {f"key{index}" for index in range(30)}
 
     def prepare(cluster):
@@ -76,7 +79,7 @@ def a_start_serves_everything_or_ends_with_the_error():
     judged(prepare, case)
 
 
-def under_load_it_goes_on_when_it_is_over_or_ends_and_says_so():
+def after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error():
     acknowledged = set()
 
     def case(cluster, faults, call, error, part):
@@ -110,5 +113,5 @@ def under_load_it_goes_on_when_it_is_over_or_ends_and_says_so():
 
 
 if __name__ == "__main__":
-    run([a_start_serves_everything_or_ends_with_the_error,
-         under_load_it_goes_on_when_it_is_over_or_ends_and_says_so])
+    run([a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error,
+         after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error])

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Broken clusters of real members, and what `quorate doctor`, the probes, the log and a failed command say of them.
+"""Breaks real clusters, and checks what `quorate doctor`, the probes, the log and failed commands report.
 
-    tests/process/doctor_test.py [--slow] [case...]     --slow: the cases that wait for a member's patience to end
+    tests/process/doctor_test.py [--slow] [case...]     --slow runs the cases that wait for a member's timeouts
 
-QUORATE_SHOW=1 prints what the doctor says.
+Set QUORATE_SHOW=1 to print the doctor's output.
 """
 import errno
 import json
@@ -22,7 +22,7 @@ from certificates import Ca
 from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 from failing_calls import Faults, put
 
-OF_THIS_MACHINE = ("--ignore", "slow-disk,room,descriptors")  # which may be true of the one that tests
+OF_THIS_MACHINE = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
 
 
 def quorate(endpoints, *arguments):
@@ -31,7 +31,7 @@ def quorate(endpoints, *arguments):
 
 
 def does(endpoints, *arguments):
-    """Again if an election falls into it; the first try may have worked then."""
+    """Retries a command until it succeeds. An election can lose a reply, so errors that show an earlier success are accepted too."""
     def done():
         tried = quorate(endpoints, *arguments)
         return tried.returncode == 0 or any(words in tried.stderr for words in ("already", "has been compacted", "user name is empty"))
@@ -39,7 +39,7 @@ def does(endpoints, *arguments):
 
 
 def finds(severity, check, words, endpoints, *flags):
-    """Waits for such a finding; the commands that mend it."""
+    """Waits until the doctor reports a matching finding, and returns the commands that it suggests as a fix."""
     def look():
         done = quorate(endpoints, "doctor", "--json", *flags)
         said = json.loads(done.stdout)
@@ -76,10 +76,10 @@ def lives(member):
     return get(member.admin, "/livez") == (200, "ok\n")
 
 
-def a_dead_majority_is_named_with_the_way_out():
+def the_doctor_reports_quorum_loss_and_suggests_the_recover_command():
     with Cluster(3, start=False) as cluster:
         for member in cluster.members:
-            while int(member.peer.split(":")[1]) != int(member.etcd.split(":")[1]) + 1:  # as 2380 and 2379
+            while int(member.peer.split(":")[1]) != int(member.etcd.split(":")[1]) + 1:  # Adjacent ports, like 2379 and 2380.
                 member.etcd, member.peer = (f"127.0.0.1:{port}" for port in free_ports(2))
         for member in cluster.members:
             member.start()
@@ -125,7 +125,7 @@ def a_full_disk_and_a_full_quota_are_told_apart():
         does(member.etcd, "put", "a", "b")
 
 
-def a_certificate_that_ended_is_found_though_tls_fails():
+def an_expired_certificate_is_reported_even_though_tls_fails():
     with Cluster(3, start=False) as cluster:
         ca, n1 = Ca(cluster.directory / "tls", "ca"), cluster.members[0]
         for member in cluster.members:
@@ -150,7 +150,7 @@ def a_certificate_that_ended_is_found_though_tls_fails():
         finds("critical", "certificate", "n1.pem) ended", n1.admin, "--config", n1.settings)
 
 
-def a_member_with_yesterdays_disk_lives_while_it_waits():
+def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
     with Cluster(3) as cluster:
         n1, n2, n3 = cluster.members
         n3.kill(signal.SIGTERM)
@@ -173,7 +173,7 @@ def a_member_with_yesterdays_disk_lives_while_it_waits():
         is_well(n1.etcd)
 
 
-def an_even_split_is_not_taken_for_a_loss():
+def an_even_network_split_is_not_reported_as_lost_members():
     with Cluster(2, proxies=True) as cluster:
         n1, n2 = cluster.members
         wait_for("n2's address", lambda: n2.etcd in quorate(n1.etcd, "member", "list").stdout)
@@ -187,7 +187,7 @@ def an_even_split_is_not_taken_for_a_loss():
         is_well(n1.etcd, "--ignore", "even-voters")
 
 
-def backups_are_remembered_and_users_keep_their_addresses():
+def backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports():
     with Cluster(3) as cluster:
         n1, n2, _ = cluster.members
         folder = cluster.directory / "my backups"
@@ -209,13 +209,13 @@ def backups_are_remembered_and_users_keep_their_addresses():
         is_well(n1.etcd)
 
 
-def a_wrong_clock_and_a_slow_disk_are_measured():
+def the_doctor_reports_clock_skew_and_a_slow_or_hung_disk():
     with Cluster(3, start=False) as cluster:
         n1, n2, n3 = cluster.members
         library, hangs = cluster.directory / "odd.so", cluster.directory / "hangs"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "odd_machine.c"], check=True)
         for member in cluster.members:
-            member.peer = member.peer.replace("127.0.0.1", "127.0.0.2")  # no trial
+            member.peer = member.peer.replace("127.0.0.1", "127.0.0.2")  # The doctor skips some checks if all peers are on 127.0.0.1.
         n1.start()
         n2.start()
         with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), ODD_MACHINE_HANGS=str(hangs)):
@@ -230,7 +230,7 @@ def a_wrong_clock_and_a_slow_disk_are_measured():
         assert lives(n3)
 
 
-def frozen_members_are_missed_and_the_log_tells_of_their_return():
+def frozen_members_are_reported_down_and_their_return_is_logged():
     with Cluster(3) as cluster:
         n1, *others = cluster.members
         is_well(n1.etcd)
@@ -247,7 +247,7 @@ def frozen_members_are_missed_and_the_log_tells_of_their_return():
 if __name__ == "__main__":
     if "--slow" in sys.argv:
         sys.argv.remove("--slow")
-        run([a_wrong_clock_and_a_slow_disk_are_measured, frozen_members_are_missed_and_the_log_tells_of_their_return])
-    run([a_dead_majority_is_named_with_the_way_out, a_full_disk_and_a_full_quota_are_told_apart, a_certificate_that_ended_is_found_though_tls_fails,
-         a_member_with_yesterdays_disk_lives_while_it_waits, an_even_split_is_not_taken_for_a_loss,
-         backups_are_remembered_and_users_keep_their_addresses])
+        run([the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])
+    run([the_doctor_reports_quorum_loss_and_suggests_the_recover_command, a_full_disk_and_a_full_quota_are_told_apart,
+         an_expired_certificate_is_reported_even_though_tls_fails, a_rolled_back_member_is_live_but_not_ready_until_it_rejoins,
+         an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Who looks after databases for a member, a process of its own, is started again when it dies; skipped (77) where that program is not built."""
+"""Tests how a member supervises quorate-drivers, the child process that recovers SQL transactions, and how it reports problems.
+
+Exits with status 77 (skipped) if quorate-drivers is not built.
+"""
 import json
 import os
 import pathlib
@@ -17,7 +20,7 @@ FAILING = "quorate_transactions_drivers_failing"
 
 
 def driver_of(member):
-    """The process, as soon as it looks after the databases."""
+    """Returns the pid of the member's quorate-drivers process once recovery is running, and None before that."""
     children = pathlib.Path(f"/proc/{member.process.pid}/task/{member.process.pid}/children").read_text().split()
     return int(children[0]) if children and member.metric("quorate_transactions_recovery") else None
 
@@ -35,7 +38,7 @@ def doctor_warns(member, words):
                for one in json.loads(done.stdout)["findings"])
 
 
-def one_that_dies_is_started_again():
+def a_killed_driver_process_is_restarted():
     with Cluster(1, start=False) as cluster:
         member = start_with_unreachable_database(cluster)
         first = wait_for("somebody to look after the databases", lambda: driver_of(member))
@@ -78,5 +81,5 @@ if __name__ == "__main__":
     if not pathlib.Path(QUORATE).with_name("quorate-drivers").exists():
         print("skipped: there is no quorate-drivers")
         sys.exit(77)
-    run([one_that_dies_is_started_again, an_unreachable_and_an_unknown_database_are_findings,
+    run([a_killed_driver_process_is_restarted, an_unreachable_and_an_unknown_database_are_findings,
          an_abandoned_transaction_is_a_finding_where_no_recovery_runs, drivers_that_are_missing_or_exit_are_a_finding])

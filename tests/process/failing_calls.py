@@ -1,4 +1,4 @@
-"""Servers whose calls of files fail on request: builds failing_calls.c and tells it what to fail."""
+"""Injects file system errors into servers: builds failing_calls.c, and controls which calls it fails."""
 import base64
 import json
 import mmap
@@ -11,7 +11,7 @@ import urllib.request
 
 
 class Faults:
-    """tests/process/failing_calls.c, loaded into the members that start while it is there."""
+    """Builds failing_calls.c, and controls it through a memory-mapped file. Only processes started with `environment` load it."""
 
     def __init__(self):
         self.directory = tempfile.TemporaryDirectory(prefix="quorate-faults-")
@@ -46,7 +46,7 @@ class Faults:
 
 
 def put(member, key, value):
-    """Why it was not acknowledged, or nothing."""
+    """Writes a key. Returns an empty string if the write was acknowledged, and the error text otherwise."""
     body = json.dumps({"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value.encode()).decode()}).encode()
     try:
         with urllib.request.urlopen(f"http://{member.etcd}/v3/kv/put", data=body, timeout=3):

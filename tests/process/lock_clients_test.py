@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate locks`, --fence, the C++ library's locks and the programs of docs/guide/locks.md, against real members."""
+"""Tests `quorate locks`, --fence, the C++ library's locks and the examples in docs/guide/locks.md against real members."""
 import contextlib
 import json
 import os
@@ -13,7 +13,7 @@ import subprocess
 from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Proxy, run, wait_for
 
 LOCK_CASES = pathlib.Path(QUORATE).parent / "tests/lock_cases"
-# Notes TERM and goes on, with a grandchild in a session of its own that ignores it.
+# This script records SIGTERM and keeps running. It also starts a grandchild that has its own session and ignores SIGTERM.
 STUBBORN = """trap 'touch term' TERM; (setsid sh -c 'trap "" TERM; echo $$ >grandchild; exec sleep 600' &)
 echo $QUORATE_FENCING_TOKEN >token; echo $PPID >warden; echo $$ >child; while :; do sleep 0.05; done"""
 NONE_IS_LEFT = "! test -e /proc/$(cat child) && ! test -e /proc/$(cat grandchild)"
@@ -21,7 +21,7 @@ UNTIL_GO = "until test -e go; do sleep 0.02; done"
 
 
 class Desk:
-    """Somebody's shell in front of a cluster."""
+    """Runs shell commands against a cluster, as a user would."""
 
     def __init__(self, cluster):
         self.cluster, self.folder, self.started = cluster, cluster.directory, []
@@ -30,7 +30,7 @@ class Desk:
 
     def start(self, *command, **how):
         how = {"stdin": subprocess.DEVNULL, "start_new_session": True, **how}
-        # A test in the background of a shell has inherited that INT and QUIT are ignored.
+        # If a shell runs this test in the background, the test inherits ignored SIGINT and SIGQUIT. `env` resets them.
         self.started.append(subprocess.Popen(["env", "--default-signal", *command], cwd=self.folder, env=self.environment, text=True,
                                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **how))
         return self.started[-1]
@@ -76,7 +76,7 @@ def desk_at(members=1):
                 process.wait()
 
 
-def runs_take_turns_and_tell_how_they_ended():
+def locks_run_is_mutually_exclusive_and_returns_the_right_exit_status():
     with desk_at() as desk:
         for one in [desk.run("a --ttl 1h", "mkdir inside && echo $QUORATE_FENCING_TOKEN >>tokens && rmdir inside") for _ in range(8)]:
             ended(one)
@@ -124,11 +124,11 @@ while sigwait({SIGINT, SIGTERM}) == SIGINT: print("INT", file=open("got", "a"), 
         assert desk.read("got") == "INT"
 
 
-def who_is_cut_off_has_ended_before_the_next_one_begins():
+def a_disconnected_holder_is_stopped_before_the_next_holder_starts():
     with desk_at() as desk:
         way = Proxy(desk.cluster.endpoints)
         holder = desk.stubborn(f"a --ttl 5 --endpoints {way.address}")
-        way.carry = lambda *_: None  # new connections stay silent
+        way.carry = lambda *_: None  # New connections get no reply.
         way.cut()
         ended(desk.run("a", f"test -e term && {NONE_IS_LEFT}"))
         assert re.search("in doubt.*is lost", ended(holder, 76), re.DOTALL)
@@ -149,16 +149,16 @@ def a_job_that_is_stopped_past_its_ttl_writes_nothing():
         assert not (desk.folder / "ran").exists()
 
 
-def nothing_outlives_a_kill_or_a_break():
+def no_child_process_survives_a_killed_holder_or_a_broken_lock():
     for blow, status in (("kill -9 {}", -9), ("kill -9 -- -{}", -9), ("kill -9 $(cat warden)", 76), ("quorate locks break a --why hangs", 76)):
         with desk_at() as desk:
             holder = desk.stubborn("a --ttl 4")
             desk.sh(blow.format(holder.pid))
-            ended(holder, status)  # when all have closed its output
-            desk.sh(f"until {NONE_IS_LEFT}; do sleep 0.02; done")  # the dead are listed until somebody has waited for them
+            ended(holder, status)  # Returns once all processes have closed the output pipe.
+            desk.sh(f"until {NONE_IS_LEFT}; do sleep 0.02; done")  # A dead process stays in /proc until it is reaped.
 
 
-def holder_and_queue_outlive_their_member():
+def holder_and_queue_order_survive_the_failure_of_their_member():
     for blow in (signal.SIGKILL, signal.SIGSTOP):
         with desk_at(3) as desk:
             leader = desk.cluster.leader()
@@ -189,7 +189,7 @@ def a_deadlock_of_nested_runs_is_shown_and_ended():
         ended(ann)
 
 
-def each_command_that_writes_takes_a_fence_or_a_reason():
+def each_write_command_needs_a_fence_or_force_write_for_guarded_keys():
     with desk_at() as desk, Cluster(1, flags=("--name", "source")) as source:
         desk.sh(f"quorate put g/imported 1 --endpoints {source.endpoints} && quorate locks guard 'a=b, c' g/")
         stale, old = desk.sh("quorate locks acquire 'a=b, c' --ttl 1h").split()
@@ -215,7 +215,7 @@ def each_command_that_writes_takes_a_fence_or_a_reason():
         desk.sh("quorate locks run b --user root:pw -- true && ! quorate locks run b -- true")
 
 
-def the_load_generator_finds_exclusion_while_the_leader_is_killed():
+def the_lock_benchmark_sees_no_violation_when_the_leader_is_killed():
     with desk_at(3) as desk:
         load = desk.start("quorate", "bench", "locks", *"--clients 24 --locks 2 --hold 1ms --warmup 0 --seconds 4 --json".split())
         wait_for("the load", lambda: load.poll() is not None or desk.cluster.leader().metric("quorate_applied_index") > 150)
@@ -226,13 +226,13 @@ def the_load_generator_finds_exclusion_while_the_leader_is_killed():
 
 
 def the_load_generator_notices_two_holders():
-    with desk_at() as one, desk_at() as other:  # two stores, taken for one
+    with desk_at() as one, desk_at() as other:  # Two independent clusters both grant the same lock.
         both = f"{one.cluster.endpoints},{other.cluster.endpoints}"
         report = json.loads(one.sh(f"quorate bench locks --clients 8 --hold 20ms --warmup 0 --seconds 1 --json --endpoints {both}", 1))
         assert report["two_holders"] > 0 and report["old_tokens"] > 0, report
 
 
-def the_programs_of_the_page_print_what_it_says():
+def the_lock_guide_examples_print_the_documented_output():
     def blocks(language):
         return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/locks.md").read_text(), re.MULTILINE | re.DOTALL)
 
@@ -248,14 +248,15 @@ def the_programs_of_the_page_print_what_it_says():
     assert [database.execute(update, {"id": 1, "balance": token, "token": token}).rowcount for token in (5, 7, 5, 7)] == [1, 1, 0, 1]
 
 
-def the_library_s_cases_pass():
+def the_client_library_lock_cases_pass():
     with desk_at(3) as desk:
         desk.environment |= {"QUORATE_BINARY": QUORATE, "MEMBER_PIDS": " ".join(str(member.process.pid) for member in desk.cluster.members)}
         ended(desk.start(LOCK_CASES))
 
 
-run([runs_take_turns_and_tell_how_they_ended, signals_reach_the_command_or_end_the_wait, the_command_has_the_terminal_and_gets_ctrl_c_once,
-     who_is_cut_off_has_ended_before_the_next_one_begins, a_job_that_is_stopped_past_its_ttl_writes_nothing, nothing_outlives_a_kill_or_a_break,
-     holder_and_queue_outlive_their_member, a_deadlock_of_nested_runs_is_shown_and_ended, each_command_that_writes_takes_a_fence_or_a_reason,
-     the_load_generator_finds_exclusion_while_the_leader_is_killed, the_load_generator_notices_two_holders,
-     the_programs_of_the_page_print_what_it_says, the_library_s_cases_pass])
+run([locks_run_is_mutually_exclusive_and_returns_the_right_exit_status, signals_reach_the_command_or_end_the_wait,
+     the_command_has_the_terminal_and_gets_ctrl_c_once, a_disconnected_holder_is_stopped_before_the_next_holder_starts,
+     a_job_that_is_stopped_past_its_ttl_writes_nothing, no_child_process_survives_a_killed_holder_or_a_broken_lock,
+     holder_and_queue_order_survive_the_failure_of_their_member, a_deadlock_of_nested_runs_is_shown_and_ended,
+     each_write_command_needs_a_fence_or_force_write_for_guarded_keys, the_lock_benchmark_sees_no_violation_when_the_leader_is_killed,
+     the_load_generator_notices_two_holders, the_lock_guide_examples_print_the_documented_output, the_client_library_lock_cases_pass])

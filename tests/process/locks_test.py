@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The lock service of real processes, through the JSON gateway: holders that are paused, leaders killed, members replaced, backups restored."""
+"""Tests the lock service through the JSON gateway while holders pause, leaders die, members are replaced and backups are restored."""
 import base64
 import http.client
 import itertools
@@ -64,7 +64,7 @@ def guarded(cluster):
     return at
 
 
-def a_holder_that_overslept_finds_every_door_shut():
+def an_expired_holder_is_fenced_on_every_write_path():
     with Cluster(1) as cluster:
         at = guarded(cluster)
         old, new = take(at, 500), take(at)
@@ -80,7 +80,7 @@ def a_holder_that_overslept_finds_every_door_shut():
                 said = refusal(at, path, headers, **body)
                 assert f'lock "l" guards "g/": token given {given}, token current {new["token"]}' in said, (path, said)
         assert cluster.etcdctl("get", "g/", "--prefix").stdout == "g/k\nnew\n"
-        for ticket, outcome in ((old, "FAILURE"), (new, "SUCCESS")):  # a client that knows nothing of it
+        for ticket, outcome in ((old, "FAILURE"), (new, "SUCCESS")):  # etcdctl can fence with a plain compare.
             text = f'mod("\\x00quorate/fence/l") = "{ticket["token"]}"\n\nput g/k etcdctl\n\n\n'
             assert cluster.etcdctl("txn", stdin=text).stdout.startswith(outcome)
         assert "COMMIT" in str(ask(at, "dtx/decide", fence(new), **doors["dtx/decide"]))
@@ -89,7 +89,7 @@ def a_holder_that_overslept_finds_every_door_shut():
         assert (incident["kind"], incident["who"], incident["why"]) == ("FORCED_WRITE", "ann", "café \ufffd"), incident
 
 
-def connections_that_end_leave_nothing_behind():
+def closing_a_connection_removes_its_lock_waiter_or_holder():
     with Cluster(1) as cluster:
         at, member = guarded(cluster), cluster.members[0]
         request = {"name": "l", "ttl_ms": DAY_MS}
@@ -109,7 +109,7 @@ def connections_that_end_leave_nothing_behind():
 
 
 def count_up(addresses, fenced):
-    """Reads a number and writes the next, with no condition but the token. Now and then it stops itself between the two."""
+    """Increments a counter, protected only by the fencing token. Sometimes the process stops itself between the read and the write."""
     for turn in itertools.count():
         at = random.choice(addresses)
         try:
@@ -167,7 +167,7 @@ def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
         assert tokens == sorted(set(tokens)), tokens
 
 
-def a_restore_keeps_guards_ends_holders_and_lets_tokens_grow():
+def a_restore_keeps_guards_releases_locks_and_issues_higher_tokens():
     with Cluster(1) as old:
         at = guarded(old)
         before = take(at)
@@ -190,7 +190,7 @@ def a_restore_keeps_guards_ends_holders_and_lets_tokens_grow():
                 assert int(now["ticket"]) > int(after["ticket"])
 
 
-def nothing_of_locks_reaches_the_log_of_a_cluster_that_may_go_back():
+def lock_requests_below_their_feature_level_are_refused_and_not_logged():
     with Cluster(1, flags=["--feature-level-max", "5"]) as cluster:
         member = cluster.members[0]
         assert "not capable" in refusal(member.etcd, "locks/acquire", name="never-logged", ttl_ms=1000)
@@ -202,6 +202,6 @@ def nothing_of_locks_reaches_the_log_of_a_cluster_that_may_go_back():
 
 
 if __name__ == "__main__":
-    run([a_holder_that_overslept_finds_every_door_shut, connections_that_end_leave_nothing_behind,
-         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_ends_holders_and_lets_tokens_grow,
-         nothing_of_locks_reaches_the_log_of_a_cluster_that_may_go_back])
+    run([an_expired_holder_is_fenced_on_every_write_path, closing_a_connection_removes_its_lock_waiter_or_holder,
+         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_releases_locks_and_issues_higher_tokens,
+         lock_requests_below_their_feature_level_are_refused_and_not_logged])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Addresses change, disks go, a majority is lost: the cluster is mended, and nobody votes who has forgotten what it promised."""
+"""Tests cluster repair after address changes, lost disks and quorum loss. A member that lost its data must not vote under its old id."""
 import json
 import os
 import pathlib
@@ -13,7 +13,7 @@ from mending import ask_for_users, listed, must, quorate, wait_for_words, well
 
 
 def with_a_key(cluster):
-    """The members' ids."""
+    """Writes a key, waits until the cluster is healthy, and returns the member ids by name."""
     must("put", "k", "v", at=cluster.members)
     well(cluster.members)
     return listed(cluster.members, "id")
@@ -24,7 +24,7 @@ def has_the_key(member, *flags):
 
 
 def settled(members, *flags):
-    """A newcomer votes from the first half of a change on. Writes behind that see the second half through."""
+    """Waits for a membership change to finish. A new member already votes in the first phase, and the writes let the second complete."""
     well(members, *flags)
     for _ in range(2):
         must("put", "k", "v", *flags, at=members)
@@ -35,7 +35,7 @@ def lose_disk(member):
     shutil.rmtree(member.data_dir)
 
 
-def names_are_looked_up_anew():
+def peer_host_names_are_resolved_again_after_an_address_change():
     with Cluster(3, start=False) as cluster:
         library = cluster.directory / "names.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "changing_names.c", "-ldl"], check=True)
@@ -52,7 +52,7 @@ def names_are_looked_up_anew():
         for member in cluster.members:
             member.kill()
             member.log.unlink()
-        for member in cluster.members:  # in the morning, before the name service has heard of it
+        for member in cluster.members:  # The members move, but their names still resolve to the old address.
             start(member, "127.0.0.2", told="127.0.0.1")
         for member in cluster.members:
             wait_for_words(member, "cannot connect")
@@ -61,7 +61,7 @@ def names_are_looked_up_anew():
         assert all(map(has_the_key, cluster.members)) and listed(cluster.members, "id") == ids
 
 
-def members_move_alone_and_all_at_once():
+def members_keep_their_ids_when_one_or_all_peer_addresses_change():
     with Cluster(3) as cluster:
         ids, members = with_a_key(cluster), cluster.members
 
@@ -75,19 +75,19 @@ def members_move_alone_and_all_at_once():
             assert all(map(has_the_key, members)) and listed(members, "id") == ids
         move(members[:1], [f"127.0.0.1:{free_ports(1)[0]}"])
         move(members, [f"127.0.0.1:{port}" for port in free_ports(3)])
-        move(members, [member.peer for member in members[1:] + members[:1]])  # each gets another's
-        lose_disk(members[0])  # its list is no longer the one that the cluster began with
+        move(members, [member.peer for member in members[1:] + members[:1]])  # Each member takes another member's address.
+        lose_disk(members[0])  # Its member list differs from the one that the cluster started with.
         assert has_the_key(members[0].start())
 
 
-def an_empty_machine_finds_its_place_by_its_old_command():
+def a_wiped_member_rejoins_under_a_new_id_with_its_original_flags():
     with Cluster(3, flags=["--bcrypt-cost", "4"]) as cluster:
         ids, (n1, n2, n3) = with_a_key(cluster), cluster.members
         root = ask_for_users(cluster.members)
         lose_disk(n1)
         n1.start()
         settled(cluster.members, *root)
-        lose_disk(n2)  # from here on nothing works without the new n1's vote
+        lose_disk(n2)  # From here on, a quorum needs the vote of the new n1.
         must("member", "replace", "n2", *root, at=[n1])
         n2.start()
         settled(cluster.members, *root)
@@ -97,7 +97,7 @@ def an_empty_machine_finds_its_place_by_its_old_command():
         assert has_the_key(n2, *root)
 
 
-def two_empty_machines_are_no_majority_and_an_old_disk_may_come_back():
+def two_wiped_members_form_no_quorum_until_an_original_disk_returns():
     with Cluster(3) as cluster:
         ids, (_, n2, n3) = with_a_key(cluster), cluster.members
         n2.kill()
@@ -113,7 +113,7 @@ def two_empty_machines_are_no_majority_and_an_old_disk_may_come_back():
         assert has_the_key(n3) and listed([n3], "id")["n3"] != ids["n3"]
 
 
-def an_empty_machine_that_starts_first_does_not_keep_the_old_id():
+def a_wiped_member_that_starts_first_does_not_keep_its_old_id():
     with Cluster(3) as cluster:
         ids, (n1, n2, n3) = with_a_key(cluster), cluster.members
         n1.kill()
@@ -127,7 +127,7 @@ def an_empty_machine_that_starts_first_does_not_keep_the_old_id():
         assert has_the_key(n3) and listed([n3], "id")["n3"] != ids["n3"]
 
 
-def a_second_machine_does_not_push_a_running_member_out():
+def a_node_with_a_duplicate_name_does_not_replace_a_running_member():
     with Cluster(3) as cluster:
         ids = with_a_key(cluster)
         twin = Member(cluster, 2, free_ports(3))
@@ -147,13 +147,13 @@ def content(directory):
     return {path.relative_to(directory): hash(path.read_bytes()) for path in directory.rglob("*") if path.is_file() and path.name != "lock"}
 
 
-def a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were():
+def after_recovery_from_one_survivor_the_others_must_join_as_new_members():
     with Cluster(3) as cluster:
         with_a_key(cluster)
         n1, n2, n3 = cluster.members
-        n1.kill(signal.SIGTERM)  # so its keyspace has one key, and only its log the other
+        n1.kill(signal.SIGTERM)  # A clean stop flushes the first key. The second will be in the log only.
         n1.start()
-        n3.kill()  # what is acknowledged now is on n1's disk
+        n3.kill()  # With n3 down, the next write needs n1's disk to commit.
         must("put", "logged", "too", at=[n1])
         n3.start()
         before = n1.status()
@@ -183,14 +183,14 @@ def a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were():
         assert has_the_key(n2) and must("get", "missed", at=[n2]) == ""
 
 
-def a_recovery_takes_what_is_left_wherever_it_is():
+def recover_works_from_the_log_a_snapshot_or_the_keyspace():
     with Cluster(1) as cluster:
         member = cluster.members[0]
         with_a_key(cluster)
         member.kill(signal.SIGTERM)
         shutil.rmtree(member.data_dir / "keyspace")
-        first = recover(member, "--force")  # from the log alone
-        second = recover(member, "--force")  # from a snapshot that was never loaded
+        first = recover(member, "--force")  # Recovers from the log alone.
+        second = recover(member, "--force")  # Recovers from a snapshot that was never loaded.
         assert second["old_revision"] == first["revision"] and second["old_cluster_id"] == first["cluster_id"]
         assert has_the_key(member.start("--listen-peer", member.peer))
         member.kill(signal.SIGTERM)
@@ -198,13 +198,13 @@ def a_recovery_takes_what_is_left_wherever_it_is():
         if os.geteuid() == 0:
             cluster.directory.chmod(0o755)
             subprocess.run(["chown", "-R", "12345", member.data_dir], check=True)
-        recover(member, "--force")  # from the keyspace
+        recover(member, "--force")  # Recovers from the keyspace.
         assert len({path.stat().st_uid for path in member.data_dir.rglob("*")}) == 1, "its service could not open all of it"
         assert has_the_key(member.start("--listen-peer", member.peer))
         assert "is no member's data directory" in quorate("recover", "--data-dir", cluster.directory / "typo").stderr
 
 
-run([names_are_looked_up_anew, members_move_alone_and_all_at_once, an_empty_machine_finds_its_place_by_its_old_command,
-     two_empty_machines_are_no_majority_and_an_old_disk_may_come_back, an_empty_machine_that_starts_first_does_not_keep_the_old_id,
-     a_second_machine_does_not_push_a_running_member_out, a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were,
-     a_recovery_takes_what_is_left_wherever_it_is])
+run([peer_host_names_are_resolved_again_after_an_address_change, members_keep_their_ids_when_one_or_all_peer_addresses_change,
+     a_wiped_member_rejoins_under_a_new_id_with_its_original_flags, two_wiped_members_form_no_quorum_until_an_original_disk_returns,
+     a_wiped_member_that_starts_first_does_not_keep_its_old_id, a_node_with_a_duplicate_name_does_not_replace_a_running_member,
+     after_recovery_from_one_survivor_the_others_must_join_as_new_members, recover_works_from_the_log_a_snapshot_or_the_keyspace])

@@ -1,4 +1,4 @@
-"""What mend_test.py, backups_test.py and upgrade_test.py share."""
+"""Helpers for tests that repair, back up or upgrade a cluster with the `quorate` command."""
 import json
 import subprocess
 
@@ -11,7 +11,7 @@ def quorate(*words, at=()):
 
 
 def must(*words, at=()):
-    """What the command prints. One that asks members is tried until it works: they may be electing."""
+    """Runs a command that must succeed, and returns its output. With `at`, it retries, because the members may be electing a leader."""
     def attempt():
         done = quorate(*words, at=at)
         assert at or done.returncode == 0, done.stderr
@@ -26,7 +26,7 @@ def listed(members, field, *flags):
 
 
 def well(members, *flags):
-    """Waits until every member of the table has caught up and votes, and members can be changed."""
+    """Waits until all members are caught-up voters and the feature level allows membership changes. Returns the `upgrade check` report."""
     def look():
         report = json.loads(must("upgrade", "check", "--json", *flags, at=members))
         return report["feature_level"] > 1 and report
@@ -38,7 +38,7 @@ def wait_for_words(member, words):
 
 
 def ask_for_users(members):
-    """The flags that root needs from now on."""
+    """Enables authentication, and returns the flags that log in as root."""
     def enabled():
         for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
             quorate(*words, at=members)

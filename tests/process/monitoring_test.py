@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""deploy/monitoring against real members: the rules by promtool, the dashboard's queries by a Prometheus that scrapes.
+"""Tests deploy/monitoring against real members. promtool checks the alert rules, and a real Prometheus runs the dashboard's queries.
 
-Alerts wait for minutes. So a day is recorded: the members are scraped after each thing that happens, the test says for how many minutes that
-scrape stands, and promtool runs the rules, unchanged, over those series. Exits 77 (ctest: skipped) without promtool.
+Alerts take minutes to fire, so the tests simulate time. They scrape the members after each event, repeat that scrape for a chosen number of
+minutes, and let promtool evaluate the unchanged rules over the resulting series. Exits with status 77 (skipped) without promtool.
 """
 import json
 import math
@@ -22,7 +22,7 @@ PROGRAMS = ROOT / "build/monitoring/usr/bin"
 SHIPPED = ROOT / "deploy/monitoring"
 RULES = (SHIPPED / "rules.yml").read_text()
 SEVERITIES = dict(re.findall(r"alert: Quorate(\w+).*?severity: (\w+)", RULES, re.DOTALL))
-# The disk of the machine that tests may truly be slow or nearly full.
+# These values replace the real ones, because the test machine's disk may really be slow or nearly full.
 GOOD_DISK = {"etcd_disk_wal_fsync_duration_seconds_sum": "0", "quorate_disk_sync_waiting_seconds": "0", "quorate_disk_free_bytes": "1e11"}
 STEADY = ("--election-timeout", "1s")
 
@@ -35,12 +35,12 @@ def call(*command):
 def quorate(cluster, *arguments):
     def done():
         tried = subprocess.run([QUORATE, *arguments, "--endpoints", cluster.endpoints], capture_output=True, text=True)
-        return tried.returncode == 0 or "has been compacted" in tried.stderr  # by a try whose answer was lost
+        return tried.returncode == 0 or "has been compacted" in tried.stderr  # An earlier try may have succeeded and lost its reply.
     wait_for(arguments[0], done)
 
 
 def scrape(member):
-    """{series: value} of what the rules ask for."""
+    """Returns {series: value} for the metrics that the rules use."""
     target = f'job="quorate",instance="{member.name}"'
     if member.process.poll() is not None:
         return {f"up{{{target}}}": "0"}
@@ -54,7 +54,7 @@ class Day:
         self.minutes, self.checks = [], []
 
     def passes(self, minutes, members):
-        """From when those that run hear each other and nobody else, and have a leader if they can."""
+        """Records `minutes` identical scrapes, taken once the running members reach exactly each other and have a leader if possible."""
         up = sum(member.process.poll() is None for member in members)
         wanted = {"quorate_voters_reached": up, "quorate_has_leader": up > 1, "quorate_lag_seconds": 0}
 
@@ -64,7 +64,7 @@ class Day:
         self.minutes += wait_for(wanted, settled) * minutes
 
     def expect(self, *alerts, ever=False):
-        """These fire now and no others; or have at any time."""
+        """Expects exactly these alerts to fire at the current minute. With `ever`, expects exactly these to have fired so far."""
         firing = 'count_over_time(ALERTS{alertstate="firing"}[1d])' if ever else 'ALERTS{alertstate="firing"}'
         self.checks.append({"expr": f"group by (alertname) ({firing})", "eval_time": f"{len(self.minutes) - 1}m",
                             "exp_samples": [{"labels": f'{{alertname="Quorate{alert}"}}', "value": 1} for alert in alerts]})
@@ -78,7 +78,7 @@ class Day:
             call(PROGRAMS / "promtool", "test", "rules", file.name)
 
 
-def rules_and_dashboard_are_what_their_source_makes():
+def the_shipped_rules_and_dashboard_match_their_generator():
     with tempfile.TemporaryDirectory() as folder:
         call(SHIPPED / "generate", "--to", folder)
         for name in ("rules.yml", "dashboard.json"):
@@ -87,7 +87,7 @@ def rules_and_dashboard_are_what_their_source_makes():
     assert set(re.findall(r"`Quorate([A-Z]\w+)`", (ROOT / "docs/guide/monitor.md").read_text())) == set(SEVERITIES)
 
 
-def a_normal_day_is_quiet_and_a_bad_one_is_not():
+def routine_maintenance_fires_no_alert_but_outages_do():
     with Cluster(3, flags=STEADY) as cluster:
         day, members = Day(), cluster.members
         quorate(cluster, "put", "key", "value")
@@ -104,7 +104,7 @@ def a_normal_day_is_quiet_and_a_bad_one_is_not():
 
         assert (SEVERITIES["MemberDown"], SEVERITIES["NoMajority"]) == ("warning", "critical")
         members[2].kill()
-        for targets in (members, members[:2]):  # service discovery may forget it
+        for targets in (members, members[:2]):  # Service discovery may drop the dead member.
             day.passes(5, targets)
             day.expect("MemberDown")
         for left in (1, 0):
@@ -117,7 +117,7 @@ def a_normal_day_is_quiet_and_a_bad_one_is_not():
 
 
 def every_other_alert_fires_for_its_cause_alone():
-    """A real member's numbers, with one of them changed: metric, value, rise a minute."""
+    """Changes one metric of a real member's scrape for each alert. A cause is (metric, value, increase per minute)."""
     causes = {"MemberCutOff": ("has_leader", 0, 0), "EvenVoters": ("voters", 4, 0), "Alarm": ("quorate_alarm", 1, 0),
               "VersionsMixed": ("versions_mixed", 1e5, 0), "BackupOld": ("backup_age", 1e5, 0), "CertificateEndsSoon": ("certificate", 1e5, 0),
               "CertificateEnded": ("certificate", -1, 0), "ConnectionsNearLimit": ("etcd_connections", 1e6, 0), "MemberBehind": ("lag_sec", 10, 0),
@@ -132,7 +132,8 @@ def every_other_alert_fires_for_its_cause_alone():
         call("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "90", "-subj", "/CN=n1", "-keyout", pem + ".key", "-out", pem)
         member = cluster.members[0].start("--cert-file", pem, "--key-file", pem + ".key")
         wait_for("a leader", lambda: member.metric("quorate_has_leader"))
-        well = {series: "1000" if "keyspace_bytes" in series else value for series, value in scrape(member).items()}  # some history
+        # Simulates a keyspace with some history.
+        well = {series: "1000" if "keyspace_bytes" in series else value for series, value in scrape(member).items()}
     day = Day()
     for alert, (metric, value, rise) in causes.items():
         for minute in range(62 if alert in ("EvenVoters", "NeverCompacted") else 18):
@@ -161,7 +162,7 @@ def no_panel_is_empty():
                 values = [float(series["value"][1]) for series in json.load(answer)["data"]["result"]]
             if values and all(map(math.isfinite, values)):
                 return True
-            quorate(cluster, "put", "key", "value")  # latencies need requests
+            quorate(cluster, "put", "key", "value")  # The latency panels need requests.
             quorate(cluster, "get", "key")
             return False
         try:
@@ -176,5 +177,5 @@ if __name__ == "__main__":
     if not (PROGRAMS / "promtool").exists():
         print("skipped: there is no promtool (tools/install-packages monitoring)")
         sys.exit(77)
-    run([rules_and_dashboard_are_what_their_source_makes, a_normal_day_is_quiet_and_a_bad_one_is_not, every_other_alert_fires_for_its_cause_alone,
-         no_panel_is_empty])
+    run([the_shipped_rules_and_dashboard_match_their_generator, routine_maintenance_fires_no_alert_but_outages_do,
+         every_other_alert_fires_for_its_cause_alone, no_panel_is_empty])

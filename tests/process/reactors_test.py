@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Members with --reactors 3: where connections go, what holds over all reactors together, and how they end."""
+"""Tests members with three worker threads: connection placement, limits and settings that span all threads, and shutdown."""
 import base64
 import concurrent.futures
 import contextlib
@@ -56,7 +56,7 @@ def bench(member, words):
     return subprocess.Popen([QUORATE, "bench", *words.split(), "--endpoints", member.etcd], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def status_metrics_and_log_speak_of_all_reactors():
+def status_metrics_and_log_cover_all_threads():
     with Cluster(1, flags=FLAGS) as cluster:
         member = cluster.members[0]
         connections = on_every_reactor(member)
@@ -79,7 +79,7 @@ def start_with_tls(cluster, *also):
     return member, ca, port
 
 
-def a_lone_connection_is_at_home_while_no_others_are_there():
+def a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one():
     with Cluster(1, flags=FLAGS, start=False) as cluster:
         plain = free_ports(1)[0]
         member, ca, port = start_with_tls(cluster, f"http://127.0.0.1:{plain}")
@@ -105,7 +105,7 @@ def a_lone_connection_is_at_home_while_no_others_are_there():
                 load.wait()
 
 
-def users_are_asked_for_on_all_reactors_at_once():
+def enabling_auth_takes_effect_on_all_threads_at_once():
     with Cluster(1, flags=FLAGS) as cluster:
         home, *edges = on_every_reactor(cluster.members[0])
         call(edges[0], "auth/user/add", name="root", password="secret")
@@ -115,24 +115,24 @@ def users_are_asked_for_on_all_reactors_at_once():
         assert all("user name is empty" in call(edge, "maintenance/defragment")["message"] for edge in edges)
 
 
-def the_limit_of_connections_is_that_of_all_reactors():
+def the_connection_limit_applies_to_all_threads_together():
     with Cluster(1, flags=FLAGS, start=False) as cluster:
         member = cluster.members[0]
         member.open_files_max = 400
         member.start()
         most = int(wait_for("the limit", lambda: re.search(r"at most (\d+) client connections", member.log_text()))[1])
-        wait_for("the member", lambda: "this member leads" in member.log_text())  # asking it would take one of the connections
+        wait_for("the member", lambda: "this member leads" in member.log_text())  # A status request would use up a connection.
         connections = [connect(member) for _ in range(most + 1)]
         assert connections.pop().sock.recv(1) == b""
         assert all("header" in call(connection, "kv/range", key=KEY) for connection in connections)
 
 
-def answers_that_nobody_takes_are_bounded_over_all_reactors():
+def unread_responses_are_bounded_across_all_threads():
     with Cluster(1, flags=FLAGS) as cluster:
         member = cluster.members[0]
         cluster.fill(24)
         everything = json.dumps({"key": "AA==", "range_end": "AA==", "sort_order": "DESCEND"})
-        connections = [connect(member) for _ in range(24)]  # by itself no reactor would reach the limit
+        connections = [connect(member) for _ in range(24)]  # No single thread would reach the limit.
         for connection in connections:
             connection.request("POST", "/v3/kv/range", everything)
         wait_for("the limit", lambda: member.metric("quorate_etcd_output_bytes") > 250 << 20)
@@ -144,7 +144,7 @@ def answers_that_nobody_takes_are_bounded_over_all_reactors():
         assert len(connections[-1].getresponse().read()) > 24 << 20
 
 
-def connections_that_come_and_go_leave_nothing():
+def short_lived_connections_leak_no_calls_watchers_or_sockets():
     with Cluster(1, flags=FLAGS) as cluster:
         member = cluster.members[0]
 
@@ -152,7 +152,7 @@ def connections_that_come_and_go_leave_nothing():
             with contextlib.closing(connect(member)) as connection:
                 if number % 3 == 0:
                     watch(connection).close()
-                else:  # and leaves before the answer
+                else:  # Disconnects before the reply.
                     connection.request("POST", "/v3/kv/range" if number % 30 != 1 else "/v3/kv/put", json.dumps({"key": KEY}))
 
         def sockets():
@@ -168,7 +168,7 @@ def connections_that_come_and_go_leave_nothing():
         wait_for("its sockets to be closed", lambda: sockets() <= before)
 
 
-def handshakes_are_the_edges_work_and_all_take_a_new_certificate():
+def tls_handshakes_run_on_workers_and_every_worker_reloads_the_certificate():
     with Cluster(1, flags=FLAGS, start=False) as cluster:
         member, ca, port = start_with_tls(cluster)
         context = ssl.create_default_context(cafile=ca.file)
@@ -181,7 +181,7 @@ def handshakes_are_the_edges_work_and_all_take_a_new_certificate():
             wait_for("as many on each edge", lambda: spread(member) == [0, count, count, count])
 
 
-def sigterm_under_load_hands_over_and_closes_every_connection():
+def sigterm_under_load_transfers_leadership_and_closes_every_connection():
     with Cluster(3, flags=FLAGS) as cluster:
         leader = cluster.leader()
         connections = on_every_reactor(leader)
@@ -189,7 +189,7 @@ def sigterm_under_load_hands_over_and_closes_every_connection():
             watch(connection)
         cluster.fill(8)
         download, holder, waiter = (connect(leader) for _ in range(3))
-        assert post(download, "maintenance/snapshot").status == 200  # and is not read
+        assert post(download, "maintenance/snapshot").status == 200  # The response body is never read.
         assert "key" in call(holder, "lock/lock", name=KEY)
         waiter.request("POST", "/v3/lock/lock", json.dumps({"name": KEY}))
         load = bench(leader, "put --conns 12 --inflight 4 --seconds 600")
@@ -205,7 +205,7 @@ def sigterm_under_load_hands_over_and_closes_every_connection():
 
 
 if __name__ == "__main__":
-    run([status_metrics_and_log_speak_of_all_reactors, users_are_asked_for_on_all_reactors_at_once, the_limit_of_connections_is_that_of_all_reactors,
-         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing,
-         a_lone_connection_is_at_home_while_no_others_are_there,
-         handshakes_are_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])
+    run([status_metrics_and_log_cover_all_threads, enabling_auth_takes_effect_on_all_threads_at_once,
+         the_connection_limit_applies_to_all_threads_together, unread_responses_are_bounded_across_all_threads,
+         short_lived_connections_leak_no_calls_watchers_or_sockets, a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one,
+         tls_handshakes_run_on_workers_and_every_worker_reloads_the_certificate, sigterm_under_load_transfers_leadership_and_closes_every_connection])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A restore on a disk that fails: it says so and leaves nothing, and what it has called restored is on the disk."""
+"""Tests `quorate snapshot restore` on a failing disk. If a write or sync fails, the command reports it and leaves no files behind."""
 import errno
 import os
 import subprocess
@@ -7,7 +7,7 @@ import subprocess
 from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
 from failing_calls import Faults
 
-FILES = (".part/snapshots/", ".part/wal/0", ".part/wal/identity", ".part/cluster")  # all that a start needs
+FILES = (".part/snapshots/", ".part/wal/0", ".part/wal/identity", ".part/cluster")  # All files that a member needs to start.
 
 
 def a_restore_that_cannot_write_or_sync_a_file_has_restored_nothing():

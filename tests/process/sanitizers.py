@@ -18,7 +18,7 @@ INTERRUPTED_LEAK_CHECK = re.compile(r"^.*(Unable to get registers from thread|wa
 
 
 def flags_of(program):
-    """The sanitizer flags that `program` was built with, from the CMake cache beside it; empty if it has none."""
+    """Returns the sanitizer flags of `program`, read from the CMake cache next to it, or an empty string if it has none."""
     cache = pathlib.Path(program).with_name("CMakeCache.txt")
     settings = re.findall(r"^CMAKE_(?:CXX|EXE_LINKER)_FLAGS:\w+=(.*)$", cache.read_text(), re.MULTILINE) if cache.exists() else []
     return " ".join(flag for flag in " ".join(settings).split() if re.fullmatch(r"-f(no-)?sanitize.*|-static-lib\w+san", flag))
@@ -30,13 +30,13 @@ class Reports:
     def __init__(self, tsan_suppressions):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-reports-"))
         self.folder.chmod(0o1777)  # some tests run a process as another user
-        self.bytes_read = {}  # by file: a process under TSan goes on after a report, and may append more
+        self.bytes_read = {}  # An offset per file, because a process under TSan keeps running after a report and may append more.
         for name, options in (("ASAN", "detect_leaks=1"), ("UBSAN", "print_stacktrace=1"), ("TSAN", f"suppressions={tsan_suppressions}")):
             os.environ[f"{name}_OPTIONS"] = f"{options} {os.environ.get(f'{name}_OPTIONS', '')} log_path={self.folder}/report"
         atexit.register(self.check_at_exit)
 
     def take(self):
-        """The text that was reported since the last call."""
+        """Returns the text that was reported since the last call."""
         text = ""
         for file in sorted(self.folder.iterdir()):
             content = file.read_bytes()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a member says of itself: to the service manager, whose part is played here, and in its log."""
+"""Tests the status that a member reports in its log and to a mock service manager."""
 import os
 import re
 import signal
@@ -9,7 +9,7 @@ from cluster import Cluster, run, wait_for
 
 
 class Manager:
-    """systemd's end of the socket that NOTIFY_SOCKET names."""
+    """Acts as systemd: receives notifications on the socket that NOTIFY_SOCKET names."""
 
     def __init__(self):
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -19,7 +19,7 @@ class Manager:
         self.name, self.heard = "@" + name, []
 
     def hear(self):
-        """All lines that have come so far."""
+        """Returns all lines received so far."""
         try:
             while True:
                 self.heard += self.socket.recv(4096).decode().splitlines()
@@ -27,7 +27,7 @@ class Manager:
             return self.heard
 
 
-def a_member_says_what_it_waits_for():
+def a_member_reports_readiness_and_quorum_status_to_the_service_manager():
     manager = Manager()
     with Cluster(3, start=False) as cluster:
         first, second, _ = cluster.members
@@ -56,4 +56,4 @@ def a_member_says_what_it_waits_for():
 
 
 if __name__ == "__main__":
-    run([a_member_says_what_it_waits_for])
+    run([a_member_reports_readiness_and_quorum_status_to_the_service_manager])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""A member whose data directory is an older copy has forgotten what it promised: it counts no more under its id, and returns as a new member."""
+"""Tests a member that restarts with an older copy of its data directory.
+
+Such a member has lost votes and entries that it acknowledged. It must stop counting under its old id and rejoin as a new member.
+"""
 import shutil
 import signal
 import subprocess
@@ -8,7 +11,7 @@ from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 
 
 def set_back(cluster, member, meanwhile):
-    """Puts a copy of its directory back that was made before `meanwhile`, and starts it."""
+    """Copies the member's data directory, runs `meanwhile`, and then restarts the member from the copy."""
     copy = cluster.directory / "copy"
     member.kill(signal.SIGTERM)
     shutil.copytree(member.data_dir, copy)
@@ -31,7 +34,7 @@ def is_back(member, former_id):
     return status["reachable"] and status["id"] != former_id and not status["learner"] and member.healthy()
 
 
-def it_returns_by_itself_and_votes():
+def a_rolled_back_member_rejoins_automatically_as_a_new_voter():
     with Cluster(3) as cluster:
         write(cluster, 3)
         leader = cluster.leader()
@@ -49,7 +52,7 @@ def it_returns_by_itself_and_votes():
         cluster.wait_equal_hashes()
 
 
-def without_a_majority_of_the_others_nothing_is_written():
+def a_rolled_back_member_does_not_count_towards_the_write_quorum():
     with Cluster(3) as cluster:
         write(cluster, 3)
         victim, dead, left = cluster.members
@@ -62,9 +65,9 @@ def without_a_majority_of_the_others_nothing_is_written():
         wait_for("the one that is left to say so",
                  lambda: any("nothing is written until another member is back" in error for error in left.status()["errors"]))
         assert cluster.etcdctl("put", "a", "b", endpoints=left.etcd, check=False).returncode != 0
-        saved = cluster.directory / "left.snap"  # what a person may decide to go on with
+        saved = cluster.directory / "left.snap"  # An operator may choose to restore from this snapshot.
         subprocess.run([QUORATE, "snapshot", "save", str(saved), "--endpoints", left.etcd], check=True, timeout=PATIENCE_SECONDS)
-        victim.kill()  # it does not forget that it was told
+        victim.kill()  # After a restart, the member must still know that it was rolled back.
         victim.start()
         wait_for("it to wait", lambda: victim.log_text().count("returns under a new id") >= 2)
         dead.start()
@@ -73,4 +76,4 @@ def without_a_majority_of_the_others_nothing_is_written():
         assert not left.status()["errors"], left.status()
 
 
-run([it_returns_by_itself_and_votes, without_a_majority_of_the_others_nothing_is_written])
+run([a_rolled_back_member_rejoins_automatically_as_a_new_voter, a_rolled_back_member_does_not_count_towards_the_write_quorum])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate upgrade`. A member with --feature-level-max stands for an older build; tests/formats/mixed_test.py has real ones."""
+"""Tests `quorate upgrade`. The flag --feature-level-max simulates an older build; tests/formats/mixed_test.py uses real ones."""
 import json
 import re
 import signal
@@ -19,7 +19,10 @@ def restart(member, *flags):
 
 
 def roll(cluster, step, *flags):
-    """`upgrade run` with a command that returns at once, and `step` for each member that it names: exit status, those members, errors."""
+    """Runs `upgrade run` with a command that only prints the member's name, and calls `step` for each member printed.
+
+    Returns the exit status, the members in the order visited, and the error output.
+    """
     with subprocess.Popen([QUORATE, "upgrade", "run", "--endpoints", cluster.endpoints, *flags, "--", "sh", "-c", 'echo "take $UPGRADE_NAME"'],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as rolling:
         taken = []
@@ -31,11 +34,11 @@ def roll(cluster, step, *flags):
 
 
 def begun_roll(*arguments):
-    """It does not begin during an election."""
+    """Retries `roll` until it visits a member, because an upgrade does not start during an election."""
     return wait_for("a first step", lambda: (outcome := roll(*arguments))[1] and outcome)
 
 
-def the_way_back_stays_open_until_the_upgrade_is_finished():
+def a_downgrade_stays_possible_until_the_upgrade_is_finished():
     with Cluster(3, start=False, flags=["--bcrypt-cost", "4"]) as cluster:
         members = [member.start(*OLD) for member in cluster.members]
         must("put", "k", "v", at=members)
@@ -58,7 +61,7 @@ def the_way_back_stays_open_until_the_upgrade_is_finished():
         wait_for("a lock", lambda: quorate("locks", "run", "l", "--endpoints", cluster.endpoints, *root, "--", "true").returncode == 0)
 
 
-def an_upgrade_stops_at_a_member_that_is_unwell():
+def a_rolling_upgrade_stops_at_an_unhealthy_member():
     with Cluster(3, start=False) as cluster:
         must("put", "k", "v", at=[member.start() for member in cluster.members[:2]])
         cluster.members[2].start()
@@ -71,4 +74,4 @@ def an_upgrade_stops_at_a_member_that_is_unwell():
         assert [quorate("upgrade", step, at=cluster.members).returncode for step in ("check", "finish")] == [1, 1]
 
 
-run([the_way_back_stays_open_until_the_upgrade_is_finished, an_upgrade_stops_at_a_member_that_is_unwell])
+run([a_downgrade_stays_possible_until_the_upgrade_is_finished, a_rolling_upgrade_stops_at_an_unhealthy_member])

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Other people's programs, each with a space in the place of its store, while its copies move and a node dies.
+"""Runs kube-apiserver and Patroni, each with a space as its store, while the space's replicas move and a node dies.
 
-Exit status 77: they are not installed here (tools/install-packages kubernetes databases zookeeper-users)
+Exits with status 77 (skipped) if they are not installed (tools/install-packages kubernetes databases zookeeper-users).
 """
 import contextlib
 import json
@@ -30,7 +30,7 @@ def four_nodes():
 
 
 def shake(fleet, name, meanwhile):
-    """From n1 alone to the three others, of which the leader dies."""
+    """Moves the space from n1 to the three other nodes, then kills and restarts its leader. Calls `meanwhile` at each stage."""
     meanwhile("at-first")
     fleet.quorate("space", "update", name, "--on", "n2,n3,n4", "--copies", 3)
     meanwhile("moving")
@@ -44,7 +44,7 @@ def shake(fleet, name, meanwhile):
 
 @contextlib.contextmanager
 def api_server(fleet, name, version):
-    """Gives a function that asks it."""
+    """Runs kube-apiserver on a new space, and yields a function that sends it a request."""
     folder, (store, port) = fleet.directory / name, free_ports(2)
     fleet.quorate("space", "create", name, "--on", "n1", "--listen", f":{store}")
     ca = Ca(folder, "ca")
@@ -67,7 +67,7 @@ def api_server(fleet, name, version):
         process.kill()
 
 
-def two_api_servers_share_a_fleet():
+def two_api_servers_in_separate_spaces_survive_moves_and_a_leader_crash():
     with four_nodes() as fleet, api_server(fleet, "old", "1.20") as old, api_server(fleet, "new", "1.34") as new:
         for space, ask in (("old", old), ("new", new)):
             def names():
@@ -103,4 +103,4 @@ def patroni_keeps_its_primary_and_then_fails_over():
 if __name__ == "__main__":
     if not all(path.exists() for path in (*API_SERVERS.values(), ROOT / "build/zookeeper/usr/bin/patroni", pathlib.Path("/usr/lib/postgresql"))):
         sys.exit(77)
-    run([two_api_servers_share_a_fleet, patroni_keeps_its_primary_and_then_fails_over])
+    run([two_api_servers_in_separate_spaces_survive_moves_and_a_leader_crash, patroni_keeps_its_primary_and_then_fails_over])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Spaces are saved, restored, copied and imported."""
+"""Tests saving, restoring, copying and importing spaces."""
 import base64
 import concurrent.futures
 import contextlib
@@ -43,7 +43,7 @@ def keys(fleet, space, at=None):
 
 
 def restore_cluster(fleet, file):
-    """Returns what the last member's restore has said."""
+    """Restores every member from `file` and starts the cluster. Returns the completed restore command of the last member."""
     members = ["--initial-cluster", ",".join(f"{m.name}={m.peer}" for m in fleet.members)] if fleet.size > 1 else []
     for member in fleet.members:
         done = offline("snapshot", "restore", file, "--name", member.name, "--data-dir", member.data_dir, "--protocol", fleet.protocol, *members)
@@ -53,7 +53,7 @@ def restore_cluster(fleet, file):
     return done
 
 
-def one_space_is_restored_beside_itself_in_its_place_and_after_its_deletion():
+def a_space_can_be_restored_under_a_new_name_in_place_or_after_deletion():
     with Fleet(3) as fleet:
         file, port = fleet.directory / "a.snap", free_ports(1)[0]
         first = fleet.create("a", "--on", "n2,n3", "--protocol", "zab", "--quota", "50MiB", "--listen", f":{port}")
@@ -96,7 +96,7 @@ def write_in(fleet, spaces, key, at=None):
     return fleet.call("dtx/run", {"parts": [{"space": space, "success": [{"request_put": {"key": b64(key)}}]} for space in spaces]}, at=at)
 
 
-def all_are_saved_at_one_time_with_transactions_whole():
+def a_backup_of_all_spaces_contains_no_partial_transaction():
     spaces, over, answered = ("default", "a", "b", "c"), threading.Event(), []
 
     def transact(fleet, at):
@@ -145,7 +145,7 @@ def all_are_saved_at_one_time_with_transactions_whole():
         assert {kv["key"] for kv in keys(bare, "copied")} >= set(answered)
 
 
-def an_etcd_and_a_zookeeper_become_spaces():
+def etcd_and_zookeeper_data_can_be_imported_into_spaces():
     with EtcdCluster(1) as etcd, Fleet(1) as fleet:
         file, port = fleet.directory / "etcd.db", free_ports(1)[0]
         etcd.etcdctl("put", "k", "saved")
@@ -168,7 +168,7 @@ def an_etcd_and_a_zookeeper_become_spaces():
         assert wait_for("a session", lambda: zk.Connection(f"127.0.0.1:{port}")).ok(zk.get_data("/kept"))[0] == b"data"
 
 
-def what_is_damaged_unfinished_or_not_allowed_makes_no_space():
+def a_damaged_unfinished_or_unauthorized_restore_creates_no_space():
     with Fleet(1) as fleet:
         member, file, bad = fleet.members[0], fleet.directory / "all.snap", fleet.directory / "bad.snap"
         fleet.create("a")
@@ -216,7 +216,7 @@ def what_is_damaged_unfinished_or_not_allowed_makes_no_space():
             fleet.quorate(*words, "--user", "root:r")
 
 
-def a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup():
+def only_a_save_of_all_spaces_updates_the_last_backup_time():
     with Fleet(1) as fleet:
         def counted():
             with urllib.request.urlopen(f"http://{fleet.members[0].admin}/vitals", timeout=PATIENCE_SECONDS) as page:
@@ -254,7 +254,7 @@ def a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened():
         try:
             wait_for("writes", lambda: len(acknowledged) >= 16)
             stopped.process.send_signal(signal.SIGSTOP)  # The puts stay in flight until the space has its quorum again.
-            with contextlib.suppress(CommandFailed):  # On a slow machine, the node is already known to be away.
+            with contextlib.suppress(CommandFailed):  # On a slow machine, the node may already be known to be down.
                 fleet.call("spaces/delete", {"name": "a", "confirm": "a"}, at=asked)
                 wait_for("a refusal", lambda: "was deleted" in fleet.quorate("get", "k", "--space", "a", at=asked, check=False).stderr)
             stopped.process.send_signal(signal.SIGCONT)
@@ -270,6 +270,6 @@ def a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened():
 
 
 if __name__ == "__main__":
-    run([one_space_is_restored_beside_itself_in_its_place_and_after_its_deletion, all_are_saved_at_one_time_with_transactions_whole,
-         an_etcd_and_a_zookeeper_become_spaces, what_is_damaged_unfinished_or_not_allowed_makes_no_space,
-         a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup, a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened])
+    run([a_space_can_be_restored_under_a_new_name_in_place_or_after_deletion, a_backup_of_all_spaces_contains_no_partial_transaction,
+         etcd_and_zookeeper_data_can_be_imported_into_spaces, a_damaged_unfinished_or_unauthorized_restore_creates_no_space,
+         only_a_save_of_all_spaces_updates_the_last_backup_time, a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened])

@@ -1,7 +1,10 @@
 #!/usr/bin/python3
-"""Spaces come, move and go, and nodes too, while clients use them through any node. Each space's history is checked, and nothing is left.
+"""Creates, moves and deletes spaces and replaces nodes while clients use the spaces through any node.
 
-Usage: churn_test.py [case...]    QUORATE_SECONDS: go on for so long; QUORATE_SEED: other dice
+The test then checks each space's history, and that no resources leaked.
+
+Usage: churn_test.py [case...]
+QUORATE_SECONDS sets the minimum duration, and QUORATE_SEED sets the random seed.
 """
 import collections
 import concurrent.futures
@@ -20,7 +23,7 @@ import time
 
 import grpc
 from fleet import QUORATE, CommandFailed, Fleet, free_ports, run, wait_for
-from cluster import assert_growth_below  # fleet.py has made its folder known
+from cluster import assert_growth_below  # Importing fleet.py puts this module's folder on sys.path.
 from history import REGISTERS, History
 from tenant import EDGES, NO_EDGES, Tenant, Watch, rpc
 
@@ -32,22 +35,23 @@ MIB = 1 << 20
 
 
 def call_once(node, space, method, **fields):
-    """Closes its connection. After a failed call, the traceback would keep it open until the next garbage collection."""
+    """Makes one call and closes the connection. Otherwise a failed call's traceback would keep it open until garbage collection."""
     tenant = Tenant(node.etcd, space)
     with tenant.channel:
         return tenant.call(method, **fields)
 
 
 class Churn:
-    """One operator, one maker of faults, and the clients. n1 is never restarted, so that what leaks adds up there."""
+    """Runs an operator, a fault injector and clients concurrently. n1 is never restarted, so that leaks accumulate there."""
 
     def __init__(self, fleet):
         self.fleet, self.chance = fleet, random.Random(SEED)
         self.ports = dict(zip(NAMES, free_ports(len(NAMES))))
         self.said = None
-        self.spare = None  # the node that has left last
-        self.living, self.histories = {}, []  # by name, from its creation until its deletion begins; all
-        self.ended = set()  # ids of spaces whose end was acknowledged
+        self.spare = None  # The node that was removed most recently.
+        # `living` maps a name to its history, from the space's creation until its deletion starts. `histories` keeps all of them.
+        self.living, self.histories = {}, []
+        self.ended = set()  # The ids of spaces whose deletion or replacement was acknowledged.
         self.tenants, self.numbers, self.counts = {}, itertools.count(), collections.Counter()
         self.one_node_at_a_time, self.quiet, self.over = threading.Lock(), threading.Event(), threading.Event()
 
@@ -66,11 +70,14 @@ class Churn:
         return self.tenants[door]
 
     def former_ids(self, history):
-        """A node that is behind may still take the name for one of these."""
+        """Returns the ids of other spaces that have had this name. A lagging node may still resolve the name to one of them."""
         return {other.id for other in self.histories if other.name == history.name} - {history.id}
 
     def ask(self, history, chance, method, **fields):
-        """The answer, and the revision that was known before. CommandFailed: none, or another space has the name by now."""
+        """Sends a request to the space. Returns the highest revision known before the request, and the response.
+
+        Raises CommandFailed if the request fails, or if another space with the same name answers.
+        """
         floor, ended = history.newest, set(self.ended)
         try:
             answer = self.tenant(history.name, chance).call(method, **fields)
@@ -110,7 +117,7 @@ class Churn:
                 history.refused.add(value)
 
     def lease(self, history, chance):
-        """One in two is held for good, the other left to run out."""
+        """Grants a lease. Up to three leases per space never expire; the others are left to expire."""
         held = len(history.leases) < 3 and chance.random() < 0.5
         lease = self.ask(history, chance, "Lease/LeaseGrant", TTL=1_000_000 if held else 2)[1].ID
         key = b"lease%d" % lease
@@ -119,7 +126,7 @@ class Churn:
             history.leases[lease] = key
         else:
             history.abandoned.append(key)
-            with contextlib.suppress(grpc.RpcError):  # it may have run out
+            with contextlib.suppress(grpc.RpcError):  # The lease may have expired already.
                 self.tenant(history.name, chance).begin("KV/Put", key=key, value=self.value(history), lease=lease).result()
 
     def look_at_leases(self, history, chance):
@@ -128,7 +135,7 @@ class Churn:
             assert answer.TTL > 0 and list(answer.keys) == [key], f"{history}: {answer}"
 
     def use(self, chance):
-        """Some spaces are left alone for some seconds, so that they fall asleep."""
+        """Sends random requests to a sliding window of spaces, so that the other spaces have time to quiesce."""
         while not self.quiet.wait(0.01):
             turn = int(time.monotonic() / 2)
             if history := self.living.get(NAMES[(turn + chance.randrange(6)) % len(NAMES)]):
@@ -136,7 +143,7 @@ class Churn:
                     chance.choices((self.put, self.read, self.swap, self.lease, self.look_at_leases), (8, 8, 3, 1, 1))[0](history, chance)
 
     def hum(self, chance):
-        """In spells the nodes are so busy with `default` that those with edges lend them the spaces that are in use."""
+        """Loads `default` in bursts, so that nodes with worker threads offload their active spaces."""
         while not self.quiet.wait(chance.uniform(0, 3)):
             subprocess.run([QUORATE, *"bench watch --watches 1 --rate 1200 --inflight 32 --value-bytes 16 --seconds 6".split(),
                             "--endpoints", chance.choice(self.fleet.members).etcd], capture_output=True)
@@ -145,7 +152,7 @@ class Churn:
                 self.counts["loans on n1"] = int(self.fleet.members[0].metric("quorate_spaces_loans_total"))
 
     def watch(self, name, chance):
-        """Goes on at another node when its stream ends, as etcd's clients do."""
+        """Watches all keys of a space. If the stream ends, resumes it at a random node, as etcd clients do."""
         while not self.over.wait(0.1):
             if not (history := self.living.get(name)):
                 continue
@@ -164,7 +171,7 @@ class Churn:
     # ---- the operator
 
     def command(self, *words, done_if=None):
-        """Until it has succeeded. `done_if`: the refusal which says that an attempt without an answer has."""
+        """Retries a command until it succeeds. `done_if` matches the error that shows an earlier, unanswered attempt took effect."""
         def attempt():
             node = self.chance.choice(self.fleet.members)
             done = self.fleet.quorate(*words, at=node, check=False) if node.process.poll() is None else None
@@ -198,7 +205,7 @@ class Churn:
         wait_for(f"the end of {name}", lambda: name not in [space["settings"]["name"] for space in self.fleet.spaces()])
 
     def restore(self, history, floor, *source):
-        """Beside the others: it has all that was acknowledged up to `floor`, and is a state that the space has had."""
+        """Restores into a temporary space, and checks that the result is a past state of `history` at revision `floor` or later."""
         said = self.command("space", "restore", "trial", *source, "--copies", 1, "--replace").stdout
         history.read(floor, int(re.search(r"the state of revision (\d+)", said)[1]), self.state_of("trial").kvs)
         self.remove("trial")
@@ -242,13 +249,13 @@ class Churn:
         self.command("space", "balance")
 
     def compact(self):
-        """The one watch of a space has no need for what it has seen."""
+        """Compacts a space up to the revision that its only watch has already seen."""
         history = self.some_space()
         with contextlib.suppress(CommandFailed):
             self.ask(history, self.chance, "KV/Compact", message="Compaction", revision=history.watched)
 
     def compare_copies(self, name=None):
-        """The hash is of what is on the disk, where reads are mostly answered from memory."""
+        """Compares HashKV at all nodes. The hash covers the data on disk, whereas reads are mostly served from memory."""
         history = self.living[name] if name else self.some_space()
         revision = self.state_of(history.name).header.revision
 
@@ -277,7 +284,7 @@ class Churn:
             self.settle()
 
     def replace_a_node(self):
-        """Another comes, and one is emptied and leaves."""
+        """Adds a node, then drains and removes another."""
         with self.one_node_at_a_time:
             leaving = self.chance.choice(self.fleet.members[1:])
             self.fleet.add_node(self.spare, self.chance.choice((EDGES, NO_EDGES)))
@@ -288,7 +295,7 @@ class Churn:
             self.settle()
 
     def operate(self):
-        """Each step at least once."""
+        """Runs the operator's steps in random order, until each has run at least once and SECONDS have passed."""
         steps = [self.delete] * 4 + [self.move] * 4 + [self.update] * 3 + [
             self.balance, self.compact, self.compare_copies, self.back_up, self.set_back, self.replace_a_disk, self.replace_a_node]
         end, due = time.monotonic() + SECONDS, set(steps)
@@ -305,7 +312,7 @@ class Churn:
                 due.discard(step)
 
     def disturb(self, chance):
-        """Some outages last until the node's copies are made elsewhere."""
+        """Kills, stops or pauses random nodes. Some outages last long enough for the node's replicas to be replaced."""
         while not self.quiet.wait(chance.uniform(1, 4)):
             with self.one_node_at_a_time:
                 how, seconds = chance.choice((signal.SIGKILL, signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP)), chance.choice((0, 0.3, 1.5, 4))
@@ -324,7 +331,7 @@ class Churn:
                 wait_for("it to be back", node.healthy)
                 self.counts[how.name] += 1
 
-    # ---- all together
+    # ---- the whole run
 
     def check_the_living(self):
         for history in self.living.values():
@@ -341,7 +348,7 @@ class Churn:
             works = [self.disturb, self.hum, *[self.use] * 4, *[functools.partial(self.watch, name) for name in NAMES]]
             threads = [pool.submit(work, random.Random(f"{SEED} {number}")) for number, work in enumerate(works)]
             for thread in threads:
-                thread.add_done_callback(lambda _: self.quiet.set())  # before that, only by a failure
+                thread.add_done_callback(lambda _: self.quiet.set())  # A thread ends early only if it fails.
             try:
                 self.operate()
                 wait_for("n1 to have lent a space", lambda: self.quiet.is_set() or self.counts["loans on n1"] > 0)
@@ -363,13 +370,13 @@ class Churn:
 
 
 def descriptors(node):
-    """But those of tables and segments that are still on the disk, and the ring that each of RocksDB's threads opens in its time."""
+    """Lists the node's open descriptors, except existing tables and log segments, and the io_uring that RocksDB threads open lazily."""
     folder = pathlib.Path(f"/proc/{node.process.pid}/fd")
     return sorted(target for target in map(os.readlink, folder.iterdir()) if not target.endswith((".sst", ".segment", "[io_uring]")))
 
 
 def files(node):
-    """But those of the store and the log, and what deletions keep for a day."""
+    """Lists the node's files, except those of the store and the log, and the snapshots that are kept for a day after a deletion."""
     found = [str(path.relative_to(node.data_dir)) for path in node.data_dir.rglob("*") if path.is_file()]
     return {name for name in found if not re.fullmatch(r"keyspace/db/[^/]+|wal/\d+\.segment|deleted/.*\.snap", name)}
 
@@ -386,7 +393,7 @@ def nothing_is_left(fleet, first_descriptors, first_files):
         wait_for(f"{node.name} to have no file of a space", lambda: no_more_files(node, but=r"snapshots/[0-9a-f]+\.snap"))
     segments = [segment for node in fleet.members for segment in (node.data_dir / "wal").glob("*.segment")]
     wait_for("the log to be let go", lambda: fleet.put("default", "much", "v" * MIB) and not any(segment.exists() for segment in segments))
-    for node in fleet.members:  # a snapshot of `default` that it was sent goes with the log
+    for node in fleet.members:  # A received snapshot of `default` is deleted when the log is truncated.
         wait_for(f"{node.name} to have no more files than at first", lambda: no_more_files(node))
 
     def closed():
@@ -396,7 +403,7 @@ def nothing_is_left(fleet, first_descriptors, first_files):
     wait_for(f"n1 to have its {first_descriptors} descriptors", closed)
 
 
-def spaces_and_nodes_come_and_go_under_load():
+def space_and_node_churn_keeps_histories_consistent_and_leaks_nothing():
     with Fleet(4, start=False, flags=("--log-keep", "1MiB")) as fleet:
         for node, flags in zip(fleet.members, itertools.cycle((EDGES, NO_EDGES))):
             node.start(*flags)
@@ -410,8 +417,8 @@ def spaces_and_nodes_come_and_go_under_load():
         nothing_is_left(fleet, *at_first)
 
 
-def a_space_that_is_gone_leaves_no_memory():
-    """Each has a copy on one node, and a client with a watch at the other."""
+def deleted_spaces_leak_no_memory():
+    """Each space has its replica on one node, and a watching client on the other."""
     lives, numbers = 600 + int(2 * SECONDS), itertools.count()
     with Fleet(2, start=False) as fleet, concurrent.futures.ThreadPoolExecutor(8) as pool:
         for node, flags in zip(fleet.members, (NO_EDGES, EDGES)):
@@ -438,4 +445,4 @@ def a_space_that_is_gone_leaves_no_memory():
 
 
 if __name__ == "__main__":
-    run([spaces_and_nodes_come_and_go_under_load, a_space_that_is_gone_leaves_no_memory])
+    run([space_and_node_churn_keeps_histories_consistent_and_leaks_nothing, deleted_spaces_leak_no_memory])

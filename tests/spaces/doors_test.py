@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Unchanged clients reach a space by each door, at a node with its copy and at one without, at home and on edges."""
+"""Tests each way for an unmodified client to reach a space, at nodes with and without a replica, on main and worker threads."""
 import concurrent.futures
 import contextlib
 import json
@@ -44,7 +44,7 @@ def listens(host, port):
 
 
 def create(name, on, *flags):
-    """With a port for each of `flags`."""
+    """Creates a space with one new port for each of `flags`, waits until all nodes listen, and returns the ports."""
     ports = free_ports(len(flags))
     fleet.create(name, "--on", on, *(f"{flag}=:{port}" for flag, port in zip(flags, ports)))
     wait_for("its ports", lambda: all(listens(node.host, port) for node in fleet.members for port in ports))
@@ -78,7 +78,7 @@ def use_etcdctl(name, node, port):
     refused("the fleet places its copies", ctl, "member", "remove", f"{status['leader']:x}")
 
 
-def etcdctl_has_an_etcd_of_its_own_at_every_node():
+def etcdctl_sees_a_space_as_a_separate_etcd_at_every_node():
     for name, on, nodes in (("one", "n1", fleet.members), ("two", "n2", [n2])):
         port, = create(name, on, "--listen")
         for node in nodes:
@@ -105,7 +105,7 @@ def a_port_leads_to_its_space_and_no_other():
     assert page(n1.admin, "/health", **{"quorate-space": "none"}) == 404
 
 
-def a_taken_port_is_tried_again_and_goes_with_its_space():
+def a_busy_port_is_retried_and_closes_when_its_space_is_deleted():
     port, = free_ports(1)
     with socket.create_server((n2.host, port)):
         fleet.create("brief", "--on", "n1", "--listen", f":{port}")
@@ -130,7 +130,7 @@ def a_port_of_the_node_itself_is_refused():
     refused("no space", fleet.describe, "greedy")
 
 
-def websockets_and_our_own_clients_name_a_space():
+def websocket_and_quorate_clients_select_a_space_by_name():
     for name in ("ours0", "ours1"):
         create(name, "n1")
     with contextlib.closing(WebSocket(n2.etcd, "/v3/watch", ["quorate-space: ours0"])) as stream:
@@ -153,7 +153,7 @@ def websockets_and_our_own_clients_name_a_space():
         assert Tenant(n1.etcd, name).call("KV/Range", key=b"bench/", range_end=b"bench0", count_only=True).count > 0
 
 
-def watches_and_waits_go_on_while_the_copy_moves():
+def watches_and_lock_waits_continue_while_the_replica_moves():
     create("moving", "n1")
     tenants = [Tenant(node.etcd, "moving") for node in fleet.members]
     quiet = [Watch(tenant, key=b"quiet") for tenant in tenants]
@@ -170,7 +170,7 @@ def watches_and_waits_go_on_while_the_copy_moves():
                  for node in fleet.members]
         wait_for("three to wait", lambda: len(fleet.call("locks/list", {"name": "l"}, "moving")["locks"][0].get("waiters", [])) == 3)
         first = [tenants[0].put(b"busy") for _ in range(3)][-1]
-        tenants[0].call("KV/Compact", "Compaction", revision=first)  # past where the quiet ones began
+        tenants[0].call("KV/Compact", "Compaction", revision=first)  # Compacts past the start revision of the quiet watches.
         busy = [Watch(tenant, key=b"busy", start_revision=first) for tenant in tenants]
         writer = pool.submit(write)
         move("moving", "n2")
@@ -196,14 +196,15 @@ def kazoo(node, port):
         client.stop()
 
 
-def kazoo_keeps_its_session_with_a_copy_and_without():
+def kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica():
     (port,), (other_port,) = (create(name, "n1", "--listen-zookeeper") for name in ("zoo", "other-zoo"))
     with kazoo(n1, port) as near, kazoo(n3, port) as far, kazoo(n3, other_port) as other:
         told, large = threading.Event(), os.urandom(900_000)
         assert far.exists("/near", lambda event: told.set()) is None
         near.create("/near", ephemeral=True)
         assert told.wait(PATIENCE_SECONDS)
-        far.create("/far", large, [make_acl("ip", "127.0.0.1", all=True)], ephemeral=True)  # the client's address, not n3's
+        # The ACL must see the client's address, not n3's.
+        far.create("/far", large, [make_acl("ip", "127.0.0.1", all=True)], ephemeral=True)
         far.create("/of-n3", acl=[make_acl("ip", n3.host, all=True)])
         assert far.get("/far")[0] == large
         with contextlib.suppress(NoAuthError):
@@ -214,7 +215,7 @@ def kazoo_keeps_its_session_with_a_copy_and_without():
             assert client.retry(client.set, path, b"moved").ephemeralOwner == wait_for("its session", lambda: client.client_id)[0]
 
 
-def consul_and_dns_are_relayed():
+def consul_and_dns_requests_work_at_a_node_without_a_replica():
     http, dns = create("catalogue", "n3", "--listen-consul", "--listen-dns")
     near, far = (consul.Consul(node.host, http) for node in (n3, n1))
     assert far.kv.put("k", "v" * 400_000) and far.kv.get("k") == near.kv.get("k")
@@ -222,11 +223,11 @@ def consul_and_dns_are_relayed():
     wait_for("a leader in the catalogue", far.status.leader)
     for on in ("n3", "n1"):
         move("catalogue", on)
-        for tcp in (False, True):  # asked at n1
+        for tcp in (False, True):  # The queries go to n1.
             wait_for("an answer", lambda: socket.inet_aton("192.0.2.7") in dns_wire.ask(dns, "web.service.consul", tcp=tcp, patience=2).bytes)
 
 
-def garbage_stops_nobody():
+def invalid_space_names_and_random_bytes_do_not_disrupt_service():
     ports = create("rough", "n1", "--listen", "--listen-zookeeper", "--listen-consul", "--listen-dns")
     chance = random.Random(1)
     for node in (n1, n2):
@@ -273,7 +274,9 @@ if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
     with three_nodes(prepare=bind_by_flags) as fleet:
         n1, n2, n3 = fleet.members
-        run([etcdctl_has_an_etcd_of_its_own_at_every_node, a_port_leads_to_its_space_and_no_other,
-             a_taken_port_is_tried_again_and_goes_with_its_space, a_port_of_the_node_itself_is_refused, websockets_and_our_own_clients_name_a_space,
-             watches_and_waits_go_on_while_the_copy_moves, kazoo_keeps_its_session_with_a_copy_and_without, consul_and_dns_are_relayed,
-             garbage_stops_nobody, a_watch_outlives_the_node_that_served_it, nodes_stop_cleanly_with_clients_in_their_spaces])
+        run([etcdctl_sees_a_space_as_a_separate_etcd_at_every_node, a_port_leads_to_its_space_and_no_other,
+             a_busy_port_is_retried_and_closes_when_its_space_is_deleted, a_port_of_the_node_itself_is_refused,
+             websocket_and_quorate_clients_select_a_space_by_name, watches_and_lock_waits_continue_while_the_replica_moves,
+             kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
+             invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
+             nodes_stop_cleanly_with_clients_in_their_spaces])

@@ -1,4 +1,4 @@
-"""A cluster for tests of spaces. Node i lives on 127.0.0.i, so that all can open a space's port."""
+"""Provides a cluster for tests of spaces. Node i uses the address 127.0.0.i, so that all nodes can open the same port for a space."""
 import base64
 import json
 import pathlib
@@ -28,7 +28,7 @@ class Fleet(Cluster):
         member.etcd = member.etcd.replace("127.0.0.1", member.host)
 
     def wait_healthy(self):
-        """And until each has told its name: only then it gets copies."""
+        """Also waits until every node has published its name, because a node gets no replicas before that."""
         super().wait_healthy()
         wait_for("all nodes to be up", lambda: all(node["state"] != "unstarted" for node in self.call("spaces/set-policy")["nodes"]))
 
@@ -47,7 +47,7 @@ class Fleet(Cluster):
         return done
 
     def call(self, path, body=None, space=None, at=None, headers=None):
-        """Of the JSON gateway."""
+        """Calls the JSON gateway, and returns the parsed response. Raises CommandFailed on an HTTP error."""
         headers = {**(headers or {}), **({"quorate-space": space} if space else {})}
         request = urllib.request.Request(f"http://{(at or self.running()[0]).etcd}/v3/{path}", json.dumps(body or {}).encode(), headers)
         try:
@@ -62,7 +62,7 @@ class Fleet(Cluster):
             return answer.read().decode()
 
     def create(self, name, *flags):
-        """Returns when it serves."""
+        """Creates a space, waits until it serves, and returns its description."""
         self.quorate("space", "create", name, *flags)
         return self.wait_serving(name)
 
@@ -82,7 +82,7 @@ class Fleet(Cluster):
         return wait_for(f"space {name} to serve" + (f" on {on}" if on else ""), settled)
 
     def put(self, space, key, value, at=None):
-        """Until it was acknowledged."""
+        """Writes a key, and retries until the write is acknowledged."""
         return wait_for(f"a put in {space}", lambda: self.call("kv/put", {"key": b64(key), "value": b64(value)}, space, at))
 
     def get(self, space, key, at=None):
@@ -90,7 +90,7 @@ class Fleet(Cluster):
         return base64.b64decode(found[0].get("value", "")).decode() if found else None
 
     def add_node(self, former=None, flags=()):
-        """`former`: one that was dropped, whose name and addresses it has."""
+        """Adds a node and starts it. If `former` is a dropped node, the new node reuses its name and addresses."""
         member = former or Member(self, len(self.members), free_ports(3))
         self.house(member)
         wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.peer}"))
@@ -101,7 +101,7 @@ class Fleet(Cluster):
         return member
 
     def drop_node(self, member):
-        """One that was removed."""
+        """Kills a node that was already removed from the membership, and deletes its data."""
         self.members = [each for each in self.members if each is not member]
         self.size -= 1
         member.kill()

@@ -1,26 +1,29 @@
-"""What clients were told by one space, from its creation to its deletion, and whether one order explains it."""
+"""Records the responses that clients got from one space during its lifetime, and checks that one order of writes explains them."""
 import bisect
 import collections
 import itertools
 import threading
 
-REGISTERS = [b"r%d" % number for number in range(4)]  # keys that are written and never deleted
+REGISTERS = [b"r%d" % number for number in range(4)]  # These keys are written but never deleted.
 
 
 class History:
-    """Each revision is one put or the end of some leases, and no value is written twice. Any thread may add."""
+    """The history of one space. Any thread may record responses.
+
+    The checks assume that each revision is one put or the expiry of leases, and that no value is written twice.
+    """
 
     def __init__(self, name, id, base=1, registers=()):
-        """`registers`: what it has at revision `base`, if it was restored."""
+        """If the space was restored, `registers` holds its key-value pairs at revision `base`."""
         self.name, self.id, self.base = name, id, base
         self.lock = threading.Lock()
-        self.newest = base  # of all answers so far: what begins now must see it
+        self.newest = base  # The highest revision in any response so far. Every later request must see it.
         self.watched = base
-        self.changes = {kv.mod_revision: (kv.key, kv.value) for kv in registers}  # the value of a deletion is None
+        self.changes = {kv.mod_revision: (kv.key, kv.value) for kv in registers}  # A deletion has the value None.
         self.reads = []
-        self.refused = set()  # values that were certainly not written
-        self.leases = {}  # that nobody may end, with their keys
-        self.abandoned = []  # keys of leases that nobody keeps alive
+        self.refused = set()  # Values that were certainly not written.
+        self.leases = {}  # Maps each lease that must not expire to its key.
+        self.abandoned = []  # The keys of leases that are left to expire.
 
     def __str__(self):
         return f"{self.name} ({self.id:x})"
@@ -31,7 +34,7 @@ class History:
         assert value is None or value.startswith(self.name.encode() + b" "), f"{self} has {value} of another space"
 
     def wrote(self, floor, revision, key, value):
-        """`floor` is what `newest` was before the request was sent."""
+        """Records an acknowledged write. `floor` is the value of `newest` before the request was sent."""
         with self.lock:
             assert revision > floor, f"{self}: a write got revision {revision} after {floor} was told"
             self.note(revision, key, value)
@@ -46,7 +49,7 @@ class History:
             self.newest = max(self.newest, revision)
 
     def told(self, events):
-        """By its one watch, which has all keys."""
+        """Records events from the space's only watch, which covers all keys and so must skip no revision."""
         with self.lock:
             for revision, same in itertools.groupby(events, lambda event: event.kv.mod_revision):
                 assert revision == self.watched + 1, f"{self}: its watch went from revision {self.watched} to {revision}"
@@ -56,7 +59,7 @@ class History:
                 self.watched, self.newest = revision, max(self.newest, revision)
 
     def check(self):
-        """When nobody adds any more."""
+        """Checks all reads against the recorded writes. Call it after all threads have stopped recording."""
         written = collections.defaultdict(list)
         for revision, (key, _) in sorted(self.changes.items()):
             written[key].append(revision)

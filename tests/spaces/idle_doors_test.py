@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""What a node has made for a space's clients goes some time after them, and comes back with the next."""
+"""Tests that a node frees a space's frontend some time after its last client leaves, and creates it again for the next client."""
 from fleet import run, wait_for
 from tenant import Tenant, Watch, three_nodes
 
 
-def rooms_are_let_go_and_made_again():
+def an_idle_space_frontend_is_freed_and_recreated_on_demand():
     with three_nodes() as fleet:
         fleet.create("seldom", "--on", "n1")
         tenants = [Tenant(node.etcd, "seldom") for node in fleet.members]
@@ -19,4 +19,4 @@ def rooms_are_let_go_and_made_again():
 
 
 if __name__ == "__main__":
-    run([rooms_are_let_go_and_made_again])
+    run([an_idle_space_frontend_is_freed_and_recreated_on_demand])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A node never serves data that differs from the cluster's: diverged replicas, incomplete snapshots and reused names of spaces."""
+"""Tests that a node serves no wrong data from a diverged replica, an incomplete snapshot, or a deleted space whose name is reused."""
 import concurrent.futures
 import hashlib
 import json
@@ -81,7 +81,7 @@ def a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt():
         start(fleet)
         fleet.wait_healthy()
         consul_put(fleet, "first")
-        victim = diverge(fleet, None, consul_put)  # etcd's keys, and so HASH@REV, do not show it
+        victim = diverge(fleet, None, consul_put)  # Only Consul data differs, so the hash of etcd's keys (HASH@REV) does not show it.
         for _ in range(2):  # The quarantine outlasts a restart.
             start(fleet, [victim])
             wait_for("the quarantine", lambda: victim.metric("quorate_replicas_quarantined") == 1)
@@ -97,11 +97,11 @@ def a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt():
                                        capture_output=True, text=True).stdout
         assert "quarantined" in through_admin, through_admin
 
-        for name in "abc":  # It could not start their replicas.
+        for name in "abc":  # The quarantined node could not start their replicas.
             fleet.create(name, "--copies", "1")
             fleet.put(name, "key", "value", at=fleet.members[0])
 
-        # Its vote still counts, and it does not keep leading.
+        # The quarantined node's vote still counts, but the node does not stay leader.
         first, second = fleet.members[:2]
         first.kill()
         fleet.put(None, "with", "its vote", at=second)
@@ -143,7 +143,7 @@ def check_rebuild_of_a_diverged_and_damaged_replica(space):
         victim = diverge(fleet, space, write)
         table = max(victim.data_dir.glob("keyspace/db/*.sst"), key=lambda file: file.stat().st_size)
         data = bytearray(table.read_bytes())
-        data[len(data) // 2] ^= 1  # A start does not read large values.
+        data[len(data) // 2] ^= 1  # Startup does not read large values.
         table.write_bytes(data)
         start(fleet, [victim])
         assert victim.process.wait(PATIENCE_SECONDS) != 0 and "the keyspace is damaged" in victim.log_text()
@@ -182,7 +182,7 @@ def the_finding_ends_when_the_differing_replica_is_removed():
 
 
 def with_another_state_hash(snapshot):
-    """The same file with valid checksums, but with a state hash that its rows do not have (docs/reference/disk-format.md)."""
+    """Returns the snapshot with valid checksums, but with a state hash that does not match its rows (docs/reference/disk-format.md)."""
     data = bytearray(snapshot)
     end = struct.unpack_from("<I", data, 8)[0] - 4
     data[end - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes.
@@ -191,7 +191,7 @@ def with_another_state_hash(snapshot):
     return bytes(data)
 
 
-def a_snapshot_whose_rows_lack_its_state_hash_is_not_restored():
+def a_snapshot_with_a_mismatched_state_hash_is_not_restored():
     with Fleet(1) as fleet:
         fleet.put(None, "key", "value")
         path = fleet.directory / "backup.snap"
@@ -206,7 +206,7 @@ def a_snapshot_whose_rows_lack_its_state_hash_is_not_restored():
         assert done.returncode != 0 and "state hash" in done.stderr, done
 
 
-def a_snapshot_whose_rows_lack_its_state_hash_is_not_saved():
+def a_snapshot_with_a_mismatched_state_hash_is_not_saved():
     with Fleet(1) as fleet:
         good, target = fleet.directory / "good.snap", fleet.directory / "saved.snap"
         fleet.put(None, "key", "value")
@@ -251,7 +251,7 @@ def a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name():
         wait_for("the name to be free", lambda: fleet.quorate("space", "create", "shop", "--copies", "1", "--on", "n1"))
         fleet.put("shop", "key", "new", at=first)
 
-        # It reaches one node that knows of the deletion, and no leader from which it could catch up.
+        # The restarted node reaches one node that knows of the deletion, but no leader from which it could catch up.
         for member in others:
             member.kill()
         away.start()
@@ -269,5 +269,5 @@ if __name__ == "__main__":
     run([a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt,
          a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients, without_a_majority_a_difference_is_only_reported,
          a_diverged_replica_that_fails_its_own_checksums_is_rebuilt, the_finding_ends_when_the_differing_replica_is_removed,
-         a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_snapshot_whose_rows_lack_its_state_hash_is_not_saved,
+         a_snapshot_with_a_mismatched_state_hash_is_not_restored, a_snapshot_with_a_mismatched_state_hash_is_not_saved,
          a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a space's users, quota, floods and slow watchers do, stays in it."""
+"""Tests that the users, quota, request floods and slow watchers of one space do not affect other spaces."""
 import contextlib
 import ssl
 import subprocess
@@ -19,11 +19,11 @@ def create(*names, flags=()):
         settle_in(fleet, name)
 
 
-def a_token_holds_in_its_own_space_only():
+def an_auth_token_is_valid_only_in_its_own_space():
     create("red", "blue")
     tokens = {name: Tenant(n1.etcd, name).enable_users(name) for name in ("red", "blue")}
     for node in fleet.members:
-        # First of all: a node that has yet to hear of the space does not take it for one without users.
+        # This check comes first: a node that has not yet used the space must not assume that the space has no users.
         refused("user name is empty", fleet.call, "maintenance/snapshot", space="blue", at=node)
         assert Tenant(node.etcd, "red").showing(tokens["red"]).get(b"whose") == b"red"
         stranger = Tenant(node.etcd, "blue").showing(tokens["red"])
@@ -34,7 +34,7 @@ def a_token_holds_in_its_own_space_only():
     assert not Tenant(n1.etcd).call("Auth/AuthStatus").enabled
 
 
-def a_fence_holds_in_its_own_space_only():
+def a_fencing_token_is_valid_only_in_its_own_space():
     create("locked", "unlocked")
     for name in ("locked", "unlocked"):
         fleet.call("locks/guard", {"name": "l", "prefix": b64("guarded/")}, name, n3)
@@ -43,7 +43,7 @@ def a_fence_holds_in_its_own_space_only():
     refused("fenced", fleet.call, "kv/put", {"key": b64("guarded/k")}, "unlocked", n2, fence)
 
 
-def a_full_space_alone_has_the_alarm():
+def exceeding_a_quota_raises_the_alarm_only_in_that_space():
     create("full", "roomy", flags=("--quota", "1MiB"))
     full = Tenant(n2.etcd, "full")
     refused("database space exceeded", full.call, "KV/Put", key=b"k", value=MIB)
@@ -57,8 +57,8 @@ def a_full_space_alone_has_the_alarm():
     full.call("KV/Put", key=b"k")
 
 
-def a_flood_and_watchers_that_do_not_read_hold_up_nobody():
-    """More than a link's 64 MiB is asked at once, and then answered at once."""
+def a_write_flood_and_stalled_watchers_do_not_block_other_spaces():
+    """Sends more than a peer link's limit of 64 MiB at once, and then reads all of it in one response."""
     create("loud", "calm")
     slow = [Watch(Tenant(node.etcd, "loud"), key=b"k", range_end=b"l") for node in (n2, n3)]
     calm = Tenant(n3.etcd, "calm")
@@ -70,7 +70,7 @@ def a_flood_and_watchers_that_do_not_read_hold_up_nobody():
         if all(put.done() for put in puts):
             break
     revisions = sorted(put.result().header.revision for put in puts)
-    everything = loud[0].begin("KV/Range", key=b"k", range_end=b"l", sort_order="DESCEND")  # sorted, so in one piece
+    everything = loud[0].begin("KV/Range", key=b"k", range_end=b"l", sort_order="DESCEND")  # A sorted range is returned in one piece.
     assert calm.get(b"whose") == b"calm"
     assert [kv.value for kv in everything.result().kvs] == [MIB] * 70
     for watch in slow:
@@ -82,7 +82,7 @@ def a_flood_and_watchers_that_do_not_read_hold_up_nobody():
 
 @contextlib.contextmanager
 def secure_node():
-    """With the spaces red and blue. Yields it and a maker of tenants over TLS; `node.etcd` is in the clear."""
+    """Starts a TLS node with the spaces red and blue. Yields the node and a factory for TLS clients. `node.etcd` is a plaintext port."""
     with Fleet(1, start=False) as lone:
         node, ca = lone.members[0], Ca(lone.directory / "tls", "ca")
         secure, node.red, node.consul = (f"127.0.0.1:{port}" for port in free_ports(3))
@@ -104,7 +104,7 @@ def secure_node():
         yield node, tenant
 
 
-def the_server_name_chooses_and_never_falls_through():
+def the_tls_server_name_selects_the_space_and_unknown_spaces_are_refused():
     with secure_node() as (node, tenant):
         for name, whose in (("red.n1.fleet.test", b"red"), ("BLUE.n1.fleet.test", b"blue"), ("default.n1.fleet.test", b"default"),
                             ("n1.fleet.test", b"default"), ("red.old.test", b"default"), (None, b"default")):
@@ -122,8 +122,8 @@ def the_server_name_chooses_and_never_falls_through():
         assert urllib.request.urlopen(put, timeout=PATIENCE_SECONDS, context=context).read().strip() == b"true"
 
 
-def signed_tokens_and_certificates_hold_in_one_space():
-    """All three have a root at the same revision, under one key and one authority."""
+def signed_tokens_and_certificates_are_valid_in_only_one_space():
+    """All three spaces have a root user at the same auth revision, and share one signing key and one certificate authority."""
     with secure_node() as (node, tenant):
         users = {"red": "root@red", "blue": "root@blue", "default": "root"}
         tokens = {name: Tenant(node.etcd, name).enable_users("same") for name in users}
@@ -137,7 +137,7 @@ def signed_tokens_and_certificates_hold_in_one_space():
                     refused("permission denied" if asked == "default" else "user name is empty", certified.get, b"whose")
 
 
-def flags_that_cannot_be_meant_are_refused():
+def invalid_space_routing_flags_are_refused():
     for words, *flags in (("small letters", "--listen-etcd", f"{n1.etcd}=Red"), ("--listen-dns", "--listen-dns", "=red"),
                           ("in TLS only", "--space-domain", "fleet.test"),
                           ("own name n1.fleet.test", "--space-domain", "fleet.test", "--auto-tls", "--advertise-etcd", "n1.fleet.test:1")):
@@ -149,6 +149,7 @@ def flags_that_cannot_be_meant_are_refused():
 if __name__ == "__main__":
     with three_nodes() as fleet:
         n1, n2, n3 = fleet.members
-        run([a_token_holds_in_its_own_space_only, a_fence_holds_in_its_own_space_only, a_full_space_alone_has_the_alarm,
-             a_flood_and_watchers_that_do_not_read_hold_up_nobody, the_server_name_chooses_and_never_falls_through,
-             signed_tokens_and_certificates_hold_in_one_space, flags_that_cannot_be_meant_are_refused])
+        run([an_auth_token_is_valid_only_in_its_own_space, a_fencing_token_is_valid_only_in_its_own_space,
+             exceeding_a_quota_raises_the_alarm_only_in_that_space, a_write_flood_and_stalled_watchers_do_not_block_other_spaces,
+             the_tls_server_name_selects_the_space_and_unknown_spaces_are_refused, signed_tokens_and_certificates_are_valid_in_only_one_space,
+             invalid_space_routing_flags_are_refused])

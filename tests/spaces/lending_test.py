@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Busy spaces run on the edges, and are no different there: whatever is asked of them, and whatever happens to their nodes."""
+"""Tests that busy spaces are offloaded to worker threads, and behave there as on the main thread, even when nodes fail."""
 import contextlib
 import re
 import signal
@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from fleet import PATIENCE_SECONDS, QUORATE, Fleet, free_ports, run, wait_for
-from cluster import SANITIZER_FLAGS  # fleet.py has made its folder known
+from cluster import SANITIZER_FLAGS  # Importing fleet.py puts this module's folder on sys.path.
 from kazoo.client import KazooClient
 from tenant import EDGES, WORKERS, Tenant, Watch, for_all_cases, refused, settle_in
 
@@ -18,7 +18,7 @@ EDGE_NAMES = [f"edge-{number + 1}" for number in range(WORKERS)]
 
 @contextlib.contextmanager
 def load(nodes, words):
-    """For as long as it is needed, whatever becomes of the nodes."""
+    """Runs `quorate bench` against `nodes` for the duration of the block, and ignores its errors."""
     endpoints = ",".join(node.etcd for node in nodes)
     with subprocess.Popen([QUORATE, "bench", *words.split(), "--seconds", "3600", "--endpoints", endpoints],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as bench:
@@ -45,7 +45,7 @@ def wait_lent(nodes, count):
         wait_for(f"{node.name} to have lent {count} spaces", lambda: sum(lent(node)) == count)
 
 
-def connections_follow_a_space_out_and_go_back():
+def connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed():
     with Fleet(1, flags=EDGES) as alone:
         node, = alone.members
         alone.create("small")
@@ -62,8 +62,8 @@ def connections_follow_a_space_out_and_go_back():
         wait_for("them to be back", lambda: spread_after_puts() == [2] * WORKERS and lent(node) == [0] * WORKERS)
 
 
-def busy_spaces_are_spread_over_the_edges():
-    """And stay so for the cases that follow. n4 has no copy."""
+def busy_spaces_are_spread_over_the_worker_threads():
+    """The load keeps running, so the spaces stay offloaded for the cases that follow. n4 has no replica."""
     for number, name in enumerate(SPACES):
         fleet.create(name, "--on", "n1,n2,n3", "--protocol", PROTOCOLS[number % 3])
         settle_in(fleet, name)
@@ -81,7 +81,7 @@ def copies_agree(name):
     assert len({hash_at(node) for node in fleet.members}) == 1
 
 
-def clients_get_all_that_they_get_at_home():
+def offloaded_spaces_serve_keys_watches_leases_and_locks():
     for name, node in zip(SPACES, 2 * fleet.members):
         tenant = Tenant(node.etcd, name)
         with contextlib.closing(Watch(tenant, needs_leader=False, key=b"\0", range_end=b"\0")) as watch:
@@ -100,7 +100,7 @@ def clients_get_all_that_they_get_at_home():
     assert re.search(r'quorate_space_size_bytes{space="s0"} [1-9]', fleet.metrics(holders[0]))
 
 
-def large_answers_cross_to_a_node_without_a_copy():
+def large_responses_reach_a_node_without_a_replica():
     tenant = Tenant(fleet.members[3].etcd, "s1")
     for number in range(8):
         tenant.put(b"large%d" % number, bytes([number]) * (1 << 20))
@@ -109,9 +109,9 @@ def large_answers_cross_to_a_node_without_a_copy():
     wait_lent(holders, len(SPACES))
 
 
-def a_flood_of_a_lent_space_is_served_whole():
+def every_write_of_a_flood_to_an_offloaded_space_succeeds():
     flooder = Tenant(holders[0].etcd, "s3")
-    mib = 20 if SANITIZER_FLAGS else 64  # above the space's share of 16; a sanitized server would let more time out
+    mib = 20 if SANITIZER_FLAGS else 64  # Exceeds the space's share of 16 MiB. Under a sanitizer, a larger flood would time out.
     flood = [flooder.begin("KV/Put", key=b"flood", value=bytes(1 << 20)) for _ in range(mib)]
     neighbour = Tenant(holders[0].etcd, "s1")
     while not all(put.done() for put in flood):
@@ -120,12 +120,12 @@ def a_flood_of_a_lent_space_is_served_whole():
     wait_lent(holders, len(SPACES))
 
 
-def a_flood_holds_up_no_neighbour():
-    """The flooded space cannot commit, so its writes stay queued. A write to the lent neighbour must overtake all of them.
+def queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space():
+    """The flooded space cannot commit, so its writes stay queued. A write to the offloaded neighbour must overtake all of them.
 
-    The flooded node's election timeout is long, so that it gives up neither the space's leader nor a write of the flood.
+    The flooded node has a long election timeout, so that it neither gives up on the space's leader nor times out a queued write.
     """
-    mib, node_limit_mib = bytes(1 << 20), 32  # the limit is on writes in flight, for all spaces together
+    mib, node_limit_mib = bytes(1 << 20), 32  # The limit covers the in-flight writes of all spaces together.
     with Fleet(2, start=False, flags=EDGES) as pair:
         node, other = pair.members[0].start("--election-timeout", "50000", "--heartbeat-interval", "100"), pair.members[1].start()
         pair.wait_healthy()
@@ -146,7 +146,7 @@ def a_flood_holds_up_no_neighbour():
             assert not any(put.done() for put in flood), "the neighbour had to wait until writes of the flood ended"
 
 
-def a_quota_and_a_backup_reach_them():
+def quotas_and_backups_work_on_offloaded_spaces():
     fleet.quorate("space", "update", "s2", "--quota", "1KiB")
     wait_for("the alarm", lambda: fleet.describe("s2").get("alarmed"))
     refused("database space exceeded", Tenant(holders[0].etcd, "s2").call, "KV/Put", key=b"k")
@@ -158,7 +158,7 @@ def a_quota_and_a_backup_reach_them():
     wait_lent(holders, len(SPACES))
 
 
-def one_stays_at_home_while_zookeeper_has_a_client_there():
+def a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client():
     port, = free_ports(1)
     fleet.quorate("space", "update", "s4", "--listen-zookeeper", f":{port}")
     wait_lent(holders, len(SPACES))
@@ -172,7 +172,7 @@ def one_stays_at_home_while_zookeeper_has_a_client_there():
     wait_lent(holders, len(SPACES))
 
 
-def nodes_pause_die_and_stop():
+def offloaded_spaces_survive_paused_killed_and_stopped_nodes():
     for node, how in zip(holders, (signal.SIGSTOP, signal.SIGKILL, signal.SIGTERM)):
         if how == signal.SIGSTOP:
             node.process.send_signal(how)
@@ -189,7 +189,7 @@ def nodes_pause_die_and_stop():
     assert [fleet.get(name, "without", at=holders[2]) for name in SPACES] == [holders[2].name] * len(SPACES)
 
 
-def transactions_moves_and_deletions_call_them_home():
+def transactions_moves_and_deletions_reclaim_offloaded_spaces():
     succeeds("bench", "dtx", "--across", "s0,s1", "--seconds", "2", "--endpoints", holders[0].etcd)
     wait_lent(holders, len(SPACES))
     with load(holders[:1], "dtx --across s0,s1"):
@@ -204,10 +204,12 @@ def transactions_moves_and_deletions_call_them_home():
 
 
 if __name__ == "__main__":
-    election_ms = "15000" if SANITIZER_FLAGS else "1000"  # Requests time out after 5 s and two of these. Sanitized nodes need longer for a flood.
+    # A request times out after 5 s plus two election timeouts. Under a sanitizer, nodes need longer for a flood.
+    election_ms = "15000" if SANITIZER_FLAGS else "1000"
     with for_all_cases(Fleet(4, flags=(*EDGES, "--election-timeout", election_ms))) as fleet, contextlib.ExitStack() as loads:
         holders = fleet.members[:3]
-        run([connections_follow_a_space_out_and_go_back, a_flood_holds_up_no_neighbour, busy_spaces_are_spread_over_the_edges,
-             clients_get_all_that_they_get_at_home, large_answers_cross_to_a_node_without_a_copy, a_quota_and_a_backup_reach_them,
-             a_flood_of_a_lent_space_is_served_whole, one_stays_at_home_while_zookeeper_has_a_client_there,
-             nodes_pause_die_and_stop, transactions_moves_and_deletions_call_them_home])
+        run([connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed, queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space,
+             busy_spaces_are_spread_over_the_worker_threads, offloaded_spaces_serve_keys_watches_leases_and_locks,
+             large_responses_reach_a_node_without_a_replica, quotas_and_backups_work_on_offloaded_spaces,
+             every_write_of_a_flood_to_an_offloaded_space_succeeds, a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client,
+             offloaded_spaces_survive_paused_killed_and_stopped_nodes, transactions_moves_and_deletions_reclaim_offloaded_spaces])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A space from its creation to its deletion, and what operators are told of it."""
+"""Tests the life cycle of a space from creation to deletion, and the messages that operators see."""
 import json
 import signal
 import subprocess
@@ -18,14 +18,14 @@ def all_sleep(fleet):
                                                 if copy["role"] != "unreachable"))
 
 
-def spaces_of_each_protocol_sleep_wake_and_outlive_their_nodes():
+def quiesced_spaces_of_each_protocol_fail_over_catch_up_and_survive_restarts():
     protocols = ("raft", "paxos", "zab")
     with Fleet(3) as fleet:
         for protocol in protocols:
             assert fleet.create(protocol, "--protocol", protocol)["settings"]["protocol"] == protocol
             fleet.put(protocol, "key", protocol)
         assert fleet.get("default", "key") is None
-        for how in (signal.SIGKILL, signal.SIGSTOP):  # the second leaves its links standing
+        for how in (signal.SIGKILL, signal.SIGSTOP):  # SIGSTOP leaves the node's peer links open.
             for protocol in protocols:
                 fleet.quorate("space", "move", protocol, "--leader", "--to", "n3")
             all_sleep(fleet)
@@ -46,7 +46,7 @@ def spaces_of_each_protocol_sleep_wake_and_outlive_their_nodes():
             assert all(fleet.get(protocol, "key", at) == protocol for protocol in protocols for at in fleet.members)
 
 
-def a_lease_ends_while_its_space_sleeps():
+def a_lease_expires_while_its_space_is_quiesced():
     with Fleet(1) as fleet:
         fleet.create("a")
         fleet.call("lease/grant", {"ID": 1, "TTL": 3600}, "a")
@@ -57,7 +57,7 @@ def a_lease_ends_while_its_space_sleeps():
         wait_for("the other to count down", lambda: left - 30 < int(fleet.call("lease/timetolive", {"ID": 1}, "a")["TTL"]) < left)
 
 
-def a_name_comes_again_and_nothing_else():
+def a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data():
     with Fleet(3) as fleet:
         first = fleet.create("a")
         fleet.put("a", "key", "old")
@@ -115,7 +115,7 @@ def a_space_serves_while_the_cluster_has_no_majority():
         fleet.put("a", "key", "after")
 
 
-def mistakes_are_refused_in_words():
+def invalid_space_commands_are_refused_with_an_explanation():
     with Fleet(1) as fleet:
         fleet.create("a")
         for name in ("", "A", "a.b", "a-", "ä", "x" * 64, "a\n"):
@@ -136,7 +136,7 @@ def mistakes_are_refused_in_words():
         assert len(fleet.spaces()) == 1
 
 
-def a_mixed_cluster_has_no_spaces_until_all_know_them():
+def a_mixed_cluster_refuses_spaces_until_all_members_support_them():
     with Fleet(3, start=False) as fleet:
         old = fleet.members[2]
         for member in fleet.members:
@@ -149,6 +149,7 @@ def a_mixed_cluster_has_no_spaces_until_all_know_them():
         fleet.create("a")
 
 
-run([spaces_of_each_protocol_sleep_wake_and_outlive_their_nodes, a_lease_ends_while_its_space_sleeps, a_name_comes_again_and_nothing_else,
-     without_its_quorum_a_space_is_deleted_by_force_only, a_space_serves_while_the_cluster_has_no_majority, mistakes_are_refused_in_words,
-     a_mixed_cluster_has_no_spaces_until_all_know_them])
+run([quiesced_spaces_of_each_protocol_fail_over_catch_up_and_survive_restarts, a_lease_expires_while_its_space_is_quiesced,
+     a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data, without_its_quorum_a_space_is_deleted_by_force_only,
+     a_space_serves_while_the_cluster_has_no_majority, invalid_space_commands_are_refused_with_an_explanation,
+     a_mixed_cluster_refuses_spaces_until_all_members_support_them])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What becomes of spaces when copies, nodes or a keyspace are lost."""
+"""Tests the recovery of spaces after the loss of replicas, nodes or a keyspace."""
 import contextlib
 import json
 import secrets
@@ -9,12 +9,12 @@ import threading
 
 from backup_test import BUMP, names, offline, refused
 from fleet import PATIENCE_SECONDS, QUORATE, Fleet, run, wait_for
-from cluster import Proxy  # fleet.py has made its folder known
+from cluster import Proxy  # Importing fleet.py puts this module's folder on sys.path.
 
 PROTOCOLS = ("raft", "paxos", "zab")
 
 
-def a_space_goes_on_from_the_log_of_its_last_copy():
+def a_space_is_recovered_from_the_log_of_its_last_replica():
     with Fleet(3) as fleet:
         for name in (*PROTOCOLS, "forced"):
             fleet.create(name, "--on", "n2,n3", "--protocol", name if name in PROTOCOLS else "raft")
@@ -22,7 +22,7 @@ def a_space_goes_on_from_the_log_of_its_last_copy():
         refused("no majority is lost", fleet.quorate("space", "recover", "raft", check=False))
         fleet.node("n3").kill()
         fleet.node("n2").kill()
-        fleet.node("n2").start()  # what it had executed is in its log alone now, and nobody tells it that this is decided
+        fleet.node("n2").start()  # The writes that n2 had applied are only in its log, and no leader can tell it that they are committed.
         wait_for("the survivor", lambda: [copy["role"] for copy in fleet.describe("raft")["copies"]] == ["follower", "unreachable"])
 
         save = ("snapshot", "save", fleet.directory / "all.snap", "--all-spaces")
@@ -70,12 +70,12 @@ def a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others():
         assert fleet.get("far", "stored") == "far"
 
 
-def after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken():
+def after_keyspace_damage_replicas_are_rebuilt_and_a_sole_replica_is_marked_broken():
     with Fleet(3) as fleet:
         victim, file = fleet.node("n1"), fleet.directory / "a.snap"
         fleet.put("default", "k", "v")
         fleet.quorate("space", "save", "default", file)
-        fleet.quorate("space", "restore", "shared", file, at=victim)  # so the log does not have their beginning
+        fleet.quorate("space", "restore", "shared", file, at=victim)  # A restored space's initial state is not in the log.
         fleet.quorate("space", "restore", "lone", file, "--on", "n1", at=victim)
         fleet.wait_serving("shared")
         victim.kill(signal.SIGTERM)
@@ -102,7 +102,7 @@ def a_restore_whose_node_is_lost_frees_its_name():
         wait_for("the policy", lambda: fleet.quorate("space", "nodes", "--replace-after", "1s"))
         wait_for("nothing to be left", lambda: names(fleet) == ["a"])
         fleet.quorate("space", "restore", "a", file, "--replace", "--on", "n1,n2,n3")
-        assert names(fleet) == ["a"]  # the former one takes no more writes
+        assert names(fleet) == ["a"]  # The replaced space accepts no more writes.
         wait_for("the doctor to miss a copy", lambda: "space a: fewer copies" in fleet.quorate("doctor", check=False).stdout)
 
 
@@ -124,8 +124,8 @@ class PausingProxy(Proxy):
         self.end([source, sink])
 
 
-def a_restore_that_is_given_up_after_its_last_byte_says_so():
-    """The other nodes die during the upload. So the restoring node takes the last byte, but cannot commit that the space serves."""
+def a_restore_abandoned_after_its_upload_reports_the_failure():
+    """The other nodes die during the upload, so the restoring node receives the last byte but cannot commit the restore."""
     with Fleet(3) as fleet, contextlib.closing(PausingProxy(fleet.members[0].etcd, 100_000)) as proxy:
         file, (lost, *others) = fleet.directory / "a.snap", fleet.members
         fleet.create("a")
@@ -139,7 +139,7 @@ def a_restore_that_is_given_up_after_its_last_byte_says_so():
                 node.kill()
             proxy.resumed.set()
             wait_for("the last byte to arrive", lambda: 'space="b"' in fleet.metrics(lost))
-            fleet.metrics(lost)  # a later turn of the node's loop: the answer to the last piece has left
+            fleet.metrics(lost)  # This takes another event loop iteration, so the reply to the last chunk has been sent.
             lost.kill()
             for node in others:
                 node.start()
@@ -150,6 +150,6 @@ def a_restore_that_is_given_up_after_its_last_byte_says_so():
 
 
 if __name__ == "__main__":
-    run([a_space_goes_on_from_the_log_of_its_last_copy, a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others,
-         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken, a_restore_whose_node_is_lost_frees_its_name,
-         a_restore_that_is_given_up_after_its_last_byte_says_so])
+    run([a_space_is_recovered_from_the_log_of_its_last_replica, a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others,
+         after_keyspace_damage_replicas_are_rebuilt_and_a_sole_replica_is_marked_broken, a_restore_whose_node_is_lost_frees_its_name,
+         a_restore_abandoned_after_its_upload_reports_the_failure])

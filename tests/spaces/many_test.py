@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A hundred spaces on three nodes, with --thousand a thousand: a neighbour writes much, a node is killed, one replaced, all restarted."""
+"""Runs 100 spaces (1,000 with --thousand) on three nodes, through heavy writes to one space, a node replacement and full restarts."""
 import concurrent.futures
 import re
 import shutil
@@ -17,7 +17,7 @@ def for_each(do):
         return list(pool.map(do, NAMES))
 
 
-def many_spaces_come_through():
+def many_spaces_keep_their_data_through_node_replacement_and_restarts():
     with Fleet(3, flags=("--election-timeout", "1s")) as fleet:
         def all_serve():
             for left in range(len(NAMES) - 100, -1, -100):  # Only a few spaces move at once, so each hundred gets its own wait.
@@ -52,4 +52,4 @@ def many_spaces_come_through():
             assert for_each(lambda name: fleet.get(name, key, last)) == NAMES
 
 
-run([many_spaces_come_through])
+run([many_spaces_keep_their_data_through_node_replacement_and_restarts])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Copies move while their spaces serve: by hand, to a new node, off a dead one, off one that leaves."""
+"""Tests moving replicas while their spaces serve: manually, to a new node, off a dead node, and off a draining node."""
 import contextlib
 import http.client
 import itertools
@@ -11,7 +11,10 @@ from fleet import QUORATE, CommandFailed, Fleet, b64, run, wait_for
 
 @contextlib.contextmanager
 def written_to(fleet, names):
-    """Afterwards each space has all that was acknowledged, under the revision that was told, and nothing of another."""
+    """Writes to the spaces for the duration of the block.
+
+    Afterwards, checks that each space has every acknowledged write at the reported revision, and no data of another space.
+    """
     stop, acknowledged = threading.Event(), {name: {} for name in names}
 
     def write():
@@ -47,7 +50,7 @@ def create_mixed(fleet, count, *flags):
     return names
 
 
-def the_only_copy_of_megabytes_goes_away_and_comes_back():
+def a_large_sole_replica_moves_between_nodes_without_losing_writes():
     with Fleet(3) as fleet:
         fleet.create("a", "--on", "n1")
         for number in range(24):
@@ -66,7 +69,7 @@ def the_only_copy_of_megabytes_goes_away_and_comes_back():
 
 @contextlib.contextmanager
 def without_a_failure(fleet, name):
-    """Each node is written to and read from as fast as it answers."""
+    """Reads and writes through every node as fast as possible during the block, and asserts that no request fails."""
     failures, stop = [], threading.Event()
 
     def ask(node, path):
@@ -87,8 +90,8 @@ def without_a_failure(fleet, name):
     assert not failures, failures[:5]
 
 
-def no_request_fails_while_leaders_and_copies_move():
-    """A newcomer has megabytes to load. Elections are slow, so that a busy machine causes none."""
+def no_request_fails_while_leaders_and_replicas_move():
+    """The new replica has megabytes to load. The election timeout is long, so that a busy machine causes no election."""
     with Fleet(4, flags=("--election-timeout", "2000", "--log-keep", "1MiB")) as fleet:
         for name in create_mixed(fleet, 3):
             for number in range(40):
@@ -108,7 +111,7 @@ def no_request_fails_while_leaders_and_copies_move():
                     fleet.quorate("space", "move", "alone", "--from", fleet.nodes_of("alone")[0], "--to", node.name)
 
 
-def a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first():
+def a_new_node_gets_its_share_and_a_node_is_drained_before_removal():
     with Fleet(3) as fleet:
         with written_to(fleet, create_mixed(fleet, 12)):
             assert "no other node" in fleet.quorate("member", "remove", "n3", check=False).stderr
@@ -127,7 +130,7 @@ def a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first():
             fleet.members[2].kill()
 
 
-def a_dead_nodes_copies_are_made_in_its_zone():
+def replicas_of_a_dead_node_are_replaced_in_the_same_zone():
     with Fleet(4) as fleet:
         for member, zone in zip(fleet.members, "abcc"):
             fleet.quorate("space", "node", member.name, "--zone", zone)
@@ -142,7 +145,7 @@ def a_dead_nodes_copies_are_made_in_its_zone():
             wait_for("it to drop what it had", lambda: fleet.members[2].healthy() and "quorate_space_copies" not in fleet.metrics(fleet.members[2]))
 
 
-def a_lost_node_holds_no_command_up():
+def space_and_member_commands_do_not_hang_on_a_lost_node():
     with Fleet(3) as fleet:
         fleet.create("named", "--on", "n1,n2,n3")
         fleet.create("lone", "--on", "n3")
@@ -156,7 +159,7 @@ def a_lost_node_holds_no_command_up():
         fleet.wait_serving("named", ["n1", "n2"])
 
 
-def a_balance_passes_over_what_is_deleted_meanwhile():
+def balancing_skips_a_space_that_is_deleted_while_it_runs():
     with Fleet(2) as fleet:
         names = create_mixed(fleet, 6, "--on", "n1")
         for name in names:
@@ -170,7 +173,7 @@ def a_balance_passes_over_what_is_deleted_meanwhile():
             assert balance.communicate()[0].endswith(b"The nodes carry alike.\n")
 
 
-def catching_up_is_no_load():
+def catching_up_does_not_count_towards_the_load_of_a_space():
     with Fleet(2) as fleet:
         n2 = fleet.members[1]
         fleet.create("a", "--on", "n1", "--protocol", "raft")
@@ -183,6 +186,7 @@ def catching_up_is_no_load():
         assert load <= next(puts) + 10, load
 
 
-run([the_only_copy_of_megabytes_goes_away_and_comes_back, a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first,
-     a_dead_nodes_copies_are_made_in_its_zone, a_lost_node_holds_no_command_up, a_balance_passes_over_what_is_deleted_meanwhile,
-     catching_up_is_no_load, no_request_fails_while_leaders_and_copies_move])
+run([a_large_sole_replica_moves_between_nodes_without_losing_writes, a_new_node_gets_its_share_and_a_node_is_drained_before_removal,
+     replicas_of_a_dead_node_are_replaced_in_the_same_zone, space_and_member_commands_do_not_hang_on_a_lost_node,
+     balancing_skips_a_space_that_is_deleted_while_it_runs, catching_up_does_not_count_towards_the_load_of_a_space,
+     no_request_fails_while_leaders_and_replicas_move])

@@ -1,4 +1,4 @@
-"""An application in one space: grpcio with etcd's messages, and what its tests share."""
+"""Provides a gRPC etcd client for one space, and other helpers that the tests of spaces share."""
 import contextlib
 import os
 import pathlib
@@ -18,18 +18,21 @@ NO_EDGES = ("--reactors", "0")
 
 @contextlib.contextmanager
 def for_all_cases(fleet):
-    """Around `run`, which exits."""
+    """Keeps one cluster up around `run`. `run` always raises SystemExit, so a zero exit status must not count as a failure."""
     with fleet:
         try:
             yield fleet
         except SystemExit as end:
-            if end.code:  # else nobody wants the nodes' logs
+            if end.code:  # Only a failure should print the nodes' logs.
                 raise
 
 
 @contextlib.contextmanager
 def three_nodes(*flags, prepare=lambda fleet: None):
-    """n2 serves all its clients on edges. Elections are slow, so that a busy machine causes none."""
+    """Starts three nodes, of which n2 serves all clients on worker threads.
+
+    The election timeout is long, so that a busy machine causes no election.
+    """
     with for_all_cases(Fleet(3, start=False, flags=("--bcrypt-cost", "4", "--election-timeout", "2000", *flags))) as fleet:
         prepare(fleet)
         for member in fleet.members:
@@ -39,7 +42,10 @@ def three_nodes(*flags, prepare=lambda fleet: None):
 
 
 def settle_in(fleet, name):
-    """A new space takes puts a moment before it has its feature level, which alarms, locks and users need."""
+    """Waits until the space has the feature level that alarms, locks and users need, and writes its name to the key `whose`.
+
+    A new space accepts puts shortly before it reaches that level.
+    """
     wait_for("its level", lambda: fleet.call("maintenance/alarm", {"action": "DEACTIVATE", "alarm": "NOSPACE"}, name))
     fleet.put(name, "whose", name)
 
@@ -74,7 +80,7 @@ class Tenant:
             raise CommandFailed(f"{error.code().name}: {error.details()}") from None
 
     def put(self, key, value=b""):
-        """Until it was acknowledged; its revision."""
+        """Writes a key, retries until the write is acknowledged, and returns its revision."""
         return wait_for("a put", lambda: self.call("KV/Put", key=key, value=value)).header.revision
 
     def get(self, key):
@@ -92,7 +98,7 @@ class Tenant:
 
 
 class Watch:
-    """One stream, which is read only when it is asked to, and never opened again."""
+    """One watch stream. It is read only on demand, and never reconnects."""
 
     def __init__(self, tenant, needs_leader=True, **fields):
         self.tenant, self.requests = tenant, queue.Queue()

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Transfers over three spaces, PostgreSQL and MariaDB while members, programs and databases are killed and members are cut off.
+"""Runs transfers across three spaces, PostgreSQL and MariaDB while members, clients and databases are killed or partitioned.
 
-Usage: across_faults_test.py [case...]    QUORATE_SECONDS: go on with faults for so long; QUORATE_SEED: other dice
-Exit status 77: the databases are not installed here
+Usage: across_faults_test.py [case...]
+QUORATE_SECONDS sets how long to keep injecting faults, and QUORATE_SEED sets the random seed.
+Exits with status 77 (skipped) if the databases are not installed.
 """
 import collections
 import concurrent.futures
@@ -28,7 +29,7 @@ SEED = int(os.environ.get("QUORATE_SEED", "1"))
 
 
 class WiredBank(Bank):
-    """Its members speak over a wire that can cut one off, and end what programs leave in the two databases."""
+    """A Bank whose peer links pass through a proxy that can partition a member. Its members run recovery for both databases."""
 
     def __init__(self, size):
         super().__init__(size)
@@ -49,7 +50,7 @@ class WiredBank(Bank):
 
 
 def deposit(number, amount=1):
-    """A row of its own in both databases: a branch in doubt keeps no later transfer from getting as far."""
+    """Returns steps that insert a new row in both databases. Separate rows keep an in-doubt branch from blocking later transfers."""
     return (shop.statement("orders", "INSERT INTO account VALUES ($1, $2)", number, amount)
             + shop.statement("stock", "INSERT INTO account VALUES (?, ?)", number, amount))
 
@@ -71,7 +72,10 @@ def spaces_and_databases_commit_together():
 
 
 class Tellers:
-    """Each reads its accounts in all spaces, and moves money between them or into the databases. A transfer leaves its number everywhere."""
+    """Runs concurrent clients. Each reads a group of accounts in all spaces, and moves money between them or into the databases.
+
+    Every transfer records its number in all of its participants.
+    """
 
     KINDS = ("one-round", "one-round", "classic", "databases", "databases")
 
@@ -108,7 +112,7 @@ class Tellers:
 
 
 def faults(bank, tellers, dice):
-    """One of each, and then on until the time is over."""
+    """Yields each kind of fault once, and then random faults until SECONDS have passed."""
     def restart(*servers):
         for server in servers:
             server.kill()
@@ -127,7 +131,7 @@ def faults(bank, tellers, dice):
         yield dice.choice(every)
 
 
-def the_sum_never_changes_and_nothing_stays_held():
+def transfers_under_faults_preserve_the_total_and_leave_no_locks():
     dice = random.Random(SEED)
     with WiredBank(3) as bank, concurrent.futures.ThreadPoolExecutor(len(Tellers.KINDS)) as pool:
         bank.open_spaces()
@@ -159,7 +163,7 @@ def the_sum_never_changes_and_nothing_stays_held():
               f"all was free {free_after:.1f} s after the last fault")
 
 
-def a_space_without_a_quorum_holds_up_only_its_own():
+def a_space_without_a_quorum_blocks_only_transactions_that_include_it():
     with Bank(3) as bank:
         bank.open_spaces()
         bank.create("lone", "--on", "n3")
@@ -182,4 +186,5 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([spaces_and_databases_commit_together, the_sum_never_changes_and_nothing_stays_held, a_space_without_a_quorum_holds_up_only_its_own])
+    run([spaces_and_databases_commit_together, transfers_under_faults_preserve_the_total_and_leave_no_locks,
+         a_space_without_a_quorum_blocks_only_transactions_that_include_it])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Transactions across spaces as their users see them: the JSON gateway, `quorate dtx`, the client library.
+"""Tests cross-space transactions through the JSON gateway, `quorate dtx` and the client library.
 
 Usage: across_test.py [case...]
 """
@@ -28,7 +28,7 @@ SNAPSHOT_WAITS_SECONDS = 4
 
 @functools.cache
 def shared():
-    """For the cases that leave it whole; each has keys of its own."""
+    """Returns the cluster that the non-destructive cases share. Each case uses its own keys."""
     bank = Bank(3, flags=CHEAP_HASHES)
     atexit.register(bank.__exit__, None)
     bank.__enter__().open_spaces()
@@ -40,7 +40,7 @@ def refused(answer, words):
 
 
 def add_users(bank, space, password="secret"):
-    """root, and ann who may use ann/. Gives their tokens."""
+    """Enables authentication with the users root and ann, who may use the prefix ann/. Returns their tokens."""
     for path, body in (("user/add", {"name": "root", "password": password}), ("user/add", {"name": "ann", "password": password}),
                        ("role/add", {"name": "root"}), ("role/add", {"name": "anns"}),
                        ("role/grant", {"name": "anns", "perm": {"permType": "READWRITE", **below("ann")}}),
@@ -65,7 +65,7 @@ def all_spaces_take_the_same_branch():
                 assert (told["space"], kv["value"], kv["mod_revision"]) == (name, b64(color), told["revision"]), (told, kv)
 
 
-def an_id_happens_once_at_whichever_members():
+def a_transaction_id_commits_once_even_if_sent_to_several_members():
     bank = shared()
     for spaces in (["eu"], list(SPACES)):
         name = new_id()
@@ -80,9 +80,9 @@ def an_id_happens_once_at_whichever_members():
             assert bank.ask("kv/range", {"key": b64(name)}, space=space)["kvs"][0]["version"] == "1"
 
 
-def an_answer_that_is_lost_is_asked_for_at_another_member():
+def a_client_fetches_a_lost_response_from_another_member():
     class Mute(Proxy):
-        """Breaks the connection in place of the answer that has the key."""
+        """Closes the connection instead of forwarding the response that contains the test value."""
 
         def carry(self, source, sink):
             try:
@@ -96,25 +96,25 @@ def an_answer_that_is_lost_is_asked_for_at_another_member():
     mute = Mute(bank.members[0].etcd)
     endpoints = f"{mute.address},{bank.members[1].etcd}"
     steps = step("get", space="eu", key="mute") + step("compare", space="us", key="mute", exists=False) + step("put", space="us", key="mute", value=1)
-    bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)  # a second run would abort
+    bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)  # Running the steps twice would abort.
     library("lost", endpoints)
     mute.close()
 
 
-def who_only_reads_writes_no_log():
+def read_only_transactions_write_no_log_entries():
     bank = shared()
 
     def applied():
         return sum(max(int(copy.get("applied", 0)) for copy in bank.describe(name)["copies"]) for name in SPACES)
 
-    def quiet():  # what others have left to tidy up is logged too, for a while
+    def quiet():  # Cleanup after earlier transactions also writes to the log for a while.
         before = applied()
         assert all(bank.read("ready") == ["1"] * 3 for _ in range(5))
         return applied() == before
     wait_for("reads that log nothing", quiet)
 
 
-def a_watch_sees_its_whole_part_at_once():
+def a_watch_sees_all_writes_of_a_transaction_part_in_one_revision():
     bank = shared()
     start = int(bank.put("us", "unwatched", "")["header"]["revision"])
     request = urllib.request.Request(f"http://{bank.members[1].etcd}/v3/watch", headers={"quorate-space": "us"},
@@ -127,7 +127,7 @@ def a_watch_sees_its_whole_part_at_once():
     assert [kv["key"] for kv in events] == [b64(f"w/{i}") for i in range(9)] and len({kv["mod_revision"] for kv in events}) == 1, events
 
 
-def plain_requests_wait_for_held_keys_and_are_told_for_whom():
+def plain_requests_wait_for_locked_keys_and_errors_name_the_transaction():
     bank = shared()
     bank.transact(part("eu", put("seen", 1)), part("us", put("held", "old")))
     name = bank.hold(part("eu", compare=[equals("seen", "1")]), part("us", put("held", "new"), put("a\x1b[2J", 1)))
@@ -145,12 +145,12 @@ def plain_requests_wait_for_held_keys_and_are_told_for_whom():
         for answer in [pool.submit(told, *asked) for asked in (("kv/put", "eu", "seen"), ("kv/range", "us", "held"))]:
             refused(answer.result(), name)
         write = pool.submit(bank.put, "eu", "seen", "2")
-        assert not read.done() and bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"  # and its program never comes back
+        assert not read.done() and bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"  # The client never calls Finish.
         assert read.result() == "new" and write.result()
     bank.wait_until_nothing_is_held()
 
 
-def clients_that_never_come_back_leave_nothing():
+def abandoned_transactions_are_resolved_and_release_their_locks():
     bank = shared()
     for turn in range(20):
         body = json.dumps({"parts": [part(name, put("gone", turn)) for name in SPACES], "classic": turn % 2 == 1})
@@ -167,7 +167,7 @@ def clients_that_never_come_back_leave_nothing():
     bank.wait_until_nothing_is_held()
 
 
-def a_read_that_has_waited_sees_no_write_without_the_transaction_before_it():
+def a_delayed_read_that_sees_a_write_also_sees_earlier_transactions():
     bank = shared()
     first = bank.hold(part("eu", put("order/a", 1)))
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
@@ -192,7 +192,7 @@ def release(bank, name, *spaces):
     bank.ask("dtx/finish", {"id": name, "spaces": spaces})
 
 
-def a_backup_that_waits_for_an_old_transaction_names_it_and_stops_no_other():
+def a_backup_waiting_for_an_old_transaction_names_it_and_blocks_no_others():
     bank = shared()
     name = bank.hold(part("eu", put("old", 1)))
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
@@ -206,7 +206,7 @@ def a_backup_that_waits_for_an_old_transaction_names_it_and_stops_no_other():
         patient.result()
 
 
-def a_backup_opens_its_gate_again_if_a_new_transaction_keeps_its_keys():
+def a_backup_reopens_its_gate_if_a_new_transaction_keeps_its_locks():
     bank = shared()
     held = [bank.hold(part("eu", put(new_id(), 1)))]
 
@@ -223,7 +223,7 @@ def a_backup_opens_its_gate_again_if_a_new_transaction_keeps_its_keys():
 
 
 def a_backup_lets_a_transaction_with_databases_reach_its_later_spaces():
-    """Some transaction is always between two of its spaces, so a gate that stopped it there would never drain."""
+    """Some transaction is always between two of its spaces. If the backup's gate stopped it there, the backup would wait forever."""
     bank, stop, committed = shared(), threading.Event(), []
 
     def work():
@@ -253,7 +253,8 @@ def a_plain_snapshot_waits_for_the_transactions_that_hold_keys():
         bank.put("eu", "after the snapshot was requested", "1")
         assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"
         bank.ask("dtx/finish", {"id": name, "spaces": ["eu"]})
-        stalled = time.monotonic() - begun >= SNAPSHOT_WAITS_SECONDS  # Then the snapshot rightly went ahead, and this try shows nothing.
+        # After such a stall the snapshot stops waiting, so this try proves nothing.
+        stalled = time.monotonic() - begun >= SNAPSHOT_WAITS_SECONDS
         saved = b"".join(base64.b64decode(json.loads(line)["result"].get("blob", "")) for line in connection.getresponse())
         connection.close()
         assert stalled or value.encode() in saved
@@ -261,7 +262,7 @@ def a_plain_snapshot_waits_for_the_transactions_that_hold_keys():
     wait_for("a try without a stall", try_once)
 
 
-def a_run_that_waits_in_a_space_holds_nothing_in_default(*flags, holds_default=False):
+def a_transaction_waiting_in_a_space_locks_no_keys_in_default(*flags, holds_default=False):
     with Bank(1, flags=flags) as bank, concurrent.futures.ThreadPoolExecutor(1) as pool:
         bank.create("eu")
         bank.wait_for_transactions("eu", "default")
@@ -277,8 +278,8 @@ def a_run_that_waits_in_a_space_holds_nothing_in_default(*flags, holds_default=F
         assert waiting.result()["succeeded"] and bank.read("both", ["default", "eu"]) == ["run"] * 2
 
 
-def below_level_11_a_run_acquires_default_first():
-    a_run_that_waits_in_a_space_holds_nothing_in_default("--feature-level-max", "10", holds_default=True)
+def below_feature_level_11_a_transaction_locks_default_first():
+    a_transaction_waiting_in_a_space_locks_no_keys_in_default("--feature-level-max", "10", holds_default=True)
 
 
 def a_part_without_rights_is_refused_before_anything_is_logged():
@@ -294,7 +295,7 @@ def a_part_without_rights_is_refused_before_anything_is_logged():
             spaces = [bank.call("spaces/describe", {"name": space}, headers=root)["space"] for space in ("open", "closed")]
             return [space["copies"][0]["applied"] for space in spaces], bank.call("maintenance/status", headers=root)["raftAppliedIndex"]
 
-        def nothing_is_logged():  # Tokens make the leaders log the time now and then.
+        def nothing_is_logged():  # Tokens make the leaders log the time periodically.
             before = applied()
             for member in bank.members:  # One has the replica, and the other forwards.
                 for token, words in (("", "user name is empty"), ("bad.1", "invalid auth token"), (ann, "permission denied")):
@@ -317,7 +318,7 @@ def a_part_that_visits_the_same_keys_too_often_is_refused():
     assert bank.transact(part("eu", get("many")), part("us", *[count] * 128))["succeeded"] and bank.get("eu", "many") is None
 
 
-def kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write():
+def a_full_outcome_quota_still_allows_retries_and_plain_writes():
     bank = shared()
     bank.create("small", "--quota", "1MiB")
     bank.wait_for_transactions("eu", "small")
@@ -334,13 +335,14 @@ def kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write():
     wait_for("the new quota", lambda: bank.transact(*parts).get("succeeded"))
 
 
-def those_that_wait_have_room_for_their_answers_and_leave_some_to_others():
+def waiting_transactions_reserve_response_memory_without_starving_others():
     bank = shared()
     member = bank.members[0]
     for name in ("eu", "us"):
         bank.put(name, "heavy", "x" * 300_000)
     held = bank.hold(part("eu", put("heavy", 1)))
-    keys = [{"request_range": {"key": b64("heavy"), "keys_only": True}}] * 120  # weighed as whole records
+    # The size estimate counts whole records, even with keys_only.
+    keys = [{"request_range": {"key": b64("heavy"), "keys_only": True}}] * 120
     body = json.dumps({"parts": [part("eu", *keys), part("us", *keys)]})
 
     def ask_and_leave():
@@ -359,7 +361,7 @@ def those_that_wait_have_room_for_their_answers_and_leave_some_to_others():
     assert wait_for("room again", lambda: found(bank.call("dtx/run", {"parts": [part("eu", get("heavy")), part("us")]})))[0]["heavy"]
 
 
-def guards_hold_for_transactions():
+def lock_guards_fence_writes_in_cross_space_transactions():
     bank = shared()
     bank.ask("locks/guard", {"name": "till", "prefix": b64("till/")}, space="us")
     lease = bank.ask("lease/grant", {"TTL": 3600}, space="us")["ID"]
@@ -397,7 +399,7 @@ def bad_requests_change_nothing():
     assert bank.read("bad") == [None] * 3
 
 
-def a_space_that_is_deleted_meanwhile_ends_what_it_has_begun():
+def a_space_being_deleted_finishes_prepared_transactions_and_refuses_new_ones():
     bank = shared()
     bank.create("brief")
     bank.wait_for_transactions("eu", "brief")
@@ -413,7 +415,7 @@ def a_space_that_is_deleted_meanwhile_ends_what_it_has_begun():
     refused(bank.transact(part("us", put("brief", 2)), part("brief", put("k", 2), space_id=former)), "deleted")
 
 
-def a_file_of_steps_takes_several_spaces():
+def dtx_run_executes_a_step_file_across_several_spaces():
     bank = shared()
     steps = (step("compare", space="eu", key="file", exists=False) + step("get", space="us", prefix="file")
              + "".join(step("put", space=name, key="file", value=name) for name in SPACES) + step("put", key="file", value="own"))
@@ -486,13 +488,13 @@ def each_space_has_its_own_users(*flags):
         library("users", bank.endpoints, lambda: bank.call("auth/user/changepw", {"name": "ann", "password": "secret"}, **door))
 
 
-def a_signed_token_is_of_one_space_too():
+def a_signed_token_authorizes_transaction_parts_only_in_its_space():
     key = shared().directory / "signing.key"
     key.write_text("0123456789abcdef" * 4)
     each_space_has_its_own_users("--auth-token", f"jwt,sign-method=HS256,priv-key={key},ttl=1h", "--reactors", "2")
 
 
-def a_certificate_is_of_the_space_that_it_names():
+def a_certificate_authorizes_transaction_parts_only_in_the_space_it_names():
     with Bank(1, flags=CHEAP_HASHES) as bank:
         bank.open_spaces()
         for space in ("eu", "us"):
@@ -510,15 +512,15 @@ def a_certificate_is_of_the_space_that_it_names():
 
 
 if __name__ == "__main__":
-    run([who_only_reads_writes_no_log, all_spaces_take_the_same_branch, an_id_happens_once_at_whichever_members,
-         an_answer_that_is_lost_is_asked_for_at_another_member, a_watch_sees_its_whole_part_at_once,
-         plain_requests_wait_for_held_keys_and_are_told_for_whom, clients_that_never_come_back_leave_nothing, guards_hold_for_transactions,
-         bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
-         the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too,
-         a_certificate_is_of_the_space_that_it_names, a_read_that_has_waited_sees_no_write_without_the_transaction_before_it,
+    run([read_only_transactions_write_no_log_entries, all_spaces_take_the_same_branch, a_transaction_id_commits_once_even_if_sent_to_several_members,
+         a_client_fetches_a_lost_response_from_another_member, a_watch_sees_all_writes_of_a_transaction_part_in_one_revision,
+         plain_requests_wait_for_locked_keys_and_errors_name_the_transaction, abandoned_transactions_are_resolved_and_release_their_locks,
+         lock_guards_fence_writes_in_cross_space_transactions, bad_requests_change_nothing,
+         a_space_being_deleted_finishes_prepared_transactions_and_refuses_new_ones, dtx_run_executes_a_step_file_across_several_spaces,
+         the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_authorizes_transaction_parts_only_in_its_space,
+         a_certificate_authorizes_transaction_parts_only_in_the_space_it_names, a_delayed_read_that_sees_a_write_also_sees_earlier_transactions,
          a_backup_lets_a_transaction_with_databases_reach_its_later_spaces, a_plain_snapshot_waits_for_the_transactions_that_hold_keys,
-         a_backup_that_waits_for_an_old_transaction_names_it_and_stops_no_other, a_backup_opens_its_gate_again_if_a_new_transaction_keeps_its_keys,
-         a_run_that_waits_in_a_space_holds_nothing_in_default, below_level_11_a_run_acquires_default_first,
+         a_backup_waiting_for_an_old_transaction_names_it_and_blocks_no_others, a_backup_reopens_its_gate_if_a_new_transaction_keeps_its_locks,
+         a_transaction_waiting_in_a_space_locks_no_keys_in_default, below_feature_level_11_a_transaction_locks_default_first,
          a_part_without_rights_is_refused_before_anything_is_logged, a_part_that_visits_the_same_keys_too_often_is_refused,
-         kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write,
-         those_that_wait_have_room_for_their_answers_and_leave_some_to_others])
+         a_full_outcome_quota_still_allows_retries_and_plain_writes, waiting_transactions_reserve_response_memory_without_starving_others])

@@ -1,4 +1,4 @@
-"""Three spaces of three protocols on a fleet, and the words to ask for transactions across them."""
+"""Provides a cluster with three spaces, one per consensus protocol, and helpers that build cross-space transactions."""
 import base64
 import json
 import pathlib
@@ -40,13 +40,13 @@ def part(space, *success, **more):
 
 
 def found(answer):
-    """For each part, the keys that it has read."""
+    """Returns, for each part of the response, a dict of the keys and values that the part read."""
     return [{base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode()
              for response in one.get("responses", []) for kv in response.get("response_range", {}).get("kvs", [])} for one in answer["parts"]]
 
 
 def step(kind, **fields):
-    """Of a file for `dtx run`."""
+    """Formats one step of a file for `dtx run`."""
     return f"[[{kind}]]\n" + "".join(f"{name.replace('_', '-')} = {json.dumps(value)}\n" for name, value in fields.items())
 
 
@@ -57,19 +57,19 @@ class Bank(Fleet):
         self.wait_for_transactions(*SPACES)
 
     def wait_for_transactions(self, *spaces):
-        """A new space serves before it has raised its feature level."""
+        """Waits until transactions over `spaces` work at every member. A new space serves before it has raised its feature level."""
         for member in self.members:
             wait_for("transactions", lambda: self.call("dtx/run", {"parts": [part(name, put("ready", 1)) for name in spaces]}, at=member))
 
     def once(self, path, body, **how):
-        """The answer, or the error."""
+        """Calls the gateway once, and returns the response or the parsed error."""
         try:
             return self.call(path, body, **how)
         except CommandFailed as failed:
             return json.loads(str(failed).partition(": ")[2])
 
     def ask(self, path, body, **how):
-        """The same through changes of leaders, which a busy machine brings."""
+        """Like `once`, but retries on UNAVAILABLE, because a busy machine can cause leader changes."""
         return wait_for(path, lambda: [told for told in [self.once(path, body, **how)] if told.get("code") != UNAVAILABLE])[0]
 
     def transact(self, *parts, at=None, space=None, headers=None, **request):
@@ -79,7 +79,7 @@ class Bank(Fleet):
         return [keys.get(key) for keys in found(self.transact(*(part(name, get(key)) for name in spaces)))]
 
     def hold(self, *parts, limit_ms=3_600_000):
-        """As a program with databases does between its two phases. Gives the id."""
+        """Prepares a transaction and leaves it undecided, like a client between the two commit phases. Returns its id."""
         name = self.ask("dtx/begin", {"id": new_id(), "limit_ms": limit_ms})["id"]
         vote = self.ask("dtx/prepare", {"id": name, "parts": parts})
         assert vote.get("succeeded"), vote

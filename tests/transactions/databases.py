@@ -1,4 +1,4 @@
-"""A PostgreSQL and a MariaDB of a test's own: made, started, killed and asked. Needs Debian's packages (tools/install-packages databases)."""
+"""Creates, starts, kills and queries private PostgreSQL and MariaDB servers. Needs `tools/install-packages databases`."""
 import contextlib
 import copy
 import os
@@ -17,7 +17,7 @@ ACCOUNTS = "CREATE TABLE account (id INT PRIMARY KEY, amount INT NOT NULL CHECK 
 
 
 def missing():
-    """What is not installed here; nothing: all is there."""
+    """Returns a description of the missing software, or None if both databases are installed."""
     postgres = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     return None if postgres and shutil.which("mariadbd", path="/usr/sbin:/usr/bin") else "PostgreSQL or MariaDB"
 
@@ -37,16 +37,16 @@ class Database:
         self.log = pathlib.Path(directory) / f"{name}.log"
 
     def table(self, port=None):
-        """Its part of the file that names the databases."""
+        """Returns this database's TOML table for the --databases file."""
         return (f'[{self.name}]\nkind = "{self.kind}"\nhost = "127.0.0.1"\nport = {port or self.port}\nuser = "shop"\n'
                 f'database = "shop"\n')
 
     def send_signal(self, how):
-        """To all of its processes, which it gives: PostgreSQL has one for each connection."""
+        """Sends a signal to all processes of the server, and returns their pids. PostgreSQL has one process per connection."""
         if self.process.poll() is not None:
             return []
         first = self.process.pid
-        os.kill(first, signal.SIGSTOP)  # so that none comes or goes meanwhile
+        os.kill(first, signal.SIGSTOP)  # A stopped parent cannot start or reap children while they are listed.
         os.waitid(os.P_PID, first, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         processes = [*map(int, pathlib.Path(f"/proc/{first}/task/{first}/children").read_text().split()), first]
         for process in processes:
@@ -69,7 +69,7 @@ class Postgres(Database):
     def __init__(self, directory, name="orders"):
         super().__init__(directory, name, "postgresql")
         self.bin = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]
-        self.user = "postgres" if os.getuid() == 0 else None  # it refuses to run as root
+        self.user = "postgres" if os.getuid() == 0 else None  # PostgreSQL refuses to run as root.
         if self.user:
             shutil.chown(self.directory, self.user)
         self.data = self.directory / "data"
@@ -134,7 +134,7 @@ class MariaDb(Database):
     def __init__(self, directory, name="stock"):
         super().__init__(directory, name, "mariadb")
         self.data, self.socket = self.directory / "data", self.directory / "s"
-        # A server that starts removes the temporary tables of all others from a folder that they share.
+        # At startup, MariaDB deletes all temporary tables in its temporary directory, so each server needs its own directory.
         self.environment = {**os.environ, "PATH": "/usr/sbin:" + os.environ["PATH"], "TMPDIR": str(self.directory)}
         subprocess.run(["mariadb-install-db", "--no-defaults", f"--datadir={self.data}", "--auth-root-authentication-method=normal",
                         "--skip-test-db", "--force", *(["--user=root"] if os.getuid() == 0 else [])], check=True,
@@ -142,7 +142,7 @@ class MariaDb(Database):
         self.start()
         self.ask("CREATE DATABASE shop; CREATE USER shop@'%'; GRANT ALL ON *.* TO shop@'%'", database="")
         self.ask(ACCOUNTS)
-        # One that was made a moment ago does not open after kill -9: it has to be shut down once.
+        # A newly created MariaDB does not start after kill -9 unless it has been shut down cleanly once.
         self.process.terminate()
         self.process.wait()
         self.start()

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""Databases that are down, stand still, are restored, are set up wrongly, or say misleading things. In `make test-full`: it is mostly waiting.
+"""Tests transactions with databases that are down, frozen, restored or misconfigured, or that return misleading errors.
 
-Usage: databases_test.py [case...]    exit status 77: the databases are not installed here
+The suite mostly waits, so it runs in `make test-full`.
+
+Usage: databases_test.py [case...]
+Exits with status 77 (skipped) if the databases are not installed.
 """
 import base64
 import contextlib
@@ -26,7 +29,7 @@ def said(program):
 
 @contextlib.contextmanager
 def slow_prepare(shop):
-    """Gives a transfer that MariaDB has prepared. PostgreSQL is in its PREPARE until the block ends."""
+    """Yields a running transfer that MariaDB has prepared. PostgreSQL stays inside its PREPARE until the block ends."""
     shop.orders.ask("""
         DROP TABLE IF EXISTS gate, slow; CREATE TABLE gate (); CREATE TABLE slow ();
         CREATE OR REPLACE FUNCTION waits() RETURNS trigger LANGUAGE plpgsql AS
@@ -40,7 +43,7 @@ def slow_prepare(shop):
     shop.orders.ask("INSERT INTO gate DEFAULT VALUES")
 
 
-def down_before_during_and_after_prepare():
+def a_transfer_is_atomic_if_a_database_dies_before_during_or_after_prepare():
     with Shop() as shop:
         shop.stock.kill()
         before = shop.transfer()
@@ -61,7 +64,7 @@ def down_before_during_and_after_prepare():
         shop.expect(1)
 
 
-def one_that_stands_still_is_told():
+def recovery_reports_a_frozen_database_until_it_responds():
     with Shop() as shop:
         shop.recover()
         wait_for("a look at both", lambda: shop.report().count("database=") == 2)
@@ -73,7 +76,7 @@ def one_that_stands_still_is_told():
         wait_for("both to answer", lambda: "why=" not in shop.report())
 
 
-def branches_that_come_back_with_a_backup_end_as_before():
+def branches_restored_from_a_database_backup_get_their_original_outcome():
     with Shop() as shop:
         both = (shop.orders, shop.stock)
         shop.prepare(2)
@@ -97,7 +100,7 @@ def branches_that_come_back_with_a_backup_end_as_before():
         assert shop.orders.amounts() == shop.stock.amounts() == [START, 2]
 
 
-def one_that_is_set_up_wrongly_takes_no_part():
+def a_misconfigured_database_is_refused_and_the_fix_is_reported():
     with Shop() as shop:
         shop.orders.ask("CHECKPOINT")
         shop.orders.kill()
@@ -115,7 +118,7 @@ def one_that_is_set_up_wrongly_takes_no_part():
         shop.expect(0)
 
 
-def a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble():
+def recovery_reports_a_missing_grant_and_accepts_a_read_only_branch():
     with Shop() as shop:
         address = shop.cluster.members[0].etcd
         shop.orders.ask("CREATE ROLE keeper LOGIN")
@@ -134,7 +137,7 @@ def a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble():
         assert "XA_RBROLLBACK" not in (shop.directory / "recover.log").read_text()
 
 
-def passwords_come_from_files_and_servers_prove_who_they_are():
+def database_connections_use_password_files_and_verify_server_certificates():
     with Shop() as shop:
         ca, other = (Ca(shop.orders.directory, name) for name in ("ca", "other"))
         certificate, key = ca.issue("server")
@@ -162,7 +165,7 @@ def passwords_come_from_files_and_servers_prove_who_they_are():
         shop.orders.start()  # Later cases share this server, and need its own access rules.
 
 
-def mariadb_lets_go_of_the_branch_of_a_program_that_hangs():
+def the_mariadb_branch_of_a_hung_client_is_rolled_back():
     for timeouts in ("transaction", "session"):
         with Shop() as shop:
             program = subprocess.Popen(cases("hangs", shop, timeouts), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -173,7 +176,7 @@ def mariadb_lets_go_of_the_branch_of_a_program_that_hangs():
             shop.expect(0)
 
 
-def nobody_waits_for_a_lock_until_the_limit():
+def a_row_lock_wait_times_out_before_the_transaction_limit():
     with Shop() as shop:
         shop.prepare(2, decide=False)
         both = "".join(statement(name, "INSERT INTO account VALUES (2, 0)") for name in ("orders", "stock"))
@@ -212,7 +215,7 @@ def recovery_leaves_no_session_state_behind_a_pooler():
     with Shop() as shop:
         address = shop.cluster.members[0].etcd
         shop.orders.ask("CREATE ROLE pooled LOGIN; CREATE ROLE teller ROLE pooled; CREATE ROLE stranger")
-        for owner in ["teller"] * 40 + ["stranger"]:  # recovery may not become the last one
+        for owner in ["teller"] * 40 + ["stranger"]:  # Recovery has no right to assume the last role.
             (branch,) = ask(address, "dtx/begin", databases=["orders"], limit_ms=1)["branches"]
             shop.orders.ask(f"BEGIN; SET ROLE {owner}; PREPARE TRANSACTION '{branch['postgresql_name']}'")
         with shop.orders.pooler("pooled") as pooler:
@@ -272,8 +275,9 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([down_before_during_and_after_prepare, one_that_stands_still_is_told, branches_that_come_back_with_a_backup_end_as_before,
-         one_that_is_set_up_wrongly_takes_no_part, a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble,
-         mariadb_lets_go_of_the_branch_of_a_program_that_hangs, nobody_waits_for_a_lock_until_the_limit,
-         passwords_come_from_files_and_servers_prove_who_they_are, recovery_reports_a_standby_and_finds_the_primary_among_the_hosts,
-         recovery_leaves_no_session_state_behind_a_pooler, limits_are_durations_when_clocks_differ])
+    run([a_transfer_is_atomic_if_a_database_dies_before_during_or_after_prepare, recovery_reports_a_frozen_database_until_it_responds,
+         branches_restored_from_a_database_backup_get_their_original_outcome, a_misconfigured_database_is_refused_and_the_fix_is_reported,
+         recovery_reports_a_missing_grant_and_accepts_a_read_only_branch, the_mariadb_branch_of_a_hung_client_is_rolled_back,
+         a_row_lock_wait_times_out_before_the_transaction_limit, database_connections_use_password_files_and_verify_server_certificates,
+         recovery_reports_a_standby_and_finds_the_primary_among_the_hosts, recovery_leaves_no_session_state_behind_a_pooler,
+         limits_are_durations_when_clocks_differ])

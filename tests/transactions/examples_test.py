@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""The programs of docs/guide/transactions.md as they stand there, in C++, JavaScript and Python: all or nothing, also when they are killed.
+"""Runs the C++, JavaScript and Python examples of docs/guide/transactions.md unchanged, and tests the C++ client library.
 
-Usage: examples_test.py [case...]    exit status 77: the databases are not installed here
+Transactions must be atomic, even if the client is killed.
+
+Usage: examples_test.py [case...]
+Exits with status 77 (skipped) if the databases are not installed.
 """
 import functools
 import json
@@ -16,13 +19,13 @@ import time
 
 import databases
 from shop import PATIENCE_SECONDS, QUORATE, START, Shop, run, wait_for
-from cluster import SANITIZER_FLAGS, Skipped  # shop.py has made its folder known
+from cluster import SANITIZER_FLAGS, Skipped  # Importing shop.py puts this module's folder on sys.path.
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
-WORK = ROOT / "build/transactions" / pathlib.Path(sys.argv[0]).stem  # suites run side by side
-COMPILE_SECONDS = 600  # on a busy machine
+WORK = ROOT / "build/transactions" / pathlib.Path(sys.argv[0]).stem  # Suites run in parallel, so each has its own directory.
+COMPILE_SECONDS = 600  # Long enough for a busy machine.
 PAGE = (ROOT / "docs/guide/transactions.md").read_text()
 
 sys.path.insert(0, str(HERE.parent / "compat/npm"))
@@ -41,7 +44,7 @@ def done(command, seconds=PATIENCE_SECONDS, **how):
 
 @functools.cache
 def installed():
-    """The folder of quorate-client.pc, once the library is in place."""
+    """Installs the client library, and returns the directory that holds quorate-client.pc."""
     shutil.rmtree(WORK, ignore_errors=True)
     done(["cmake", "--install", BUILD, "--component", "development", "--prefix", WORK / "prefix"], COMPILE_SECONDS)
     (file,) = (WORK / "prefix").rglob("quorate-client.pc")
@@ -50,7 +53,7 @@ def installed():
 
 @functools.cache
 def compiled(name, source):
-    """The program, built by the page's own command."""
+    """Builds `source` with the compiler command from the guide, and returns the path of the program."""
     command = re.search(r"^g\+\+ .*$", PAGE, re.MULTILINE)[0].replace("transfer", name)
     environment = {**os.environ, "PKG_CONFIG_PATH": installed()}
     (WORK / f"{name}.cc").write_text(source)
@@ -106,7 +109,7 @@ def the_javascript_program_moves_all_or_nothing():
 def the_python_program_changes_all_or_nothing():
     with Shop() as shop:
         where = f'STORE = "{shop.cluster.members[0].etcd}"\nORDERS = "host=127.0.0.1 port={shop.orders.port} user=shop dbname=shop"\n'
-        command = ["/usr/bin/python3", "-c", where + example("python")]  # Debian's has psycopg2
+        command = ["/usr/bin/python3", "-c", where + example("python")]  # Debian's Python has psycopg2.
         done(command)
         assert (shop.orders.amounts(), shop.get("sold"), shop.in_doubt()) == ([START - 1], "yes", [])
         shop.orders.ask("UPDATE account SET amount = 0")
@@ -115,7 +118,7 @@ def the_python_program_changes_all_or_nothing():
         assert (shop.orders.amounts(), shop.get("sold"), shop.in_doubt()) == ([0], "no", [])
 
 
-def programs_that_are_killed_leave_no_halves():
+def killed_clients_leave_no_partial_transfers():
     dice = random.Random(11)
     with Shop(members=3, recovers=True) as shop:
         for _ in range(8):
@@ -128,7 +131,7 @@ def programs_that_are_killed_leave_no_halves():
 
 
 def expect_what_the_store_says(shop):
-    """The ids that it has as done, once nothing is in doubt."""
+    """Waits until nothing is in doubt, and checks the balances against the transfers recorded in the store. Returns their ids."""
     wait_for("nothing to be in doubt", lambda: [one for one in shop.in_doubt() if not one.isdigit()] == [])
     happened = shop.cluster.etcdctl("get", "--prefix", "done/", "--keys-only").stdout.split()
     assert (shop.orders.amounts(), shop.stock.amounts()) == ([START - len(happened)], [START + len(happened)])
@@ -141,7 +144,7 @@ def the_library_does_what_its_header_promises():
         assert (shop.orders.amounts(), shop.stock.amounts(), shop.in_doubt(), shop.get("never")) == ([START], [START], [], "")
 
 
-def transactions_that_follow_one_another_ask_the_store_once_each():
+def consecutive_transactions_average_fewer_than_two_store_writes():
     with Shop() as shop:
         def revision():
             return json.loads(shop.cluster.etcdctl("get", "moved", "-w", "json").stdout)["header"]["revision"]
@@ -151,7 +154,7 @@ def transactions_that_follow_one_another_ask_the_store_once_each():
         assert shop.dtx("ls").stdout == "", "the one that was begun for nothing is still open"
 
 
-def an_id_happens_once_however_many_programs_begin_it():
+def a_transaction_id_commits_once_even_if_several_clients_begin_it():
     with Shop() as shop:
         for turn in range(4):
             name = f"{int(time.time() * 1000)}-order{turn}"
@@ -163,7 +166,7 @@ def an_id_happens_once_however_many_programs_begin_it():
             assert (shop.orders.amounts(), shop.stock.amounts()) == ([START - turn - 1], [START + turn + 1]), said
 
 
-def what_a_program_is_told_is_true_while_members_die():
+def reported_outcomes_are_correct_while_members_are_killed():
     dice = random.Random(5)
     with Shop(members=3, recovers=True) as shop:
         program = subprocess.Popen(cases("many", shop, "300"), stdout=subprocess.PIPE, text=True)
@@ -185,6 +188,6 @@ if __name__ == "__main__":
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
     run([the_cpp_program_moves_all_or_nothing, the_javascript_program_moves_all_or_nothing, the_python_program_changes_all_or_nothing,
-         programs_that_are_killed_leave_no_halves, the_library_does_what_its_header_promises,
-         transactions_that_follow_one_another_ask_the_store_once_each,
-         an_id_happens_once_however_many_programs_begin_it, what_a_program_is_told_is_true_while_members_die])
+         killed_clients_leave_no_partial_transfers, the_library_does_what_its_header_promises,
+         consecutive_transactions_average_fewer_than_two_store_writes,
+         a_transaction_id_commits_once_even_if_several_clients_begin_it, reported_outcomes_are_correct_while_members_are_killed])

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""What programs leave prepared when they die is ended: by a member that knows the databases, and by `dtx serve` beside an etcd.
+"""Tests the recovery of branches that dead clients left prepared: by a member, by `dtx recover`, and by `dtx serve` next to etcd.
 
-Usage: recovery_test.py [case...]    exit status 77: the databases are not installed here
+Usage: recovery_test.py [case...]
+Exits with status 77 (skipped) if the databases are not installed.
 """
 import base64
 import contextlib
@@ -20,7 +21,7 @@ from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Proxy, Shop, ask
 
 BRANCHES = int(os.environ.get("QUORATE_BRANCHES", "300"))
 LIMIT_MS = 1_000
-DECIDER_LIMIT_MS = 8_000  # recovery may roll back what is not decided by then
+DECIDER_LIMIT_MS = 8_000  # Recovery may roll back a transaction that is still undecided after this time.
 
 
 def page(address, path):
@@ -33,7 +34,7 @@ def recoverer(member):
 
 
 def leave(shop, address, decide=True, token=None, id=""):
-    """Goes as far as a program can before it dies: prepared, and decided or not."""
+    """Simulates a client that prepares a branch, optionally commits the decision, and then dies. Returns the transaction id."""
     begun = ask(address, "dtx/begin", token, databases=["orders"], limit_ms=DECIDER_LIMIT_MS if decide else LIMIT_MS, id=id)
     shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
     if decide:
@@ -41,7 +42,7 @@ def leave(shop, address, decide=True, token=None, id=""):
     return begun["id"]
 
 
-def a_member_ends_what_programs_leave():
+def a_member_resolves_branches_left_by_dead_clients():
     with Shop(members=3, recovers=True) as shop:
         first = shop.cluster.members[0]
         leave(shop, first.etcd)
@@ -50,7 +51,7 @@ def a_member_ends_what_programs_leave():
         leave(shop, first.etcd, decide=False)
         wait_for("the one that was not to be rolled back", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
-        # Whoever looks after them dies, and another member follows.
+        # If the member that runs recovery dies, another member takes over.
         by = wait_for("its report", lambda: recoverer(first))
         next(member for member in shop.cluster.members if member.name == by).kill()
         alive = next(member for member in shop.cluster.members if member.name != by)
@@ -87,7 +88,7 @@ def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
                 recovery.terminate()
 
 
-def the_oldest_in_doubt_is_shown():
+def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
 
@@ -98,7 +99,7 @@ def the_oldest_in_doubt_is_shown():
         wait_for("the log to say so", lambda: "looking after transactions" in member.log_text())
         leave(shop, member.etcd, decide=False)
         wait_for("it to be rolled back", lambda: shop.orders.prepared() == [])
-        # One that the store does not know: a database that was restored has such. Recovery leaves it to a person.
+        # A restored database can hold a branch that the store does not know. Recovery leaves such a branch to the operator.
         name = ask(member.etcd, "dtx/begin", databases=["orders"], id=f"{made}-lost")["branches"][0]["postgresql_name"]
         shop.cluster.etcdctl("del", f"quorate/dtx/t/{made}-lost/", "--prefix")
         shop.cluster.etcdctl("del", f"quorate/dtx/open/{made}-lost/", "--prefix")
@@ -113,7 +114,7 @@ def the_oldest_in_doubt_is_shown():
         wait_for("nothing to be in doubt", lambda: shown("quorate_transactions_oldest_in_doubt_seconds") == 0)
 
 
-def what_somebody_has_ended_by_hand_is_told_where_a_person_decides():
+def dtx_resolve_leads_to_a_report_of_a_branch_that_was_finished_manually():
     with Shop() as shop:
         (member,) = shop.cluster.members
         begun = ask(member.etcd, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
@@ -131,7 +132,7 @@ def what_somebody_has_ended_by_hand_is_told_where_a_person_decides():
         wait_for("the report to have it, of one database", lambda: shop.report().count("missing=1") == 1)
 
 
-def users_and_their_rights_do_not_keep_a_member_from_it():
+def recovery_on_a_member_works_with_auth_enabled():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
         for command in (["user", "add", "root:secret"], ["auth", "enable"]):
@@ -142,7 +143,7 @@ def users_and_their_rights_do_not_keep_a_member_from_it():
         assert shop.orders.amounts() == [START - 1]
 
 
-def beside_an_etcd():
+def dtx_serve_commits_and_recovers_transactions_with_etcd_as_its_store():
     with Shop(kind=EtcdCluster) as shop:
         (port,) = databases.free_ports(1)
         address = f"127.0.0.1:{port}"
@@ -164,7 +165,7 @@ def beside_an_etcd():
             assert server.wait(timeout=PATIENCE_SECONDS) == 0
 
 
-def a_restored_store_rolls_nothing_back_until_a_person_has_looked():
+def a_restored_store_rolls_nothing_back_until_an_operator_confirms():
     with Shop() as shop:
         (member,) = shop.cluster.members
         shop.prepare(2)
@@ -201,10 +202,10 @@ class LosesAReport(Proxy):
         self.end([source, sink])
 
 
-def recovery_goes_on_after_a_lost_report_and_forgets_what_is_old():
+def recovery_continues_after_a_lost_report_and_deletes_old_outcomes():
     with Shop() as shop, contextlib.closing(LosesAReport(shop.cluster.members[0].etcd)) as proxy:
         address = shop.cluster.members[0].etcd
-        for made in range(1_700_000_000_000, 1_700_000_000_025):  # more than a page of them
+        for made in range(1_700_000_000_000, 1_700_000_000_025):  # Creates more than one page of old transactions.
             keys = {f"quorate/dtx/t/{made}-{i}/01{part}": value for i in range(50) for part, value in
                     (("", f"begun={made} limit={made} databases=orders"), ("/outcome", f"commit at={made}"))}
             ask(address, "kv/txn", success=[{"request_put": {"key": base64.b64encode(key.encode()).decode(),
@@ -217,8 +218,8 @@ def recovery_goes_on_after_a_lost_report_and_forgets_what_is_old():
         wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
 
 
-def many_are_ended_soon():
-    """As after an hour without any recovery. QUORATE_BRANCHES=10000 for the figure in the manual."""
+def recovery_rolls_back_a_large_backlog_of_branches():
+    """Simulates a long time without recovery. Set QUORATE_BRANCHES=10000 to reproduce the figure in docs/reference/performance.md."""
     with Shop() as shop:
         (member,) = shop.cluster.members
         shop.orders.ask(f"INSERT INTO account SELECT g, 1 FROM generate_series(2, {BRANCHES + 1}) g")
@@ -241,7 +242,8 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([a_member_ends_what_programs_leave, a_space_without_recovery_is_a_finding_until_recovery_runs_for_it, the_oldest_in_doubt_is_shown,
-         what_somebody_has_ended_by_hand_is_told_where_a_person_decides, users_and_their_rights_do_not_keep_a_member_from_it, beside_an_etcd,
-         a_restored_store_rolls_nothing_back_until_a_person_has_looked, recovery_goes_on_after_a_lost_report_and_forgets_what_is_old,
-         many_are_ended_soon])
+    run([a_member_resolves_branches_left_by_dead_clients, a_space_without_recovery_is_a_finding_until_recovery_runs_for_it,
+         an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it,
+         dtx_resolve_leads_to_a_report_of_a_branch_that_was_finished_manually, recovery_on_a_member_works_with_auth_enabled,
+         dtx_serve_commits_and_recovers_transactions_with_etcd_as_its_store, a_restored_store_rolls_nothing_back_until_an_operator_confirms,
+         recovery_continues_after_a_lost_report_and_deletes_old_outcomes, recovery_rolls_back_a_large_backlog_of_branches])

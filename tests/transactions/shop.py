@@ -1,4 +1,4 @@
-"""A store, a PostgreSQL and a MariaDB with an account each, and transfers between them: for the tests of transactions."""
+"""Provides the fixture for tests of SQL transactions: a store, PostgreSQL and MariaDB, and transfers between the two databases."""
 import atexit
 import functools
 import json
@@ -25,13 +25,13 @@ def ask(address, call, token=None, **request):
 
 
 def statement(database, sql, *parameters):
-    """A step."""
+    """Formats a SQL statement as a step for `dtx run`."""
     return f'[[statement]]\ndatabase = "{database}"\nsql = {json.dumps(sql)}\nparameters = {json.dumps(parameters)}\n'
 
 
 @functools.cache
 def servers():
-    """Both databases, for all cases: to make them takes longer than most."""
+    """Starts both databases once for all cases, because creating them takes longer than most cases."""
     directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-test-"))
     directory.chmod(0o755)
     both = databases.Postgres(directory), databases.MariaDb(directory)
@@ -45,10 +45,10 @@ def servers():
 
 
 class Shop:
-    """A store, two databases with an account each, and the file that names the databases."""
+    """Holds a store, two databases with one account each, and the --databases file that describes them."""
 
     def __init__(self, members=1, kind=Cluster, recovers=False):
-        """`recovers`: the members are told of the databases, and end what programs leave there."""
+        """If `recovers` is set, the members get the --databases file, and so recover the branches that clients leave behind."""
         self.cluster = kind(members)
         self.directory = self.cluster.directory
         self.databases = self.directory / "databases.toml"
@@ -82,7 +82,7 @@ class Shop:
         return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
     def steps(self, amount=1, was=None, more=""):
-        """Moves an amount from orders to stock, and counts that in the store."""
+        """Writes a step file that moves `amount` from orders to stock and adds it to the key `moved`. Returns the file's path."""
         was = self.get("moved") if was is None else was
         with tempfile.NamedTemporaryFile("w", suffix=".toml", dir=self.directory, delete=False) as file:
             file.write(f'''
@@ -110,12 +110,15 @@ parameters = [{amount}, 1]
         return self.dtx("run", self.steps(**steps), "--databases", str(self.databases), *arguments)
 
     def start(self, file, *arguments, endpoints=None):
-        """`dtx run`, which goes on by itself."""
+        """Starts `dtx run` in the background, and returns the process."""
         command = [QUORATE, "dtx", "run", file, "--databases", self.databases, "--endpoints", endpoints or self.cluster.endpoints, *arguments]
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def prepare(self, account, decide=True):
-        """A program opens an account in both databases, and dies before it tells them the outcome. Before recovery runs. Gives the id."""
+        """Simulates a client that prepares a new account in both databases, optionally commits the decision, and then dies.
+
+        Returns the transaction id. Call this before recovery starts, because the transaction's time limit is 1 ms.
+        """
         address = self.cluster.members[0].etcd
         begun = ask(address, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
         insert = f"INSERT INTO account VALUES ({account}, {account})"

@@ -13,7 +13,7 @@ def run_steps(shop, *steps, flags=()):
 
 
 def with_literals(database, sql, parameters):
-    """A statement step whose parameters are given as TOML text."""
+    """Formats a statement step whose parameters are given as TOML text."""
     return f'[[statement]]\ndatabase = "{database}"\nsql = {json.dumps(sql)}\nparameters = [{parameters}]\n'
 
 
@@ -23,7 +23,7 @@ def expect(done, status, words=""):
 
 @contextlib.contextmanager
 def changed(database, change, undo):
-    """Other cases use the same servers, so a change is always undone."""
+    """Applies `change` for the duration of the block. It is always undone, because other cases share the database."""
     database.ask(change)
     try:
         yield
@@ -108,7 +108,7 @@ def a_step_that_would_end_the_transaction_is_refused():
 
 
 class RewritingProxy(Proxy):
-    """Turns a harmless statement into `becomes`, as if the guard had missed that."""
+    """Rewrites a harmless statement to `becomes`, to simulate a statement that the check in `dtx run` has missed."""
     HARMLESS = "SELECT 'a placeholder'"
     becomes = ""
 
@@ -143,7 +143,7 @@ def an_error_after_the_first_result_aborts():
         shop.expect(0)
 
 
-def a_statement_that_matches_another_number_of_rows_aborts():
+def a_statement_that_matches_an_unexpected_number_of_rows_aborts():
     with Shop() as shop:
         for name in ("orders", "stock"):
             fenced = statement(name, "UPDATE account SET amount = 0 WHERE id = 2")
@@ -169,4 +169,4 @@ CASES = [numbers_and_booleans_are_bound_exactly, text_is_converted_to_the_databa
          changes_to_non_transactional_tables_are_reported_after_an_abort, a_non_transactional_table_is_reported_even_if_the_server_has_died,
          a_step_that_would_end_the_transaction_is_refused,
          a_step_that_has_ended_the_transaction_is_reported, an_error_after_the_first_result_aborts,
-         a_statement_that_matches_another_number_of_rows_aborts, a_put_without_a_value_is_refused]
+         a_statement_that_matches_an_unexpected_number_of_rows_aborts, a_put_without_a_value_is_refused]

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Rows in PostgreSQL and MariaDB and keys in the store change together or not at all, whatever is killed.
+"""Tests that rows in PostgreSQL and MariaDB and keys in the store change atomically, whichever process is killed.
 
-Usage: transactions_test.py [case...]    exit status 77: the databases are not installed here
+Usage: transactions_test.py [case...]
+Exits with status 77 (skipped) if the databases are not installed.
 """
 import collections
 import itertools
@@ -18,15 +19,15 @@ from across_faults_test import spaces_and_databases_commit_together
 from shop import PATIENCE_SECONDS, START, EtcdCluster, Proxy, Shop, run, statement, wait_for
 
 TRANSFERS = 40
-SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))  # and then on, until so many have passed
+SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))  # The fault test continues beyond TRANSFERS until this time has passed.
 
 
-def all_or_nothing():
+def a_transfer_commits_everywhere_or_changes_nothing():
     with Shop() as shop:
         done = shop.transfer(amount=5)
         assert done.returncode == 0 and "committed" in done.stdout, (done.stdout, done.stderr)
         shop.expect(5)
-        # A database that says no, a compare that does not hold, a statement that is none.
+        # The transaction aborts if a database rejects a statement or if a compare fails.
         refused = shop.transfer(amount=2 * START)
         assert refused.returncode == 1 and "nothing has changed" in refused.stdout, (refused.stdout, refused.stderr)
         assert "orders" in refused.stderr, refused.stderr
@@ -36,7 +37,7 @@ def all_or_nothing():
         assert shop.in_doubt() == []
 
 
-def an_id_happens_once():
+def a_reused_transaction_id_does_not_commit_twice():
     with Shop() as shop:
         name = f"{int(time.time() * 1000)}-order17"
         first = shop.transfer("--id", name)
@@ -45,7 +46,8 @@ def an_id_happens_once():
         assert again.returncode == 0 and "before" in again.stderr, (again.stdout, again.stderr)
         other = shop.transfer("--id", name, was="0", more=statement("orders", "DELETE FROM account"))
         assert other.returncode == 2 and "something else" in other.stderr, other
-        # Its outcome may be forgotten, or would be while the id is still good.
+        # Both ids are refused. An old id's outcome may already be forgotten, and a future id would stay valid after its outcome is
+        # forgotten.
         for days, words in ((-1, "expired"), (1, "future")):
             refused = shop.transfer("--id", f"{int((time.time() + days * 86_400) * 1000)}-order17")
             assert refused.returncode == 2 and words in refused.stderr, refused
@@ -55,7 +57,7 @@ def an_id_happens_once():
         assert shop.dtx("ls").stdout == "" and name in shop.dtx("ls", "--all").stdout
 
 
-def an_etcd_is_as_good_a_store():
+def transfers_work_with_etcd_as_the_store():
     with Shop(kind=EtcdCluster) as shop:
         done = shop.transfer(amount=5)
         assert done.returncode == 0, (done.stdout, done.stderr)
@@ -64,7 +66,7 @@ def an_etcd_is_as_good_a_store():
         shop.expect(5)
 
 
-def what_is_wrong_in_a_file_is_named_with_its_line():
+def errors_in_a_step_file_are_reported_with_their_line():
     with Shop() as shop:
         file = pathlib.Path(shop.directory) / "wrong.toml"
         for text, words in (('[[statement]]\ndatabase = "order"\nsql = "x"\n', ":1: there is no database"),
@@ -75,7 +77,7 @@ def what_is_wrong_in_a_file_is_named_with_its_line():
             assert done.returncode == 2 and words in done.stderr, (text, done.stderr)
 
 
-def a_dry_run_and_what_cannot_be_done_change_nothing():
+def a_dry_run_and_failing_steps_change_nothing():
     with Shop() as shop:
         dry = shop.transfer("--dry-run")
         assert dry.returncode == 0 and "stock: UPDATE" in dry.stdout and shop.dtx("ls", "--all").stdout == "", dry
@@ -90,10 +92,11 @@ def a_dry_run_and_what_cannot_be_done_change_nothing():
 
 
 def faults(shop, proxies, dice):
-    """Each in its turn, for ever. They take the program that is on its way."""
+    """Yields faults forever, each kind in every round. A fault is a function that takes the running client process."""
     def freeze(process):
         process.send_signal(signal.SIGSTOP)
-        time.sleep(dice.random() * (12 if SECONDS and dice.random() < 0.2 else 0.5))  # in long runs also beyond the limit
+        # In long runs, some pauses exceed the transaction's limit.
+        time.sleep(dice.random() * (12 if SECONDS and dice.random() < 0.2 else 0.5))
         process.send_signal(signal.SIGCONT)
 
     def restart(server):
@@ -112,14 +115,14 @@ def faults(shop, proxies, dice):
         yield from dice.sample(every, len(every))
 
 
-def programs_members_and_databases_that_die_leave_nothing_in_doubt():
+def crashes_of_clients_members_and_databases_leave_nothing_in_doubt():
     dice = random.Random(7)
     with Shop(members=3) as shop:
         both = (shop.orders, shop.stock)
         to_databases = [Proxy(f"127.0.0.1:{one.port}") for one in both]
         to_members = [Proxy(member.etcd) for member in shop.cluster.members]
         shop.databases.write_text("".join(one.table(proxy.address.split(":")[1]) for one, proxy in zip(both, to_databases)))
-        # Of another program: nobody may touch them.
+        # These branches belong to another application, so recovery must not touch them.
         shop.orders.ask("BEGIN; INSERT INTO account VALUES (0, 7); PREPARE TRANSACTION 'theirs'")
         shop.stock.ask("XA START 'theirs'; INSERT INTO account VALUES (0, 7); XA END 'theirs'; XA PREPARE 'theirs'")
         theirs = shop.in_doubt()
@@ -128,7 +131,7 @@ def programs_members_and_databases_that_die_leave_nothing_in_doubt():
         for number, fault in enumerate(itertools.chain([None], faults(shop, to_databases + to_members, dice)), start=2):
             if len(told) >= TRANSFERS and time.monotonic() >= end:
                 break
-            # Accounts of its own: a branch in doubt keeps no later transfer from getting as far.
+            # Each transfer uses its own accounts, so that an in-doubt branch does not block later transfers.
             shop.orders.ask(f"INSERT INTO account VALUES ({number}, 1)")
             was = wait_for("the store", lambda: shop.cluster.etcdctl("get", "moved", "--print-value-only", check=False).stdout.strip())
             file = shop.directory / "steps.toml"
@@ -157,6 +160,6 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([all_or_nothing, an_id_happens_once, an_etcd_is_as_good_a_store, what_is_wrong_in_a_file_is_named_with_its_line,
-         a_dry_run_and_what_cannot_be_done_change_nothing, *statement_cases.CASES, spaces_and_databases_commit_together,
-         programs_members_and_databases_that_die_leave_nothing_in_doubt])
+    run([a_transfer_commits_everywhere_or_changes_nothing, a_reused_transaction_id_does_not_commit_twice, transfers_work_with_etcd_as_the_store,
+         errors_in_a_step_file_are_reported_with_their_line, a_dry_run_and_failing_steps_change_nothing, *statement_cases.CASES,
+         spaces_and_databases_commit_together, crashes_of_clients_members_and_databases_leave_nothing_in_doubt])

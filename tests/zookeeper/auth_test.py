@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Who may: SASL, Kerberos, TLS for clients and between members, by ZooKeeper's keys and with its clients."""
+"""Tests SASL, Kerberos, client TLS and peer TLS, configured with ZooKeeper's settings and used by ZooKeeper's clients."""
 import contextlib
 import hashlib
 import logging
@@ -38,7 +38,7 @@ def unstarted(size=1):
 
 
 def restart(servers, settings):
-    """With these on top of the settings so far."""
+    """Adds `settings` to the current settings, restarts the first server, and waits until it serves."""
     member = servers.members[0]
     if member.process:
         member.kill()
@@ -72,7 +72,7 @@ def log_in(servers, sasl, error=zk.Error.OK):
 
 
 def tell(client, token):
-    """Unlike other replies this one has a body also with an error."""
+    """Sends a SASL token, and returns (error code, challenge). Unlike other replies, a SASL reply has a body even if it reports an error."""
     client.write(zk.frame(zk.pack("iib", 0, zk.sasl(b"").code, token or b"")))
     return zk.Reader(client.read_frame()).take("iqib")[2:]
 
@@ -140,7 +140,7 @@ def sasl_users_own_their_nodes():
 
 
 @ours
-def a_proof_counts_once_and_for_its_own_user():
+def digest_md5_response_is_valid_once_and_only_for_its_user():
     def md5(data):
         return hashlib.md5(data).hexdigest()
 
@@ -172,7 +172,7 @@ def authentication_can_be_required():
         log_in(servers, digest_md5("bob")).ok(zk.exists("/"))
 
 
-def certificates_name_clients_as_java_does():
+def x509_client_identities_are_formatted_as_in_java():
     with unstarted() as servers:
         stores, address = start_tls(servers, {"X509AuthenticationProvider.superUser": "CN=root,O=Shop"})
         for subject, name in {
@@ -191,7 +191,7 @@ def certificates_name_clients_as_java_does():
         same(owner_by_kazoo(address, use_ssl=True, ca=stores.file, certfile=bob, keyfile=bob), [("x509", "CN=bob")])
 
 
-def java_speaks_sasl_over_tls():
+def java_client_authenticates_with_sasl_over_tls():
     with unstarted() as servers:
         stores, address = start_tls(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS)})
         same(ids_by_java(address, {
@@ -201,7 +201,7 @@ def java_speaks_sasl_over_tls():
 
 
 @ours
-def one_port_takes_both_and_certificates_may_be_optional():
+def unified_port_accepts_tls_and_plaintext_with_optional_certificates():
     with unstarted() as servers:
         stores, address = start_tls(servers, {"client.portUnification": True, "ssl.clientAuth": "want"})
         bob = stores.wrap(stores.pem("bob"))
@@ -216,7 +216,7 @@ def one_port_takes_both_and_certificates_may_be_optional():
 
 
 @ours
-def stores_of_each_kind_are_read_and_renewed():
+def key_stores_of_each_format_are_loaded_and_reloaded():
     with unstarted() as servers:
         folder = servers.directory
         stores, address = start_tls(servers, {"ssl.keyStore.password": "", "ssl.keyStore.passwordPath": written(servers, "word", f"{PASSWORD}\r\n")})
@@ -240,7 +240,7 @@ def stores_of_each_kind_are_read_and_renewed():
 
 
 @ours
-def a_member_must_show_the_certificate_of_its_host():
+def peer_certificate_must_name_the_host_of_the_peer():
     with unstarted(3) as servers:
         stores, (first, second, third) = Stores(servers.directory, "ca"), servers.members
         servers.settings |= {"sslQuorum": True, "ssl.quorum.trustStore.location": stores.file, "ssl.quorum.keyStore.password": PASSWORD}
@@ -249,7 +249,7 @@ def a_member_must_show_the_certificate_of_its_host():
         def start(member, *more):
             member.start("--zookeeper", f"ssl.quorum.keyStore.location={shown[member]}", *more)
 
-        # Without a leader a member lets in whom it does not know; another token makes such a one.
+        # A node without a leader accepts unknown peers. A different cluster token makes `third` such a peer.
         start(first)
         start(third, "--cluster-token", "other", "--data-dir", str(servers.directory / "other"))
         wait_for("the stranger's refusal", lambda: '"web" does not name any host in the member list' in first.log_text())
@@ -266,7 +266,7 @@ def a_member_must_show_the_certificate_of_its_host():
         servers.wait_healthy()
 
 
-def a_jaas_file_without_the_servers_section_turns_no_sasl_on():
+def jaas_file_without_a_server_section_leaves_sasl_disabled():
     with ensemble(start=False) as servers:
         servers.settings[JAAS] = written(servers, "jaas.conf", "")
         servers.members[0].start()
@@ -274,7 +274,7 @@ def a_jaas_file_without_the_servers_section_turns_no_sasl_on():
 
 
 @ours
-def what_cannot_be_served_is_refused_by_name():
+def unsupported_auth_settings_are_rejected_with_a_reason():
     with unstarted() as servers:
         for key, value, words in (
                 ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members know"), ("ssl.ocsp", True, "revoc"),
@@ -292,7 +292,7 @@ def what_cannot_be_served_is_refused_by_name():
 
 
 @ours
-def members_trust_each_other_as_zookeepers_manual_has_it():
+def peer_tls_works_with_the_key_stores_of_the_zookeeper_manual():
     with unstarted(2) as servers:
         trusted, exported = servers.directory / "trusted.jks", servers.directory / "exported.cer"
         servers.settings |= {"sslQuorum": True, "ssl.quorum.trustStore.location": trusted, "ssl.quorum.keyStore.password": PASSWORD}
@@ -306,7 +306,7 @@ def members_trust_each_other_as_zookeepers_manual_has_it():
         servers.wait_healthy()
 
 
-def kerberos_names_clients():
+def kerberos_principal_becomes_the_client_identity():
     def ticket(service="zookeeper", **how):
         return SASLClient("127.0.0.1", service, "GSSAPI", **how)
 
@@ -335,8 +335,10 @@ def kerberos_names_clients():
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    run([a_jaas_file_without_the_servers_section_turns_no_sasl_on,
-         sasl_users_own_their_nodes, a_proof_counts_once_and_for_its_own_user, authentication_can_be_required,
-         certificates_name_clients_as_java_does, java_speaks_sasl_over_tls, one_port_takes_both_and_certificates_may_be_optional,
-         stores_of_each_kind_are_read_and_renewed, a_member_must_show_the_certificate_of_its_host, what_cannot_be_served_is_refused_by_name],
-        slow=[members_trust_each_other_as_zookeepers_manual_has_it, kerberos_names_clients])
+    run([jaas_file_without_a_server_section_leaves_sasl_disabled,
+         sasl_users_own_their_nodes, digest_md5_response_is_valid_once_and_only_for_its_user, authentication_can_be_required,
+         x509_client_identities_are_formatted_as_in_java, java_client_authenticates_with_sasl_over_tls,
+         unified_port_accepts_tls_and_plaintext_with_optional_certificates,
+         key_stores_of_each_format_are_loaded_and_reloaded, peer_certificate_must_name_the_host_of_the_peer,
+         unsupported_auth_settings_are_rejected_with_a_reason],
+        slow=[peer_tls_works_with_the_key_stores_of_the_zookeeper_manual, kerberos_principal_becomes_the_client_identity])

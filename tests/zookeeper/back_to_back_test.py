@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""The same random calls go to Quorate and to Debian's ZooKeeper; a sequence to which they answer differently is made short and printed.
+"""Sends the same random requests to Quorate and to Debian's ZooKeeper. If the replies differ, prints a minimized sequence.
 
-sequences.py says what is sent, comparison.py what counts as equal. QUORATE_SECONDS (60) is the time of all tests together.
+sequences.py defines the requests, and comparison.py defines equality. QUORATE_SECONDS (default 60) is the time budget for all tests.
 """
 import argparse
 import contextlib
@@ -17,7 +17,7 @@ from servers import PATIENCE_SECONDS, REAL, ZooKeeper, ensemble, run
 
 SECONDS = float(os.environ.get("QUORATE_SECONDS", 60))
 SEQUENCE_SECONDS, SEQUENCES_MIN = 0.25, 10
-# Nothing expires and nothing is reaped.
+# With these settings, no session expires and no znode is reaped during a test.
 SETTINGS = {"DigestAuthenticationProvider.superDigest": zk.digest(SUPER), "maxSessionTimeout": TIMEOUT_MS, "znode.container.checkIntervalMs": 2**30}
 
 
@@ -29,7 +29,7 @@ def side_by_side(size=1, **settings):
 
 
 def shortened(pair, steps, difference, distort=list):
-    """Fewer steps, and the difference of the same kind that they show."""
+    """Returns a shorter sequence that still shows this kind of difference, and that difference."""
     def fails(fewer):
         nonlocal difference
         found = pair.first_difference(fewer, distort)
@@ -48,7 +48,7 @@ def show(title, steps, difference):
 
 
 def compare(pair, share):
-    """The pace bounds the seeds, so a faster machine does not meet new ones."""
+    """Compares random sequences for the given share of SECONDS. The rate is limited, so that a faster machine does not reach new seeds."""
     begun, kinds = time.monotonic(), set()
     for count, seed in enumerate(itertools.count(options.seed), 1):
         steps = sequence(seed, options.without)
@@ -66,7 +66,7 @@ def compare(pair, share):
     assert not kinds, f"{len(kinds)} kinds of difference"
 
 
-def a_new_tree_is_the_same():
+def initial_tree_matches_zookeeper():
     with side_by_side() as pair:
         steps = about_the_root()
         differences = list(pair.differences(steps))
@@ -75,18 +75,18 @@ def a_new_tree_is_the_same():
         assert not differences, f"{len(differences)} differences"
 
 
-def one_member_with_ttl_nodes_and_hard_quotas():
+def single_node_matches_zookeeper_with_ttl_nodes_and_hard_quotas():
     with side_by_side(extendedTypesEnabled=True, enforceQuota=True) as pair:
         compare(pair, 0.6)
 
 
-def three_members_with_the_defaults():
+def three_nodes_match_zookeeper_with_default_settings():
     with side_by_side(3) as pair:
         compare(pair, 0.3)
 
 
 def each(kind, change):
-    """A distortion that changes every value of that type, however deep."""
+    """Returns a function that applies `change` to every value of type `kind`, at any depth."""
     def distort(value):
         if isinstance(value, kind):
             return change(value)
@@ -110,7 +110,7 @@ PLANTED = [
 ]
 
 
-def planted_differences_are_noticed_and_made_short():
+def injected_differences_are_detected_and_minimized():
     with side_by_side() as pair:
         for kind, distort in PLANTED:
             for steps in map(sequence, range(50)):
@@ -134,5 +134,5 @@ if __name__ == "__main__":
     parser.add_argument("--tally", action="store_true", help="print how often each outcome was compared")
     options = parser.parse_args()
     sys.argv[1:] = options.tests
-    run([a_new_tree_is_the_same, one_member_with_ttl_nodes_and_hard_quotas, three_members_with_the_defaults,
-         planted_differences_are_noticed_and_made_short])
+    run([initial_tree_matches_zookeeper, single_node_matches_zookeeper_with_ttl_nodes_and_hard_quotas,
+         three_nodes_match_zookeeper_with_default_settings, injected_differences_are_detected_and_minimized])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""What no client should send to the ZooKeeper port is answered as ZooKeeper does, costs a bounded amount, and disturbs nobody else."""
+"""Sends invalid and extreme requests to the ZooKeeper port.
+
+The server must answer as ZooKeeper does, use bounded resources, and keep serving other clients.
+"""
 import contextlib
 import random
 
@@ -13,7 +16,7 @@ FRAME_MAX, INT_MAX, MIB = 0xfffff, 2**31 - 1, 1 << 20
 
 @contextlib.contextmanager
 def server_with_a_bystander(settings=None):
-    """Who has the same connection, ephemeral and watch afterwards. The node /a is there."""
+    """Yields a server that has the znode /a, and an uninvolved client whose connection, ephemeral znode and watch must survive the block."""
     with ensemble(1, {"maxSessionTimeout": 600_000, "maxClientCnxns": 0, **(settings or {})}) as servers:
         bystander = servers.connect(source="127.0.0.9")
         bystander.all_ok([zk.create("/a"), zk.create("/bystander", b"", zk.OPEN, zk.EPHEMERAL), zk.exists("/bystander", True)])
@@ -23,7 +26,7 @@ def server_with_a_bystander(settings=None):
 
 
 def answers(server, table):
-    """Each request gets the error that it is listed under, and the connection goes on."""
+    """Checks that each request gets the error that `table` lists it under, and that the connection stays usable."""
     wrong = []
     for error, requests in table.items():
         for request in requests:
@@ -47,7 +50,7 @@ def a_wrong_length_closes_the_connection_and_leaves_the_session():
                 same((data, connection.rest()), (data, []))
 
 
-def frames_may_come_in_pieces_or_break_off():
+def fragmented_frames_are_served_and_truncated_frames_are_ignored():
     with server_with_a_bystander() as server:
         request = zk.frame(zk.pack("ii", 1, 1) + zk.create("/b").body())
         for length in range(0, len(request), 3):
@@ -60,7 +63,7 @@ def frames_may_come_in_pieces_or_break_off():
             same((len(connection.read_frame()), connection.read_frame()[12:]), (37, zk.pack("is", 0, "/b")))
 
 
-def a_body_that_cannot_be_read_costs_only_its_request():
+def malformed_body_fails_only_its_own_request():
     whole = [zk.create("/b"), zk.set_data("/a"), zk.get_data("/a"), zk.multi([zk.delete("/a")]), zk.set_watches(0, ["/a"])]
     with server_with_a_bystander() as server:
         answers(server, {
@@ -69,11 +72,11 @@ def a_body_that_cannot_be_read_costs_only_its_request():
                                 *(zk.raw(4, zk.pack("i?", length, False)) for length in (-2, INT_MAX)),
                                 zk.raw(5, zk.pack("sii", "/a", -2, -1)), zk.raw(1, zk.pack("sbii", "/b", b"", INT_MAX, 0)),
                                 zk.raw(101, zk.pack("qi", 0, INT_MAX))],
-            Error.INVALID_ACL: [zk.raw(1, zk.pack("sbii", "/b", b"", -2, 0))],  # a negative count is none
+            Error.INVALID_ACL: [zk.raw(1, zk.pack("sbii", "/b", b"", -2, 0))],  # A negative count is read as no entries.
             Error.OK: [zk.raw(101, zk.pack("qiii", 0, -2, -2, -2)), zk.raw(3, zk.exists("/a").body() + b"more")]})
 
 
-def nulls_are_answered():
+def null_fields_get_the_same_errors_as_in_zookeeper():
     with server_with_a_bystander() as server:
         answers(server, {
             Error.MARSHALLING: [*(make(None) for make in (zk.create, zk.delete, zk.exists, zk.get_data, zk.get_children)),
@@ -83,7 +86,7 @@ def nulls_are_answered():
             Error.OK: [zk.sync(None)]})
 
 
-def an_unfit_operation_in_a_multi_costs_only_that_multi():
+def invalid_operation_in_a_multi_fails_only_that_multi():
     unfit = [zk.get_data("/a"), zk.raw(999), zk.multi([]), zk.set_acl("/a", zk.OPEN), zk.close_session()]
     with server_with_a_bystander() as server:
         answers(server, {Error.MARSHALLING: [*(zk.multi([zk.delete("/a"), one]) for one in unfit), zk.multi_read([zk.exists("/a")])],
@@ -91,7 +94,7 @@ def an_unfit_operation_in_a_multi_costs_only_that_multi():
 
 
 def an_unknown_operation_is_answered_and_closes_the_connection():
-    earlier = [] if REAL else [zk.set_data("/a"), zk.exists("/a")] * 20  # ZooKeeper hangs up on these
+    earlier = [] if REAL else [zk.set_data("/a"), zk.exists("/a")] * 20  # ZooKeeper disconnects without answering earlier requests.
     with server_with_a_bystander() as server:
         for code in (0, 10, 999, -1, INT_MAX):
             client = server.connect()
@@ -101,7 +104,7 @@ def an_unknown_operation_is_answered_and_closes_the_connection():
             same(replies[-1].zxid, -1)
 
 
-def hostile_paths_are_refused_or_stay_text():
+def hostile_paths_are_rejected_or_stored_literally():
     not_utf8 = [b"/\xff", b"/a\xc0\xaf", b"/\xed\xa0\x80", b"/\xe2\x82"]
     names = ["<script>", "%2e%2e", "$(x)", "..\\..", "%s%n{}", "x" * 100_000]
     with server_with_a_bystander() as server:
@@ -116,7 +119,7 @@ def hostile_paths_are_refused_or_stay_text():
         same(client.ok(zk.get_all_children_number("/d")), 999)
 
 
-def of_two_connections_on_one_session_the_later_stays():
+def second_connection_to_a_session_closes_the_first():
     with server_with_a_bystander() as server:
         first = server.connect()
         first.all_ok([zk.create("/mine", b"", zk.OPEN, zk.EPHEMERAL), zk.exists("/mine", True)])
@@ -127,7 +130,7 @@ def of_two_connections_on_one_session_the_later_stays():
             first = second
 
 
-def a_wrong_password_takes_no_session():
+def wrong_password_cannot_resume_a_session():
     with server_with_a_bystander() as server:
         owner, other = server.connect(), server.connect()
         owner.ok(zk.create("/mine", b"", zk.OPEN, zk.EPHEMERAL))
@@ -135,7 +138,7 @@ def a_wrong_password_takes_no_session():
         for password in (None, b"", bytes(16), right[:15], right + b"\0", right[:15] + bytes([right[15] ^ 1]), other.session.password):
             with raises(zk.Expired):
                 zk.Connection(server.address, (number, password))
-        if REAL:  # which hangs up on the owner before it looks at the password
+        if REAL:  # ZooKeeper disconnects the owner before it checks the password.
             owner = server.connect(owner.session)
         same(owner.ok(zk.set_data("/mine")).owner, number)
 
@@ -148,7 +151,7 @@ def a_failed_login_closes_the_connection():
             same(client.rest(), [zk.Reply(-4, 0, Error.AUTH_FAILED, None)])
 
 
-def a_request_is_as_large_as_jute_maxbuffer_at_most():
+def request_larger_than_jute_maxbuffer_closes_the_connection():
     for limit in (FRAME_MAX, 5000, 3 * MIB):
         with server_with_a_bystander({} if limit == FRAME_MAX else {"jute.maxbuffer": limit}) as server:
             data = random.Random(0).randbytes(limit - 8 - len(zk.set_data("/a").body()))
@@ -185,7 +188,7 @@ def refuses(server, source):
         zk.Connection(server.address, source=source)
 
 
-def connections_are_limited_for_each_address_and_for_all():
+def connections_are_limited_per_address_and_in_total():
     with server_with_a_bystander({"maxClientCnxns": 5, "maxCnxns": 9}) as server:
         clients = [server.connect(source="127.0.0.2") for _ in range(5)]
         refuses(server, "127.0.0.2")
@@ -197,7 +200,7 @@ def connections_are_limited_for_each_address_and_for_all():
 
 
 @ours
-def sessions_are_limited_for_each_address_and_for_all():
+def sessions_are_limited_per_address_and_in_total():
     def abandoned(source):
         with server.connect(source=source) as client:
             return client.session
@@ -235,7 +238,7 @@ def growing_less_than(mib, server):
 
 
 @ours
-def replies_wait_for_a_client_that_does_not_read():
+def replies_to_a_client_that_does_not_read_use_bounded_memory():
     with server_with_a_bystander() as server, growing_less_than(200, server):
         deaf, other = server.connect(), server.connect()
         other.ok(zk.set_data("/a", bytes(1_000_000)))
@@ -284,21 +287,21 @@ def damaged_requests_are_all_answered():
 
 if __name__ == "__main__":
     run([a_wrong_length_closes_the_connection_and_leaves_the_session,
-         frames_may_come_in_pieces_or_break_off,
-         a_body_that_cannot_be_read_costs_only_its_request,
-         nulls_are_answered,
-         an_unfit_operation_in_a_multi_costs_only_that_multi,
+         fragmented_frames_are_served_and_truncated_frames_are_ignored,
+         malformed_body_fails_only_its_own_request,
+         null_fields_get_the_same_errors_as_in_zookeeper,
+         invalid_operation_in_a_multi_fails_only_that_multi,
          an_unknown_operation_is_answered_and_closes_the_connection,
-         hostile_paths_are_refused_or_stay_text,
-         of_two_connections_on_one_session_the_later_stays,
-         a_wrong_password_takes_no_session,
+         hostile_paths_are_rejected_or_stored_literally,
+         second_connection_to_a_session_closes_the_first,
+         wrong_password_cannot_resume_a_session,
          a_failed_login_closes_the_connection,
-         a_request_is_as_large_as_jute_maxbuffer_at_most,
+         request_larger_than_jute_maxbuffer_closes_the_connection,
          megabytes_of_ephemerals_are_listed_and_end_with_their_session,
-         connections_are_limited_for_each_address_and_for_all,
-         sessions_are_limited_for_each_address_and_for_all,
+         connections_are_limited_per_address_and_in_total,
+         sessions_are_limited_per_address_and_in_total,
          watches_are_limited_for_each_connection,
-         replies_wait_for_a_client_that_does_not_read,
+         replies_to_a_client_that_does_not_read_use_bounded_memory,
          a_small_multi_read_cannot_ask_for_gigabytes,
          damaged_requests_are_all_answered],
         slow=[a_million_children_are_listed, events_do_not_pile_up_for_a_client_that_does_not_read])

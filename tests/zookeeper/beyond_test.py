@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What ZooKeeper has not: ClickHouse's operations, and etcd's port on the same members."""
+"""Tests features that ZooKeeper lacks: ClickHouse's additional operations, and the etcd port on the same nodes."""
 import json
 import time
 import urllib.error
@@ -16,7 +16,7 @@ remove_recursive = zk.operation("remove_recursive", 503, "si", "")
 
 
 @ours
-def clickhouses_operations_are_off_and_not_announced():
+def clickhouse_operations_are_disabled_and_hidden_by_default():
     with ensemble() as servers, servers.connect() as client:
         same(client.call(zk.get_data("/keeper/feature_flags")).error, Error.NO_NODE)
         same(client.call(zk.multi([check_not_exists("/a")])).error, Error.MARSHALLING)
@@ -51,7 +51,7 @@ def keys_and_znodes_share_revisions_and_nothing_else():
 
 
 @ours
-def the_owner_of_an_ephemeral_is_no_lease_on_etcds_port():
+def zookeeper_session_id_cannot_be_used_as_an_etcd_lease():
     def post(route, body):
         try:
             return urllib.request.urlopen(f"http://{servers.members[0].etcd}/v3/{route}", json.dumps(body).encode()).read().decode()
@@ -70,5 +70,5 @@ def the_owner_of_an_ephemeral_is_no_lease_on_etcds_port():
 
 
 if __name__ == "__main__":
-    run([clickhouses_operations_are_off_and_not_announced, clickhouses_operations, keys_and_znodes_share_revisions_and_nothing_else,
-         the_owner_of_an_ephemeral_is_no_lease_on_etcds_port])
+    run([clickhouse_operations_are_disabled_and_hidden_by_default, clickhouses_operations, keys_and_znodes_share_revisions_and_nothing_else,
+         zookeeper_session_id_cannot_be_used_as_an_etcd_lease])

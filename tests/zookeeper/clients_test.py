@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""ZooKeeper's clients as Debian ships them, unchanged, on one member and on three, while the leader is killed under them."""
+"""Runs unmodified ZooKeeper clients from Debian against one node and against three nodes, while nodes are killed and restarted."""
 import contextlib
 import functools
 import logging
@@ -46,7 +46,7 @@ def call(servers, request):
 
 
 def kill_each_under(servers, progress):
-    """The leader first; so every client has to move. progress() must grow before and after each."""
+    """Kills and restarts each member, the leader first, so that every client must reconnect. progress() must grow before and after each."""
     for member in (None, *servers.leader_first()):
         if member:
             kill_and_restart(servers, member)
@@ -69,13 +69,13 @@ def counts_on(servers, command):
 
 
 @on_one_and_three
-def the_c_client(servers):
+def c_client_keeps_working_while_nodes_restart(servers):
     subprocess.run(["gcc", "-o", servers.directory / "counter", HERE / "counter.c", "-l:libzookeeper_mt.so.2"], check=True)
     counts_on(servers, [servers.directory / "counter"])
 
 
 @on_one_and_three
-def the_java_client(servers):
+def java_client_keeps_working_while_nodes_restart(servers):
     counts_on(servers, [*JAVA, "-ea", "-cp", JAR, HERE / "Counter.java"])
 
 
@@ -121,13 +121,13 @@ def kazoo(servers, root=""):
 
 
 def meanwhile(function, *arguments):
-    """Gives a function that waits until it has returned."""
+    """Calls `function` on a new thread. Returns a function that waits for the call and returns its result."""
     returned = []
     threading.Thread(target=lambda: returned.append(function(*arguments)), daemon=True).start()
     return lambda: wait_for(f"{function.__name__} to return", lambda: returned)[0]
 
 
-# Each of these begins a recipe, yields while the members are killed, and finishes it.
+# Each generator below starts a Kazoo recipe, yields while the members are killed, and then finishes the recipe.
 
 def election(ann, bob):
     resign, leaders = threading.Event(), []
@@ -228,7 +228,7 @@ def clickhouse_replicates_a_table(servers):
         wait_for(query, lambda: ask(query) == "")
 
     def insert(blocks):
-        """Each block into both replicas, which find out through ZooKeeper that it is the same."""
+        """Inserts each block into both replicas, which deduplicate it through ZooKeeper."""
         for block in blocks:
             for ask in (first, second) if block % 2 else (second, first):
                 insist(ask, f"INSERT INTO t SELECT number + {block * 100} FROM numbers(100)")
@@ -272,5 +272,5 @@ def patroni_keeps_its_primary_and_then_fails_over(servers):
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    run([the_shell, the_c_client, kazoos_recipes],
-        slow=[the_java_client, clickhouse_replicates_a_table, patroni_keeps_its_primary_and_then_fails_over])
+    run([the_shell, c_client_keeps_working_while_nodes_restart, kazoos_recipes],
+        slow=[java_client_keeps_working_while_nodes_restart, clickhouse_replicates_a_table, patroni_keeps_its_primary_and_then_fails_over])

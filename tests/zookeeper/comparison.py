@@ -1,11 +1,11 @@
-"""Plays a sequence of sequences.py on two ensembles, step by step, and finds the first difference that a client could rely on.
+"""Runs a sequence from sequences.py on two ensembles, step by step, and finds the differences that a client could depend on.
 
-Everything must be equal, and in the same order on each connection, but for this:
-
-- zxids in Stats correspond one to one and in order; those of replies never fall and cover the Stats
-- the owners of ephemerals are the corresponding sessions
-- times are today's, and one zxid has one time
-- children, ephemerals, identities and the events of one session's end have no order
+All messages must be equal, and in the same order on each connection, with these exceptions:
+- The zxids in Stats must correspond one to one and in order. The zxid of a reply must never decrease, and must not be below a zxid in its
+  Stat.
+- The owners of ephemeral znodes must be corresponding sessions.
+- Times must be within a day of the current time, and each zxid must have a single time.
+- Order is ignored for children, ephemerals, identities, and the events caused by the end of one session.
 """
 import collections
 import itertools
@@ -30,7 +30,7 @@ def require(condition, what):
 
 
 class Side:
-    """The sessions of one sequence on one ensemble; leaves the tree empty. Each new connection goes to the next member."""
+    """The sessions of one sequence on one ensemble. Each new connection goes to the next member. On exit, all created znodes are deleted."""
 
     def __init__(self, servers, patience, fence):
         self.members, self.patience, self.fence = itertools.cycle(servers.members), patience, fence
@@ -77,14 +77,14 @@ class Side:
                     heard.append(message)
                 heard.append(Answer("fence" if request is self.fence else request.name, *message[1:]))
                 if request.name == "close_session" or message.error == zk.Error.AUTH_FAILED:
-                    heard.append(client.receive())  # which should find the connection closed
+                    heard.append(client.receive())  # This read should find the connection closed.
         except (OSError, AssertionError, struct.error) as error:
             heard.append(str(error))
             self.hang_up(session)
         return heard
 
     def play(self, step):
-        """What each session hears."""
+        """Runs one step, and returns the messages that each session received."""
         heard = collections.defaultdict(list)
         if not step.requests:
             self.hang_up(step.session)
@@ -110,14 +110,16 @@ def kind_of(message):
 
 
 def as_java_returns(path):
-    """ZooKeeper spoils what no znode can be called: bytes that are no UTF-8, and characters that need surrogates."""
+    """Returns `path` as ZooKeeper echoes it. ZooKeeper garbles invalid UTF-8 and surrogate pairs, neither of which is valid in a znode
+    name.
+    """
     text = path.encode(errors="surrogateescape").decode(errors="replace")
     units = (chr(unit) for unit, in struct.iter_unpack("<H", text.encode("utf-16-le")))
     return "".join(units).encode(errors="surrogatepass").decode(errors="surrogateescape")
 
 
 class Judge:
-    """Raises Differs. Of two arguments the first is ZooKeeper's."""
+    """Compares messages, and raises Differs on a mismatch. `expected` is always ZooKeeper's value, and `got` is the tested server's."""
 
     def __init__(self, expected_owners, owners):
         self.expected_owners, self.owners = expected_owners, owners
@@ -150,7 +152,7 @@ class Judge:
         if isinstance(got, list) and (name == "who_am_i" or all(isinstance(one, str) for one in got)):
             expected, got = sorted(expected), sorted(got)
         elif isinstance(got, list) and name == "get_acl" and sum(scheme == "digest" for _, scheme, _ in got) > 1:
-            expected, got = sorted(expected), sorted(got)  # `auth` becomes the caller's ids in the order of a hash table
+            expected, got = sorted(expected), sorted(got)  # ZooKeeper expands `auth` to the caller's ids in hash table order.
         for pair in zip(expected, got):
             self.value(name, *pair)
 
@@ -169,14 +171,14 @@ class Judge:
 
 
 class Pair:
-    """`tally` counts what has been found equal, by kind."""
+    """Compares a reference ensemble with a tested ensemble. `tally` counts the messages that matched, by kind."""
 
     def __init__(self, reference, tested, patience):
         self.reference, self.tested, self.patience, self.tally = reference, tested, patience, collections.Counter()
 
     def differences(self, steps, distort=list):
-        """`distort` changes what a session has heard from the tested ensemble."""
-        # All events so far come before its answer. A lone server needs no sync for that.
+        """Yields each Difference. `distort` alters the messages from the tested ensemble, in order to test the comparison itself."""
+        # All earlier events arrive before the reply to the fence request. A single server guarantees this without a sync.
         fence = zk.sync() if self.tested.size > 1 else zk.exists("/fence")
         with Side(self.reference, self.patience, fence) as reference, Side(self.tested, self.patience, fence) as tested:
             judge = Judge(reference.owners, tested.owners)

@@ -1,4 +1,4 @@
-"""What clients and servers show each other in auth_test.py: key stores, and a realm of Kerberos with Debian's KDC on this machine."""
+"""Credentials for auth_test.py: key stores, and a Kerberos realm that Debian's KDC serves on this machine."""
 import contextlib
 import os
 import ssl
@@ -23,7 +23,7 @@ def keytool(*arguments):
 
 class Stores(Ca):
     def pem(self, name, subject=None, hosts="IP:127.0.0.1"):
-        """Certificate and key in one file."""
+        """Issues a certificate, and returns the path of a PEM file that holds both the key and the certificate."""
         store, key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         do("openssl", "req", "-x509", "-CA", self.file, "-CAkey", self.key, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
            "-utf8", "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=CA:false",
@@ -37,7 +37,7 @@ class Stores(Ca):
         return store
 
     def wrap(self, store=None):
-        """For wire.Connection."""
+        """Returns a `wrap` function for wire.Connection that starts TLS. If `store` is given, the client presents its certificate."""
         context = ssl.create_default_context(cafile=self.file)
         if store:
             context.load_cert_chain(store)
@@ -46,7 +46,10 @@ class Stores(Ca):
 
 @contextlib.contextmanager
 def kdc(folder, *principals):
-    """The realm SHOP.TEST, for this process and what it starts; gives a keytab for each principal. Nothing is looked up in the DNS."""
+    """Runs a KDC for the realm SHOP.TEST, and yields a keytab for each principal.
+
+    This process and its children are configured to use the realm. DNS lookups are disabled.
+    """
     address, programs, log = f"127.0.0.1:{free_ports(1)[0]}", UNPACKED / "usr/sbin", folder / "kdc.log"
     settings, keytabs = folder / "krb5.conf", [folder / f"{index}.keytab" for index in range(len(principals))]
     settings.write_text(f"""[libdefaults]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`quorate import zookeeper`: a real ensemble is moved under running clients; directories that are fuzzy, torn, damaged or too few."""
+"""Tests `quorate import zookeeper` with a real ensemble under client load, and with fuzzy, torn, damaged or too few data directories."""
 import concurrent.futures
 import contextlib
 import gzip
@@ -76,7 +76,7 @@ class Importer(subprocess.Popen):
 
 
 def tree(client, *paths):
-    """{path: (data, Stat, ACL)} of these and all below."""
+    """Returns {path: (data, Stat, ACL)} for the given paths and all their descendants."""
     found = {}
     client.ok(zk.sync())
     while paths:
@@ -93,7 +93,7 @@ def as_ann(servers):
 
 
 def churn(old, seed):
-    """Every kind of transaction, many of them failing, on few paths. The session of an odd seed stays."""
+    """Sends 400 random writes on a few paths, many of which fail. If `seed` is odd, the session stays open."""
     dice = random.Random(seed)
 
     def path():
@@ -118,7 +118,7 @@ def furnish(client):
 
 
 def add_mortals(client, name):
-    """A container and a TTL node, each kept alive by a child."""
+    """Creates a container and a TTL znode, each kept alive by a child, and returns their paths."""
     paths = [f"/still/{name}-container", f"/still/{name}-ttl"]
     client.ok(zk.multi([zk.create_container(paths[0]), zk.create_ttl(paths[1], b"", zk.OPEN, zk.TTL, 1),
                         *(zk.create(one + "/child") for one in paths)]))
@@ -126,7 +126,7 @@ def add_mortals(client, name):
 
 
 class Applications(contextlib.ExitStack):
-    """Two clients that know nothing of the move. Both write; one holds a lock, the other waits for it and watches."""
+    """Two clients that are unaware of the migration. Both write. One holds a lock, and the other waits for the lock and watches a znode."""
 
     def start(self, hosts):
         self.states, self.acknowledged, self.events, self.over = [], [{}, {}], [], threading.Event()
@@ -175,7 +175,7 @@ class Applications(contextlib.ExitStack):
 
 
 def early_copy(server, to):
-    with server.frozen():  # else it could also be damaged
+    with server.frozen():  # A copy taken while the server writes could be corrupt, not just outdated.
         return shutil.copytree(server.data_dir, to)
 
 
@@ -203,7 +203,7 @@ def move(size, compression):
             leader.start()
             ann.ok(zk.create("/still/news", b"was followed"))
             wait_for("the import to follow", lambda: subprocess.call(["grep", "-rqsF", "was followed", witness.data_dir]) == 0)
-            importer.send_signal(signal.SIGSTOP)  # the rest is in the files alone
+            importer.send_signal(signal.SIGSTOP)  # The importer must get the remaining writes from the files.
             churn(old, 3)
             mortals += add_mortals(ann, "late")
             expected = tree(ann, "/still", "/zookeeper/quota")
@@ -211,7 +211,7 @@ def move(size, compression):
             applications.go_on()
             old.members[0].kill()
             importer.send_signal(signal.SIGCONT)
-            if size > 1:  # the others go on, and are known by /zookeeper/config
+            if size > 1:  # The other servers keep running, and the importer finds them in /zookeeper/config.
                 applications.go_on()
                 importer.refuses_to_switch(f"{old.members[1].admin} still answers")
             for member in old.running():
@@ -235,17 +235,17 @@ def move(size, compression):
         applications.have_lost_nothing(back)
 
 
-def one_server_moves_under_its_clients():
+def single_zookeeper_is_imported_while_its_clients_keep_running():
     move(1, "snappy")
 
 
-def three_servers_move_under_their_clients():
+def zookeeper_ensemble_is_imported_while_its_clients_keep_running():
     move(3, "gz")
 
 
 def a_fuzzy_snapshot_and_a_torn_log_give_the_true_state():
     history = log(1, created("/a", 1), created("/a/x", 1), created("/b", 2),
-                  # While the snapshot is written:
+                  # These transactions happen while the snapshot is being written.
                   created("/b/y", 1), deleted("/b/y"), deleted("/b"), written("/a", b"old", 1), created("/a/y", 2), deleted("/a/y"),
                   deleted("/a/x"), deleted("/a"), created("/a", 3, b"new", ANNS), created("/a/z", 1), created("/torn", 4))
     fuzzy = snapshot(node("/a", b"new", at=12, created=1, acl=7), node("/a/z", at=13))
@@ -278,10 +278,11 @@ def the_log_that_would_win_the_election_is_taken():
         same(sorted(new.connect(zxid=zxid(2, 0)).ok(zk.get_children("/"))), ["a", "b", "zookeeper"])
 
 
-def damage_is_refused_by_name():
+def damaged_zookeeper_files_are_rejected_with_a_reason():
     good = log(1, created("/a", 1), created("/b", 2))
     cases = [("log.1 is damaged at byte 16", {"log.1": good.replace(b"/a", b"/c")}),
-             ("log.1 is damaged at byte 16", {"log.1": good[:24] + b"\x7f" + good[25:]}),  # its length: as if it were torn
+             # A corrupt length makes the record look like a torn write.
+             ("log.1 is damaged at byte 16", {"log.1": good[:24] + b"\x7f" + good[25:]}),
              ("log.1 is no log", {"log.1": b"text" * 9}),
              ("no log has what followed 0x2", {"log.4": log(4, deleted("/a"))}),
              ("0x3 of type 77 cannot be read", {"log.3": log(3, zk.pack("i", 77))}),
@@ -324,7 +325,7 @@ def the_port_opens_after_the_import_once_it_is_free():
         same(new.etcdctl("get", "key").stdout, "key\nstays\n")
 
 
-def with_users_only_root_imports():
+def zookeeper_import_requires_root_when_auth_is_enabled():
     with awaiting() as new:
         old = directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})
         for words in ("user add root:r", "user add ann:a", "auth enable"):
@@ -333,7 +334,7 @@ def with_users_only_root_imports():
         same(imported(new, [old], "--user=root:r")["znodes"], 4)
 
 
-def a_copy_that_another_import_has_changed_is_not_served():
+def switch_fails_if_another_import_changed_the_tree():
     with Quorate() as old, awaiting() as new:
         strays = node("/fills-a-step", bytes(300_000)), node("/next"), node("/no/parent")
         whole, broken = (directory(new.directory / name, {"snapshot.99": snapshot(*nodes), "log.1": log(1)})
@@ -347,7 +348,7 @@ def a_copy_that_another_import_has_changed_is_not_served():
             assert "differs from what was sent" in importer.log.read_text()
 
 
-def many_znodes_come_from_files():
+def snapshot_with_200000_znodes_is_imported():
     with awaiting(3) as new:
         nodes = (node(f"/n{number}", bytes(100)) for number in range(200_000))
         old = directory(new.directory / "old", {"snapshot.0": snapshot(*nodes), "log.1": log(1)})
@@ -359,6 +360,9 @@ def many_znodes_come_from_files():
 
 if __name__ == "__main__":
     logging.disable()
-    run([a_fuzzy_snapshot_and_a_torn_log_give_the_true_state, the_log_that_would_win_the_election_is_taken, damage_is_refused_by_name,
-         the_port_opens_after_the_import_once_it_is_free, with_users_only_root_imports, a_copy_that_another_import_has_changed_is_not_served,
-         one_server_moves_under_its_clients], slow=[three_servers_move_under_their_clients, many_znodes_come_from_files])
+    run([a_fuzzy_snapshot_and_a_torn_log_give_the_true_state, the_log_that_would_win_the_election_is_taken,
+         damaged_zookeeper_files_are_rejected_with_a_reason,
+         the_port_opens_after_the_import_once_it_is_free, zookeeper_import_requires_root_when_auth_is_enabled,
+         switch_fails_if_another_import_changed_the_tree,
+         single_zookeeper_is_imported_while_its_clients_keep_running],
+        slow=[zookeeper_ensemble_is_imported_while_its_clients_keep_running, snapshot_with_200000_znodes_is_imported])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Large legal requests on ZooKeeper's port are answered, and disconnect no client that reads."""
+"""Checks that the ZooKeeper port answers large valid requests, and disconnects no client that keeps reading."""
 import concurrent.futures
 
 import wire as zk
@@ -16,7 +16,7 @@ def many_clients_get_long_lists_at_once(clients=20, children=2000, name_bytes=10
         writer.ok(zk.create("/a"))
         for first in range(0, children, 500):
             writer.ok(zk.multi([zk.create(f"/a/{n:0{name_bytes}}", b"", zk.OPEN, zk.EPHEMERAL) for n in range(first, first + 500)]))
-        with server.frozen():  # so that all requests arrive in one turn
+        with server.frozen():  # Makes all requests arrive in the same event loop iteration.
             for reader in readers:
                 reader.send(zk.get_children("/a"))
         with concurrent.futures.ThreadPoolExecutor(clients + 1) as pool:
@@ -27,7 +27,7 @@ def many_clients_get_long_lists_at_once(clients=20, children=2000, name_bytes=10
 
 
 @ours
-def more_answers_than_the_port_may_buffer_disconnect_nobody():
+def replies_beyond_the_buffer_limit_disconnect_no_reading_client():
     many_clients_get_long_lists_at_once(clients=100, children=10_000, name_bytes=1000)
 
 
@@ -45,4 +45,4 @@ def many_checks_of_a_znode_with_a_long_acl_are_applied_and_replayed():
 
 if __name__ == "__main__":
     run([many_clients_get_long_lists_at_once, many_checks_of_a_znode_with_a_long_acl_are_applied_and_replayed],
-        slow=[more_answers_than_the_port_may_buffer_disconnect_nobody])
+        slow=[replies_beyond_the_buffer_limit_disconnect_no_reading_client])

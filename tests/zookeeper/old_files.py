@@ -1,4 +1,4 @@
-"""Directories as ZooKeeper writes them, for what a real server cannot be made to leave behind on purpose."""
+"""Builds data directories in ZooKeeper's file format, for states that a real server cannot be made to produce on demand."""
 import zlib
 
 import wire as zk

@@ -1,4 +1,7 @@
-"""Debian's programs that speak to a ZooKeeper, set up in the directory of an ensemble (tools/install-packages zookeeper-clients zookeeper-users)."""
+"""Runs Debian programs that use ZooKeeper, with their files in the ensemble's directory.
+
+`tools/install-packages zookeeper-clients zookeeper-users` installs them.
+"""
 import contextlib
 import shutil
 import subprocess
@@ -6,7 +9,7 @@ import urllib.error
 import urllib.request
 
 from servers import JAR, JAVA, PATIENCE_SECONDS, cluster, free_ports, wait_for
-import daemons  # servers.py has made its folder known
+import daemons  # servers.py has added its folder to sys.path.
 from daemons import running
 
 UNPACKED = cluster.ROOT / "build/zookeeper"
@@ -14,7 +17,7 @@ UNPACKED = cluster.ROOT / "build/zookeeper"
 
 @contextlib.contextmanager
 def zk_cli(servers):
-    """Gives a function that types a line and waits for what it should print."""
+    """Runs zkCli.sh. Yields a function that enters a command, waits for the expected text, and returns the output."""
     script, log = shutil.copy(UNPACKED / "usr/share/zookeeper/bin/zkCli.sh", servers.directory), servers.directory / "zkCli.log"
     (servers.directory / "zkEnv.sh").write_text(f"JAVA=java CLASSPATH={JAR} JVMFLAGS='{' '.join(JAVA[1:])}'\n")
     with running([script, "-server", servers.hosts, "-timeout", "60000"], log, stdin=subprocess.PIPE, bufsize=0) as process:
@@ -34,7 +37,7 @@ def xml(**elements):
 
 @contextlib.contextmanager
 def clickhouse(servers, name):
-    """Gives a function from a query to its result; it raises ValueError when ClickHouse refuses."""
+    """Runs a ClickHouse server. Yields a function that returns the result of a query, or raises ValueError if the query fails."""
     home, (http, native, between) = servers.directory / name, free_ports(3)
     home.mkdir()
     nodes = "".join(xml(node=xml(host="127.0.0.1", port=member.address.split(":")[1])) for member in servers.members)

@@ -1,17 +1,21 @@
-"""Random calls of several sessions, made from a seed alone, to which ZooKeeper has exactly one answer. For back_to_back_test.py.
+"""Generates seeded sequences of requests from several sessions for back_to_back_test.py. ZooKeeper's replies to them are deterministic.
 
-Each seed leaves some families of operations out, so that the others meet often. Only BASE and its quota are changed: the root's Stat would carry
-over from one sequence to the next. Never made, because ZooKeeper's answer depends on its threads or does not come:
+Each seed omits some families of operations, so that the others interact often. Only BASE and its quota are modified, because the root's
+Stat would carry over from one sequence to the next.
 
-- addAuth in a pipeline: it overtakes
-- checkWatches beside other sessions: their watches count too, if they are on the same member
-- a pipeline under a quota: writes under way are not counted
-- a pipeline that goes on behind setACL, or behind a container with an ephemeral's flags: while under way, they are judged by what they are not
-- a `check` outside a multi that succeeds: it is not answered
-- createTTL with a negative time and flags that are not a TTL's: the server ends and cannot read its log again
+The following are never generated, because ZooKeeper's reply depends on thread timing or never arrives:
+- addAuth in a pipeline, because it overtakes earlier requests.
+- checkWatches while other sessions exist, because their watches count too if they use the same member.
+- A pipeline under a quota, because writes in flight are not counted.
+- Pipelined requests after a setACL, or after a createContainer with an ephemeral's flags. While such a request is in flight, ZooKeeper
+  validates later requests against a state that differs from its result.
+- A successful `check` outside a multi, because it gets no reply.
+- createTTL with a negative TTL and non-TTL flags, because the server exits and can no longer read its log.
 
-Nor what ends in an exception of Java's there, and so in MARSHALLING, where Quorate answers what was asked: an ACL with a null id and other
-entries, checkWatches of a path without a leading slash, and in a multi a TTL's flags without its time.
+Also omitted are requests that Quorate answers normally, but for which ZooKeeper throws a Java exception and returns MARSHALLING:
+- An ACL with a null id and other entries.
+- checkWatches on a path without a leading slash.
+- A create in a multi that has TTL flags but no TTL.
 """
 import random
 import typing
@@ -21,7 +25,7 @@ import wire as zk
 BASE, QUOTAS, SESSIONS = "/t", "/zookeeper/quota", 3
 SUPER = "super:secret"
 LOGINS = ["ann:1", "bob:2"]
-SEEN = "SEEN"  # in setWatches: the zxid that the session had seen when it last lost its connection
+SEEN = "SEEN"  # In setWatches, stands for the last zxid that the session had seen when it lost its connection.
 DAY_MS = 86_400_000
 
 PATHS = [BASE + tail for tail in ["", "/a", "/a", "/a", "/b", "/b", "/ab", "/a/a", "/a/b", "/a/a/a", "/b/a", "/a0000000001", "/a/a0000000000"]]
@@ -35,7 +39,7 @@ ODD_IDS = [("world", "ann"), ("auth", "ann"), ("auth", None), ("digest", "ann"),
 
 
 class Step(typing.NamedTuple):
-    """A session sends these at once, having connected if it has to; with none it hangs up."""
+    """The session connects if necessary, and sends the requests in one batch. If there are no requests, it disconnects."""
     session: int
     requests: list
 
@@ -105,7 +109,7 @@ class Generator:
                          zk.delete(BASE + "/a" if path == BASE else path, self.version()))
 
     def multi(self):
-        """Random operations seldom succeed together, so half of the multis are about a node that they make."""
+        """Returns a random multi. Random operations rarely all succeed, so half of the multis operate on a znode that they create."""
         if self.pick(True, False):
             return zk.multi(self.some(lambda: self.pick(self.write(), self.write(), zk.check(self.path(), self.version())), 0, 3))
         path = self.path()
@@ -146,7 +150,7 @@ class Generator:
         return zk.add_auth("digest", self.pick(*LOGINS, *LOGINS, "ann:wrong", SUPER).encode())
 
     def quota(self):
-        """As zkCli's setquota, listquota and delquota do it."""
+        """Returns requests like those that zkCli's setquota, listquota and delquota commands send."""
         folder = QUOTAS + BASE + "/a"
         limits, stats = folder + "/zookeeper_limits", folder + "/zookeeper_stats"
         count, size = self.pick(1, 2, 4), self.pick(1, 10, 25)
@@ -180,7 +184,7 @@ class Generator:
         yield Step(0, [read(path) for path in sorted(set(PATHS)) for read in (zk.get_data, zk.get_children, zk.get_acl)])
 
 
-# The share of the seeds that have each. The last five are odd values.
+# The fraction of seeds that enable each family. The last five families generate unusual values.
 FAMILIES = {"watches": 0.8, "persistent": 0.5, "removal": 0.4, "multi": 0.6, "acls": 0.4, "modes": 0.5, "others": 0.5, "reconnects": 0.5, "ends": 0.6,
             "alone": 0.2, "quotas": 0.2, "pipelines": 0.7, "paths": 0.3, "nulls": 0.3, "numbers": 0.3, "flags": 0.3, "ids": 0.3}
 
@@ -190,7 +194,7 @@ def sequence(seed, without=()):
 
 
 def about_the_root():
-    """For servers that nobody has written to."""
+    """Returns steps that read and write the root and /zookeeper. They require servers that have never been written to."""
     paths = ["/", "", "/zookeeper", QUOTAS]
     reads = [read(path) for path in paths for read in (zk.get_data, zk.get_children2, zk.get_acl, zk.get_all_children_number)]
     refused = [write(path) for path in [*paths, "/zookeeper/config"] for write in (zk.create, zk.delete)] + [zk.set_data("/zookeeper/config")]
@@ -204,7 +208,7 @@ def without_one(items):
 
 
 def simpler(step):
-    """The step with a request less, or with an element less in a list of a request."""
+    """Yields variants of the step that lack one request, or one element of a request's list argument."""
     yield from (step._replace(requests=requests) for requests in without_one(step.requests))
     for index, request in enumerate(step.requests):
         for place, argument in enumerate(request.arguments):
@@ -214,7 +218,7 @@ def simpler(step):
 
 
 def shrink(steps, fails):
-    """A short sequence of which fails() still holds."""
+    """Returns a shorter sequence for which fails() is still true."""
     def fewer(steps, span):
         for end in range(len(steps) - 1, 0, -span):
             if fails(fewer_steps := steps[:max(0, end - span)] + steps[end:]):

@@ -1,10 +1,10 @@
-"""Ensembles for the tests in this folder: Quorate with its ZooKeeper port, or Debian's ZooKeeper.
+"""Starts ensembles for the tests in this folder: Quorate with its ZooKeeper port, or Debian's ZooKeeper.
 
     with ensemble(3, {"tickTime": 500}) as servers:
         client = servers.members[0].connect()
 
-Settings are keys of zoo.cfg, or system properties without "zookeeper.". QUORATE_REAL_ZOOKEEPER=1 puts a real ZooKeeper in Quorate's place, which
-shows that a test asks for what ZooKeeper does.
+Settings are zoo.cfg keys, or system properties without the "zookeeper." prefix. QUORATE_REAL_ZOOKEEPER=1 runs a real ZooKeeper instead of
+Quorate, to verify that a test expects ZooKeeper's behavior.
 """
 import contextlib
 import os
@@ -21,8 +21,10 @@ from cluster import PATIENCE_SECONDS, free_ports, wait_for  # noqa: E402
 
 REAL = os.environ.get("QUORATE_REAL_ZOOKEEPER") == "1"
 JAR = "/usr/share/java/zookeeper.jar"
-NETTY = ":".join(f"/usr/share/java/netty-{part}.jar" for part in ("codec", "resolver", "transport-native-unix-common"))  # what JAR lacks for TLS
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m"]  # what starts with the least CPU
+# JAR needs these for TLS.
+NETTY = ":".join(f"/usr/share/java/netty-{part}.jar" for part in ("codec", "resolver", "transport-native-unix-common"))
+# These flags minimize the CPU time at startup.
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m"]
 
 
 def as_text(value):
@@ -30,14 +32,14 @@ def as_text(value):
 
 
 class Server(cluster.Member):
-    """`address` is the port for ZooKeeper's clients."""
+    """One server. `address` is its port for ZooKeeper clients."""
 
     def __init__(self, servers, index):
         super().__init__(servers, index, free_ports(3))
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
 
     def connect(self, session=None, timeout_ms=None, zxid=0, **how):
-        """A wire.Connection, once the server serves."""
+        """Waits until the server accepts a session, and returns the wire.Connection."""
         timeout_ms = int(self.cluster.settings.get("maxSessionTimeout", 30_000)) if timeout_ms is None else timeout_ms
 
         def attempt():
@@ -85,7 +87,7 @@ class RealServer(Server):
         self.data_dir.mkdir(exist_ok=True)
         (self.data_dir / "myid").write_text(str(members.index(self) + 1))
         (self.data_dir / "zoo.cfg").write_text("".join(f"{key}={as_text(value)}\n" for key, value in settings.items()))
-        # ZooKeeper makes a property "zookeeper.KEY" of a key that it does not know; these have no such prefix.
+        # ZooKeeper turns an unknown zoo.cfg key into the property "zookeeper.KEY". These properties have no such prefix, so they need -D.
         bare = [f"-D{key}={as_text(value)}" for key, value in settings.items() if key.startswith(("jute.", "znode.", "readonlymode."))]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*JAVA, *bare, *self.cluster.flags, *java_flags, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
@@ -98,7 +100,7 @@ class RealServer(Server):
 
 
 class Ensemble(cluster.Cluster):
-    """`flags` are for `quorate serve`, or for java."""
+    """A cluster of servers. `flags` are passed to `quorate serve`, or to java for a real ZooKeeper."""
 
     def __init__(self, size=1, settings=None, start=True, flags=(), protocol=cluster.PROTOCOL):
         super().__init__(0, protocol, start, flags)
@@ -135,7 +137,8 @@ class Quorate(Ensemble):
 
     def __init__(self, *arguments, **how):
         super().__init__(*arguments, **how)
-        if self.size > 1 and "--election-timeout" not in self.flags:  # an election closes connections; a busy machine is not to cause one
+        # An election closes connections, so a busy machine must not trigger one.
+        if self.size > 1 and "--election-timeout" not in self.flags:
             self.flags = [*self.flags, "--election-timeout", "1500ms"]
 
 
@@ -147,7 +150,7 @@ ensemble = ZooKeeper if REAL else Quorate
 
 
 def ours(test):
-    """Marks a test of what ZooKeeper does not promise."""
+    """Marks a test of behavior that ZooKeeper does not promise. With QUORATE_REAL_ZOOKEEPER=1, the test runs only if it is named."""
     test.ours = True
     return test
 
@@ -166,7 +169,7 @@ def raises(kind):
 
 
 def run(tests, slow=()):
-    """`slow` ones run by name, or with --slow."""
+    """Runs the tests. The tests in `slow` run only if they are named, or with --slow."""
     if sys.argv[1:] == ["--slow"]:
         tests, sys.argv[1:] = slow, []
     elif sys.argv[1:]:

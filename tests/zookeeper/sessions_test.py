@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Sessions of ZooKeeper's clients while members die, stall and come back, and what other implementations of the protocol got wrong.
+"""Tests ZooKeeper sessions while nodes fail, stall and restart, and cases that other implementations of the protocol got wrong.
 
-A clock appears only in lower bounds, which a slow machine cannot break.
+Durations are checked only against lower bounds, so a slow machine cannot fail a test.
 """
 import contextlib
 import signal
@@ -38,7 +38,7 @@ def monitored(member):
     return dict(line.split("\t") for line in zk.word(member.address, "mntr").splitlines())
 
 
-def the_greeting_is_answered_in_its_own_form():
+def connect_response_matches_the_request_format_and_clamps_the_timeout():
     with ensemble(1, {"tickTime": 2000}) as servers:
         for read_only, length in ((None, 36), (False, 37), (True, 37)):
             for asked, granted in ((-1, 4000), (1, 4000), (12_345, 12_345), (2**31 - 1, 40_000)):
@@ -87,7 +87,7 @@ def a_session_that_is_gone_is_reported_as_expired():
 
 
 def short_lived(member, path, timeout_ms):
-    """A session with an ephemeral. `renewed` is a moment before the leader last heard of it."""
+    """Returns a client whose session owns the ephemeral znode `path`. Its `renewed` is a time just before the session's last request."""
     def attempt():
         client = member.connect(timeout_ms=timeout_ms)
         time.sleep(timeout_ms / 3000)
@@ -98,7 +98,7 @@ def short_lived(member, path, timeout_ms):
 
 def reads_and_pings_through_followers_keep_a_session_alive():
     def kept_alive(seconds):
-        """False if the machine stalled for so long that the sessions were right to end."""
+        """Keeps two sessions alive for three timeouts. Returns False if the machine stalled for so long that they may rightly have expired."""
         beats = [time.monotonic()]
         try:
             reader, pinger = (member.connect(timeout_ms=seconds * 1000) for member in followers)
@@ -122,7 +122,7 @@ def reads_and_pings_through_followers_keep_a_session_alive():
         assert any(map(kept_alive, (2, 8, 32)))
 
 
-def a_session_does_not_end_before_its_time_out_under_the_same_leader_or_the_next():
+def session_does_not_expire_early_with_or_without_a_leader_change():
     with ensemble(3, SETTINGS) as servers:
         for kill in (False, True):
             leader, follower, third = servers.leader_first()
@@ -145,7 +145,7 @@ def a_session_does_not_end_early_when_its_member_dies_right_after_an_answer():
         watcher, client = leader.connect(), short_lived(follower, "/mine", 1500)
         time.sleep(0.5)  # The ping then moves the deadline by a third of the timeout.
         sent = time.monotonic()
-        with contextlib.suppress(zk.Closed):  # if the machine stalled for the whole timeout
+        with contextlib.suppress(zk.Closed):  # The session expires if the machine stalls for the whole timeout.
             client.ok(zk.ping())
             client.renewed = sent
         follower.kill()
@@ -157,7 +157,7 @@ def a_short_session_does_not_end_early_when_its_member_falls_silent():
     with ensemble(3, SETTINGS) as servers:
         leader, follower, _ = servers.leader_first()
         watcher, client = leader.connect(), short_lived(follower, "/mine", 800)
-        with contextlib.suppress(zk.Closed):  # if the machine stalled for the whole timeout
+        with contextlib.suppress(zk.Closed):  # The session expires if the machine stalls for the whole timeout.
             for pause in (0.2, 0.08):  # The renewal for the second ping is deferred, and is never logged.
                 time.sleep(pause)
                 sent = time.monotonic()
@@ -204,7 +204,7 @@ def an_unknown_outcome_closes_the_connection():
         assert names in ({"mine"}, {"mine", "first"}, {"mine", "first", "second"}), names
 
 
-def what_still_travels_from_the_former_member_is_refused():
+def writes_in_flight_on_the_old_node_fail_after_the_session_moves():
     with ensemble(3, SETTINGS) as servers:
         _, former, latter = servers.leader_first()
         old = former.connect()
@@ -233,7 +233,7 @@ def a_session_that_moves_under_writes_keeps_their_order():
         same({path: sorted(client.current(zk.get_children(path)).value) for path in found}, found)
 
 
-def writes_under_way_when_the_leader_dies_leave_no_hole():
+def writes_in_flight_when_the_leader_dies_leave_no_gap():
     with ensemble(3, SETTINGS) as servers:
         leader, follower, third = servers.leader_first()
         client, replies = follower.connect(), []
@@ -244,7 +244,7 @@ def writes_under_way_when_the_leader_dies_leave_no_hole():
         with contextlib.suppress(zk.Closed):
             for n in range(100, 200):
                 client.send(numbered(f"/a/{n:03}-"))
-                time.sleep(0.005)  # so that some come before the new leader and some after
+                time.sleep(0.005)  # Spreads the writes over the time before and after the election.
             while client.unanswered:
                 replies.append(client.reply())
         names = sorted(wait_for("an answer", lambda: moved(client, third).current(zk.get_children("/a"))).value)
@@ -270,7 +270,7 @@ def a_read_after_sync_is_current_on_a_follower():
         writer, reader = leader.connect(), follower.connect()
         for _ in range(10):
             with follower.frozen():
-                reader.send(zk.ping())  # so that this connection is the first to be looked at
+                reader.send(zk.ping())  # Makes the follower read this connection first when it resumes.
                 stat = writer.all_ok([zk.set_data("/", bytes(10_000))] * 10)[-1]
                 reader.send(zk.sync(), zk.exists("/"))
             same([reader.reply().value for _ in range(3)], [None, "/", stat])
@@ -285,13 +285,14 @@ def a_read_after_sync_is_current_on_a_leader_that_has_been_replaced():
             successor = wait_for("another leader", lambda: next((member for member in followers if member.leads()), None))
             stat = successor.connect().ok(zk.set_data("/"))
             reader.send(zk.sync(), zk.exists("/"))
-        with contextlib.suppress(zk.Closed):  # which tells no lie either
+        with contextlib.suppress(zk.Closed):  # Closing the connection is also correct, because it returns no stale data.
             same([reader.reply().value for _ in range(2)], ["/", stat])
         same(moved(reader, leader).current(zk.exists("/")).value, stat)
 
 
-def a_minority_serves_reads_to_those_who_ask_for_that():
-    local = {"localSessionsEnabled": True, "localSessionsUpgradingEnabled": True} if REAL else {}  # or ZooKeeper opens no session there
+def minority_in_read_only_mode_serves_only_read_only_clients():
+    # A read-only ZooKeeper needs these settings to open a session.
+    local = {"localSessionsEnabled": True, "localSessionsUpgradingEnabled": True} if REAL else {}
     with ensemble(3, SETTINGS | local | {"readonlymode.enabled": True}) as servers:
         leader, lone, third = servers.leader_first()
         ordinary = lone.connect()
@@ -311,7 +312,7 @@ def a_minority_serves_reads_to_those_who_ask_for_that():
         same(lone.connect(read_only=True).read_only, False)
 
 
-def a_minority_otherwise_answers_only_words():
+def minority_without_read_only_mode_answers_only_four_letter_words():
     with ensemble(3, SETTINGS) as servers:
         leader, lone, third = servers.leader_first()
         client = lone.connect(read_only=True)
@@ -324,7 +325,7 @@ def a_minority_otherwise_answers_only_words():
         assert zk.word(lone.address, "srvr") and zk.word(lone.address, "mntr")
 
 
-def a_new_ensemble_serves_before_its_last_member_has_come():
+def new_ensemble_serves_before_its_last_member_starts():
     with ensemble(3, start=False) as servers:
         *first, last = servers.members
         for member in first:
@@ -335,7 +336,7 @@ def a_new_ensemble_serves_before_its_last_member_has_come():
 
 
 def plant(client):
-    """Something of all that a member has to remember."""
+    """Creates each kind of state that a member must preserve, and returns it as tree() reads it."""
     client.all_ok([zk.create("/a", None, [(zk.ALL, "ip", "127.0.0.0/8")]), numbered("/a/n"), numbered("/a/n"), zk.delete("/a/n0000000001"),
                    zk.set_data("/a/n0000000000", b"x"), zk.set_acl("/a/n0000000000", [(zk.READ, "world", "anyone")]),
                    zk.create_container("/box"), ephemeral("/box/mine")])
@@ -372,7 +373,7 @@ def sessions_outlive_a_restart_of_all_members():
             wait_gone(newcomer, "/abandoned")
 
 
-def a_member_that_was_fed_by_a_snapshot_knows_the_sessions():
+def member_that_caught_up_from_a_snapshot_has_the_sessions():
     flags = ["-Dzookeeper.forceSnapshotSync=true"] if REAL else ["--memory", "64MiB", "--log-keep", "1MiB"]
     with ensemble(3, SETTINGS, flags=flags) as servers:
         leader, victim, third = servers.leader_first()
@@ -393,7 +394,7 @@ def a_member_that_was_fed_by_a_snapshot_knows_the_sessions():
         finds_it_alive(victim, client, planted)
 
 
-def containers_and_ttl_nodes_are_reaped_by_whoever_leads():
+def containers_and_ttl_nodes_are_reaped_after_the_leader_restarts():
     with ensemble(3, SETTINGS | {"extendedTypesEnabled": True}) as servers:
         client = servers.connect()
         client.ok(zk.multi([*map(zk.create_container, ["/unused", "/outer", "/outer/inner", "/full"]), zk.create("/outer/inner/a"),
@@ -414,7 +415,7 @@ def containers_and_ttl_nodes_are_reaped_by_whoever_leads():
         same(sorted(client.ok(zk.get_children("/"))), ["full", "long", "unused", "zookeeper"])
 
 
-def a_parent_changes_when_a_child_goes_and_not_when_it_is_set():
+def parent_stat_changes_when_a_child_is_deleted_but_not_when_set():
     with ensemble(1, SETTINGS) as servers:
         client = servers.connect()
         before = client.all_ok([zk.create("/a"), zk.create("/a/b"), zk.exists("/a")])[-1]
@@ -433,7 +434,7 @@ def a_multi_fires_all_watches_or_none():
         same(client.events, [Event(Change.DATA, "/a"), Event(Change.CREATED, "/b"), Event(Change.CHILDREN, "/")])
 
 
-def a_ttl_node_that_is_not_allowed_costs_only_its_request():
+def creating_a_ttl_node_while_disabled_fails_only_that_request():
     with ensemble(1, SETTINGS) as servers:
         same(errors(servers.connect().pipeline([zk.create_ttl("/a", b"", zk.OPEN, zk.TTL, 1000), zk.create("/a")])), [Error.UNIMPLEMENTED, Error.OK])
 
@@ -460,30 +461,30 @@ def a_million_watches_are_forgotten():
 
 
 if __name__ == "__main__":
-    run([the_greeting_is_answered_in_its_own_form,
+    run([connect_response_matches_the_request_format_and_clamps_the_timeout,
          a_session_is_resumed_on_any_member_with_ephemerals_and_watches,
          a_session_that_is_gone_is_reported_as_expired,
          reads_and_pings_through_followers_keep_a_session_alive,
-         a_session_does_not_end_before_its_time_out_under_the_same_leader_or_the_next,
+         session_does_not_expire_early_with_or_without_a_leader_change,
          a_session_does_not_end_early_when_its_member_dies_right_after_an_answer,
          a_short_session_does_not_end_early_when_its_member_falls_silent,
          pipelines_are_answered_in_order,
          an_event_comes_before_any_answer_that_shows_its_effect,
          an_unknown_outcome_closes_the_connection,
-         what_still_travels_from_the_former_member_is_refused,
+         writes_in_flight_on_the_old_node_fail_after_the_session_moves,
          a_session_that_moves_under_writes_keeps_their_order,
-         writes_under_way_when_the_leader_dies_leave_no_hole,
+         writes_in_flight_when_the_leader_dies_leave_no_gap,
          a_member_that_is_behind_a_client_does_not_serve_it,
          a_read_after_sync_is_current_on_a_follower,
          a_read_after_sync_is_current_on_a_leader_that_has_been_replaced,
-         a_minority_serves_reads_to_those_who_ask_for_that,
-         a_minority_otherwise_answers_only_words,
-         a_new_ensemble_serves_before_its_last_member_has_come,
+         minority_in_read_only_mode_serves_only_read_only_clients,
+         minority_without_read_only_mode_answers_only_four_letter_words,
+         new_ensemble_serves_before_its_last_member_starts,
          sessions_outlive_a_restart_of_all_members,
-         a_member_that_was_fed_by_a_snapshot_knows_the_sessions,
-         containers_and_ttl_nodes_are_reaped_by_whoever_leads,
-         a_parent_changes_when_a_child_goes_and_not_when_it_is_set,
+         member_that_caught_up_from_a_snapshot_has_the_sessions,
+         containers_and_ttl_nodes_are_reaped_after_the_leader_restarts,
+         parent_stat_changes_when_a_child_is_deleted_but_not_when_set,
          a_multi_fires_all_watches_or_none,
-         a_ttl_node_that_is_not_allowed_costs_only_its_request,
+         creating_a_ttl_node_while_disabled_fails_only_that_request,
          watches_that_fired_or_lost_their_connection_are_forgotten],
         slow=[a_million_watches_are_forgotten])

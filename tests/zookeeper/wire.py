@@ -1,4 +1,4 @@
-"""ZooKeeper's client protocol with nothing hidden: no thread, no retry, no ping, no check of what is sent. Standard library only.
+"""A minimal client for ZooKeeper's wire protocol. It has no threads, retries or automatic pings, and does not validate requests.
 
     with Connection("127.0.0.1:2181") as client:
         client.ok(create("/a", b"x"))                    # the reply's value; fails on an error
@@ -6,7 +6,7 @@
         client.pipeline([get_data("/a", True), set_data("/a", b"y")])
         client.event()                                   # Event(Change.DATA, "/a")
 
-None is jute's null; a path may be bytes.
+None stands for jute's null. A path may be given as bytes. The module uses only the standard library.
 """
 import base64
 import collections
@@ -38,7 +38,7 @@ Change = Named("Change", dict(CREATED=1, DELETED=2, DATA=3, CHILDREN=4))
 Stat = collections.namedtuple("Stat", "czxid mzxid ctime mtime version cversion aversion owner length children pzxid")
 Reply = collections.namedtuple("Reply", "xid zxid error value")
 Event = collections.namedtuple("Event", "change path state zxid error", defaults=(3, -1, 0))
-Result = collections.namedtuple("Result", "code error value")  # of one operation in a multi; code -1: it failed
+Result = collections.namedtuple("Result", "code error value")  # The result of one operation in a multi. Code -1 means that it failed.
 Session = collections.namedtuple("Session", "id password")
 
 
@@ -50,8 +50,8 @@ class Expired(Exception):
     """The server says that there is no such session."""
 
 
-# A layout has a letter for each field: ? bool, i int, q long, s string, b buffer, T Stat, M the operations or results of a multi, r bytes as
-# they are, and these vectors.
+# A layout has one letter per field: ? bool, i int, q long, s string, b buffer, T Stat, M the operations or results of a multi, r raw bytes.
+# VECTORS maps the letter of each vector type to the layout of its elements.
 VECTORS = {"S": "s", "A": "iss", "W": "ss"}
 
 
@@ -87,7 +87,7 @@ class Reader:
         return values
 
     def take(self, layout):
-        """None for no field, the value of one, a tuple of more."""
+        """Reads the fields of `layout`. Returns None for no fields, the value for one field, and a tuple for several."""
         values = tuple(map(self.field, layout))
         return values[0] if len(values) == 1 else values or None
 
@@ -127,7 +127,7 @@ class Request(typing.NamedTuple):
 
 
 def operation(name, code, layout, answer, *defaults):
-    """`defaults` are those of the last fields."""
+    """Returns a function that builds a Request. `defaults` are the default values of the last fields of `layout`."""
     return lambda *given: Request(name, code, layout, answer, given + defaults[len(defaults) - len(layout) + len(given):])
 
 
@@ -174,17 +174,17 @@ def add_auth(scheme, secret):
 
 
 def digest(login):
-    """The id in an ACL of whoever gives "user:password"."""
+    """Returns the id that an ACL of the digest scheme uses for a login of the form user:password."""
     return f"{login.partition(':')[0]}:{base64.b64encode(hashlib.sha1(login.encode()).digest()).decode()}"
 
 
 def greeting(session=None, timeout_ms=30_000, zxid=0, read_only=False):
-    """The first frame. read_only=None leaves that byte out, as old clients do."""
+    """Returns the connect request, the first frame of a connection. read_only=None omits that byte, as old clients do."""
     return frame(pack("iqiqb", 0, zxid, timeout_ms, *(session or (0, bytes(16)))) + (b"" if read_only is None else pack("?", read_only)))
 
 
 class Socket:
-    """Frames to and from a server. `source`: the address to come from; `wrap`: a function from socket to socket, for TLS."""
+    """Exchanges frames with a server. `source` is the local address to bind. `wrap` is a function that wraps the socket, for TLS."""
 
     def __init__(self, address, source=None, wrap=None, patience=PATIENCE_SECONDS):
         host, _, port = address.rpartition(":")
@@ -200,7 +200,7 @@ class Socket:
         self.drop()
 
     def drop(self):
-        """Hangs up; a session stays."""
+        """Closes the connection without ending its session."""
         self.input.close()
         self.socket.close()
 
@@ -208,7 +208,7 @@ class Socket:
         try:
             self.socket.sendall(data)
         except ConnectionError:
-            pass  # reading finds that out, after what the server has still said
+            pass  # A later read reports the closed connection, after any data that the server had sent.
 
     def read(self, count):
         try:
@@ -225,7 +225,7 @@ class Socket:
     receive = read_frame
 
     def rest(self):
-        """What arrives until the server closes the connection."""
+        """Returns all messages that arrive until the server closes the connection."""
         arrived = []
         try:
             while True:
@@ -236,7 +236,7 @@ class Socket:
 
 
 class Connection(Socket):
-    """Opens a session or takes one up; raises Closed or Expired. `zxid` is the highest that a reply has shown."""
+    """Opens or resumes a session. The constructor may raise Closed or Expired. `zxid` is the highest zxid seen in a reply."""
 
     def __init__(self, address, session=None, timeout_ms=30_000, zxid=0, read_only=False, **how):
         super().__init__(address, **how)
@@ -253,12 +253,12 @@ class Connection(Socket):
         for request in requests:
             self.xid += 1
             xid = FIXED_XIDS.get(request.code, self.xid)
-            (self.unanswered_auth if xid == -4 else self.unanswered).append((xid, request))  # ZooKeeper answers these out of turn
+            (self.unanswered_auth if xid == -4 else self.unanswered).append((xid, request))  # ZooKeeper answers auth requests out of order.
             frames.append(frame(pack("ii", xid, request.code) + request.body()))
         self.write(b"".join(frames))
 
     def receive(self):
-        """The next Reply or Event. Fails on a reply out of turn and on bytes that are left over."""
+        """Returns the next Reply or Event. Fails if a reply is out of order or a frame has trailing bytes."""
         reader = Reader(self.read_frame())
         xid, zxid, error = reader.fixed("iqi")
         if xid == -1:
@@ -273,7 +273,7 @@ class Connection(Socket):
         return message
 
     def reply(self):
-        """The next reply; events before it go to `events`."""
+        """Returns the next reply. Events that arrive before it are appended to `events`."""
         while isinstance(message := self.receive(), Event):
             self.events.append(message)
         return message
@@ -307,7 +307,7 @@ class Connection(Socket):
         return self.events.pop(0) if self.events else self.receive()
 
     def events_so_far(self):
-        """Takes the events of all writes that have been answered, to whomever."""
+        """Returns and clears the events of all writes that have been acknowledged to any client."""
         self.ok(sync())
         events, self.events = self.events, []
         return events

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Four-letter words, AdminServer's commands and metrics, read the way that collectors read them."""
+"""Tests the four-letter words, AdminServer commands and metrics, and parses them as monitoring tools do."""
 import json
 import re
 import urllib.error
@@ -35,7 +35,7 @@ def busy_client(servers):
     return client
 
 
-def only_listed_words_are_answered():
+def only_whitelisted_four_letter_words_are_answered():
     for settings, answered in [({}, {"srvr"}),
                                ({"4lw.commands.whitelist": "ruok , mntr,", "readonlymode.enabled": True}, {"srvr", "ruok", "mntr", "isro"})]:
         with ensemble(1, settings) as servers:
@@ -45,7 +45,7 @@ def only_listed_words_are_answered():
             same(zk.word(servers.hosts, "what"), "")
 
 
-def every_word_of_a_lone_server():
+def standalone_server_answers_every_four_letter_word():
     with ensemble(1, {**ALL, "tickTime": 3000, "maxClientCnxns": 70}) as servers:
         def word(letters):
             return zk.word(servers.hosts, letters)
@@ -76,7 +76,7 @@ def every_word_of_a_lone_server():
         same(client.ok(zk.get_data("/zookeeper/config"))[0], b"")
 
 
-def an_ensemble_with_and_without_its_quorum():
+def four_letter_words_report_roles_and_loss_of_quorum():
     with ensemble(3, ALL) as servers:
         def roles():
             return sorted((one.get("server_state", ""), one.get("synced_followers", ""), one.get("quorum_size", ""))
@@ -97,7 +97,7 @@ def an_ensemble_with_and_without_its_quorum():
 
 
 @ours
-def commands_and_metrics_over_http():
+def admin_commands_and_metrics_are_served_over_http():
     admin, metrics = free_ports(2)
     with ensemble(1, {**ALL, "admin.serverPort": admin, "metricsProvider.httpPort": metrics}) as servers:
         admin, metrics = f"127.0.0.1:{admin}", f"127.0.0.1:{metrics}"
@@ -126,4 +126,5 @@ def commands_and_metrics_over_http():
 
 
 if __name__ == "__main__":
-    run([only_listed_words_are_answered, every_word_of_a_lone_server, an_ensemble_with_and_without_its_quorum, commands_and_metrics_over_http])
+    run([only_whitelisted_four_letter_words_are_answered, standalone_server_answers_every_four_letter_word,
+         four_letter_words_report_roles_and_loss_of_quorum, admin_commands_and_metrics_are_served_over_http])

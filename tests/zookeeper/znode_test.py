@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate znode`, and locks that guard subtrees."""
+"""Tests `quorate znode`, and locks that guard subtrees."""
 import json
 import subprocess
 
@@ -8,7 +8,7 @@ from servers import PATIENCE_SECONDS, cluster, ensemble, ours, run, same
 
 
 def quorate(*words, status=0, stdin=b""):
-    """What it prints, or its complaint."""
+    """Runs `quorate`, and checks its exit status. Returns standard output if `status` is 0, and standard error otherwise."""
     done = subprocess.run([cluster.QUORATE, *words, "--timeout=60s"], input=stdin, capture_output=True, timeout=PATIENCE_SECONDS)
     assert done.returncode == status, done
     return (done.stderr if status else done.stdout).decode("latin-1")
@@ -18,7 +18,7 @@ def against(command, flag, addresses):
     return lambda *words, **how: quorate(command, *words, flag, addresses, **how)
 
 
-def reads_and_writes():
+def znode_command_reads_writes_and_reports_errors():
     with ensemble() as servers:
         znode, client = against("znode", "--servers", servers.hosts), servers.connect()
         same(znode("create", "/a", "one"), "/a\n")
@@ -40,7 +40,8 @@ def reads_and_writes():
         client.ok(zk.create("/anns", b"hers", [(zk.ALL, "digest", zk.digest("ann:secret"))]))
         assert "/anns: not allowed" in znode("ls", "-R", status=1)
         same(znode("get", "/anns", "--user=ann:secret"), "hers")
-        same(quorate("znode", "ls", "/a", "--servers", f"{servers.members[0].peer},{servers.hosts}"), "")  # one alone has no peer port
+        # The first address refuses connections, because a single node opens no peer port.
+        same(quorate("znode", "ls", "/a", "--servers", f"{servers.members[0].peer},{servers.hosts}"), "")
         servers.members[0].kill()
         assert "Connection refused" in znode("ls", status=2)
 
@@ -62,7 +63,7 @@ def watches():
 
 
 @ours
-def a_holder_whose_lock_has_passed_on_cannot_write():
+def former_lock_holder_cannot_write_a_guarded_znode():
     with ensemble() as servers:
         znode, locks = against("znode", "--servers", servers.hosts), against("locks", "--endpoints", servers.endpoints)
         client = servers.connect()
@@ -88,4 +89,4 @@ def a_holder_whose_lock_has_passed_on_cannot_write():
 
 
 if __name__ == "__main__":
-    run([reads_and_writes, watches, a_holder_whose_lock_has_passed_on_cannot_write])
+    run([znode_command_reads_writes_and_reports_errors, watches, former_lock_holder_cannot_write_a_guarded_znode])

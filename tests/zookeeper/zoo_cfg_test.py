@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Members that start from a zoo.cfg, /zookeeper/config, and reconfig."""
+"""Tests starting nodes from a zoo.cfg file, the znode /zookeeper/config, and reconfig."""
 import json
 import shutil
 import socket
@@ -12,7 +12,7 @@ from wire import Error
 
 SETTINGS = {"admin.enableServer": "false", "4lw.commands.whitelist": "*", "maxSessionTimeout": 600_000, "initLimit": 10}
 RECONFIG = {**SETTINGS, "reconfigEnabled": "true", "DigestAuthenticationProvider.superDigest": zk.digest("super:secret")}
-THREE = "".join(f"server.{n}=127.0.0.{n}:2888:3888\n" for n in (1, 2, 3))  # only ever checked, never started
+THREE = "".join(f"server.{n}=127.0.0.{n}:2888:3888\n" for n in (1, 2, 3))  # Used only with --check-config. These servers are never started.
 
 
 class FileServer(Server):
@@ -37,7 +37,10 @@ class FileServer(Server):
         return self
 
     def starts_as_joiner(self):
-        """During an election nobody tells it that there is a cluster."""
+        """Starts the node, and returns whether it waits to be added to the ensemble.
+
+        During an election, no peer tells the node that a cluster exists. The node is then killed and wiped, so that the caller can retry.
+        """
         self.start()
         wait_for("it to decide", lambda: "waits to be added" in self.log_text() or "is serving" in self.log_text())
         if "waits to be added" in self.log_text():
@@ -55,7 +58,7 @@ class FileServer(Server):
         return monitor(self).get("server_state") == "leader"
 
     def ask(self, request, login=True):
-        """Until there is an answer: an election closes connections."""
+        """Sends `request` and returns the reply. Retries while another reconfig is in progress, or if an election closes the connection."""
         def attempt():
             with self.connect() as client:
                 if login:
@@ -65,7 +68,7 @@ class FileServer(Server):
         return wait_for(f"an answer to {request}", attempt)
 
     def await_config(self, members):
-        """Its version."""
+        """Waits until /zookeeper/config lists exactly `members`, and returns the configuration's version."""
         def attempt():
             *lines, version = self.ask(zk.get_data("/zookeeper/config")).value[0].decode().split("\n")
             return lines == [member.line for member in members] and int(version.removeprefix("version="), 16)
@@ -92,7 +95,7 @@ def says(outcome, status, *words):
     assert outcome[0] == status and all(word in outcome[1] for word in words), f"{words}: {outcome}"
 
 
-def files_as_people_save_them():
+def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
     with FromFiles(1, start=False) as servers:
         member = servers.members[0]
         plain = "dataDir=DIR\nclientPort=2181\n" + THREE
@@ -122,7 +125,7 @@ def files_as_people_save_them():
         says(member.check(plain, "--zookeeper", "tikTime=1"), 2, "tikTime: no such setting")
 
 
-def old_data_is_neither_hidden_nor_touched():
+def existing_zookeeper_data_is_reported_and_left_unchanged():
     with FromFiles(1, RECONFIG, start=False) as servers:
         member = servers.members[0]
         old = member.data_dir / "version-2"
@@ -143,8 +146,8 @@ def old_data_is_neither_hidden_nor_touched():
         assert "admin.serverPort: " in member.log_text()
 
 
-def the_config_follows_the_members():
-    """Three of them share AdminServer's default port."""
+def config_znode_follows_membership_changes():
+    """Several of the nodes use AdminServer's default port, and must run although only one can bind it."""
     with FromFiles(3, {**SETTINGS, "peerPortOffset": 1000, "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1"}, start=False) as servers:
         first, second, third = servers.members
         observer, another = servers.newcomer("observer").start(), servers.newcomer("observer").start()
@@ -191,11 +194,11 @@ def reconfig_changes_the_members():
         for gone in (first, second):
             gone.process.wait(PATIENCE_SECONDS)
         fourth.kill()
-        fourth.start().await_config([fourth, fifth])  # from a file that is out of date
+        fourth.start().await_config([fourth, fifth])  # The node restarts from an outdated zoo.cfg.
         same(fifth.ask(zk.get_data("/kept")).value[0], b"all along")
 
 
-def one_grows_to_three_and_leaves():
+def single_node_grows_to_three_by_reconfig_and_then_leaves():
     with FromFiles(1, {**RECONFIG, "standaloneEnabled": "false"}) as servers:
         first = servers.members[0]
         first.await_config([first])
@@ -210,8 +213,8 @@ def one_grows_to_three_and_leaves():
         third.await_config([second, third])
 
 
-def kazoo_reconfigures_and_of_three_at_once_one_wins():
-    from kazoo.client import KazooClient  # the slow tests run in Debian's Python
+def one_of_three_concurrent_reconfigs_wins_and_kazoo_can_reconfigure():
+    from kazoo.client import KazooClient  # Only the slow tests run in Debian's Python, which has Kazoo.
     with FromFiles(3, RECONFIG, flags=["--election-timeout", "5s"]) as servers:
         voters = list(servers.members)
         version = voters[0].await_config(voters)
@@ -230,5 +233,6 @@ def kazoo_reconfigures_and_of_three_at_once_one_wins():
 
 
 if __name__ == "__main__":
-    run([files_as_people_save_them, old_data_is_neither_hidden_nor_touched, the_config_follows_the_members, reconfig_changes_the_members],
-        [one_grows_to_three_and_leaves, kazoo_reconfigures_and_of_three_at_once_one_wins])
+    run([zoo_cfg_variants_are_parsed_and_mistakes_are_reported, existing_zookeeper_data_is_reported_and_left_unchanged,
+         config_znode_follows_membership_changes, reconfig_changes_the_members],
+        [single_node_grows_to_three_by_reconfig_and_then_leaves, one_of_three_concurrent_reconfigs_wins_and_kazoo_can_reconfigure])
