@@ -72,7 +72,7 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
     untouched = statistics.median(bench(put(MANY))["ops_per_s"] for _ in range(rounds))
     measured = [{load: bench(load) for load in (*loads, alone, crowd)} for _ in range(rounds)]
     put_ms, puts = median(put(1), "p50_ms"), median(put(MANY))
-    yield f"| spaces | | one client: median | times a put's | {MANY} clients: a second | of the puts |"
+    yield f"| spaces | | one client: median latency | ratio to a put | {MANY} clients: per second | share of the put rate |"
     yield "|---|---|---|---|---|---|"
     yield f"| 1 | a plain put | {put_ms:.2f} ms | | {puts:,.0f} | |"
     for count, kind in rows:

@@ -110,7 +110,7 @@ def table(nodes: int, program: pathlib.Path, seconds: float, rounds: int) -> typ
           ZooKeeper(nodes, directory / "zookeeper") as keeper):
         for load in LOADS.values():
             recipe(program, keeper, JIT_SECONDS, *load)
-        yield f"| nodes: {nodes} | Quorate | {name} | {keeper.name} | times etcd's | times ZooKeeper's | CPU against the lower |"
+        yield f"| nodes: {nodes} | Quorate | {name} | {keeper.name} | times etcd's | times ZooKeeper's | CPU ratio to the lower |"
         yield "|---|---|---|---|---|---|---|"
         ours = functools.partial(bench, quorate, seconds)
         for title, (clients, locks) in LOADS.items():
@@ -121,7 +121,7 @@ def table(nodes: int, program: pathlib.Path, seconds: float, rounds: int) -> typ
             yield (f"| {title} | {cell(q)} | {cell(e)} | {cell(z)} | {q.rate / e.rate:.1f} | {q.rate / z.rate:.1f} | "
                    f"{q.cpu_us / min(e.cpu_us, z.cpu_us):.2f} |")
             if lone:
-                handovers = f"The one lock changes hands {q.rate / lone[0].rate:.2f} times for each put of a lone connection ({lone[0].rate:,.0f}/s)."
+                handovers = f"The one lock changes hands {q.rate / lone[0].rate:.2f} times per put of a single connection ({lone[0].rate:,.0f}/s)."
         few, many = medians(rounds, lambda: ours("locks --clients 11 --conns 11"), lambda: ours("locks --clients 10001 --conns 11"))
         yield f"\n{handovers} With ten waiters: {cell(few)}; with 10,000: {cell(many)}."
 

@@ -140,8 +140,8 @@ def table(names, rows, arguments, probe):
     return "\n".join([
         f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/protocols.py{''.join(' ' + a for a in sys.argv[1:])}`: {NODES} nodes, "
         f"{arguments.rounds} rounds of {arguments.seconds:g} s, alternating; the median round. {servers.machine()}. A 200-byte append with "
-        f"fdatasync takes {probe:.0f} us here (median). In parentheses: against the best of the three, 1.00 is best. Messages and syncs are "
-        "of all members together, by their own counters.", "",
+        f"fdatasync takes {probe:.0f} us here (median). Parentheses give the ratio to the best of the three. Messages and syncs are "
+        "totals of all members' own counters.", "",
         f"| | {' | '.join(names)} |", "|---|" + "---|" * len(names), *rows])
 
 

@@ -106,7 +106,7 @@ def column(reports, field):
 
 def client_note(reports):
     share = reports[0].get("client_cpu_share", 0)
-    return f" The load generator used {100 * share:.0f} % of a core: it is the limit, and the CPU per operation decides." if share > 0.85 else ""
+    return f" The load generator used {100 * share:.0f} % of a core and is the bottleneck, so compare CPU per operation." if share > 0.85 else ""
 
 
 def plural(count, what):
@@ -114,12 +114,12 @@ def plural(count, what):
 
 
 LOAD_LIMITS = {
-    ("put", 1): "One fdatasync and the way around it: client, reactor, log thread, reactor, client; with three nodes a round trip to a follower and "
-                "its sync run beside the leader's own.",
-    ("put", 64): "CPU per put: HTTP/2, protobuf, the log's record, applying; with three nodes the replication to two followers. Group commit puts what "
-                 "arrives during one sync into the next.",
-    ("get", 1): "The wake-ups of two processes; with three nodes also a round of heartbeats.",
-    ("get", 64): "CPU per get: reads that wait at the same time share one question to the quorum.",
+    ("put", 1): "Limited by one fdatasync and the hops between client, event loop and log thread. With three nodes, a round trip to a "
+                "follower and its sync run in parallel with the leader's sync.",
+    ("put", 64): "Limited by CPU per put: HTTP/2, protobuf, logging, applying and, with three nodes, replication to two followers. "
+                 "Puts that arrive during one sync share the next sync.",
+    ("get", 1): "Limited by waking two processes and, with three nodes, by a round of heartbeats.",
+    ("get", 64): "Limited by CPU per get. Concurrent reads share one quorum check.",
 }
 
 
@@ -170,12 +170,12 @@ def inflight(bench):
 def watch(bench):
     same_work = ("--rate", 10000, "--seconds", 9)  # who writes more in the same time has more to remember
     cases = [("10,000 watchers on one key, a connection each", ("--watches", 10000), None, "memory MiB",
-              "A system call for each connection and turn: events that come while others are served leave together."),
+              "Limited by one system call per connection and event loop iteration. Events that arrive in between are sent together."),
              ("100,000 watches on distinct keys over 100 connections",
               ("--watches", 100000, "--keys", 100000, "--conns", 100, "--writers", 8, "--inflight", 32),
               same_work, "memory MiB after 100,000 puts",
-              "The puts: each makes one event, so it is the row of puts in flight with an event's way out added. "
-              "Memory after the same puts: in the same time Quorate takes four times as many, keeps their history, and has up to 0.43 of etcd's.")]
+              "Limited by the puts, each of which sends one event. Memory is compared after an equal number of puts. After an equal time, "
+              "Quorate holds the history of four times as many puts, and uses up to 0.43 of etcd's memory.")]
     for title, arguments, same, memory, limit in cases:
         reports, resident = [], []
         for index in range(len(bench.commands)):  # one after the other: thousands of connections are held by both ends
@@ -207,8 +207,8 @@ def ranges(bench):
             yield Row(title, [Figure("keys/s", column(reports, "keys_per_s"), Goal(at_least=2)),
                               Figure("server CPU us per key", column(reports, "server_cpu_us_per_key"), None, 2),
                               Figure("memory grown by MiB", grown, Goal(below=64) if paged else None)],
-                      ("Finding each key's record and copying it into the answer, which is one message." if not paged else
-                       "As for one range; a chunk is read when the client has taken the ones before.") + client_note(reports))
+                      ("Limited by finding each key's record and copying it into a single response." if not paged else
+                       "Limited like a single range. Each chunk is read once the client has consumed the earlier ones.") + client_note(reports))
 
 
 def leases(bench):
@@ -219,12 +219,12 @@ def leases(bench):
                                      "--leases", 100000, "--after", 20 if index == 0 else 45, may_fail=index > 0)
     slower = [report["storm_put_p99_ms"] / report["calm_put_p99_ms"] if report.get("calm_put_p99_ms") else None for report in reports]
     late = column(reports, "late_max_ms")
-    unfinished = " -: not all had ended 45 s after their time." if None in late[1:] else ""
-    yield Row("100,000 leases with a key each ending at once, beside 500 puts/s",
-              [Figure("last key gone after its time, ms", late, Goal(below=3000)),
+    unfinished = " A dash means that some leases still existed 45 s after their deadline." if None in late[1:] else ""
+    yield Row("100,000 leases with one key each expire at once, during 500 puts/s",
+              [Figure("delay until the last key is deleted, ms", late, Goal(below=3000)),
                Figure("put p99 meanwhile, ms", column(reports, "storm_put_p99_ms"), None, 2),
-               Figure("the same against before", slower, Goal(below=3), 2)],
-              "The pace at which the leader asks for their end, in commands of bounded size, so that puts go on between them." + unfinished)
+               Figure("p99 slowdown factor", slower, Goal(below=3), 2)],
+              "The leader paces the expiry in commands of bounded size, so that puts can run between them." + unfinished)
 
 
 def calm_and_attacked(bench, cluster, attackers=16):
@@ -250,16 +250,18 @@ def neighbour(bench):
             rounds = [calm_and_attacked(bench, clusters[0]) for _ in range(min(3, bench.rounds))]
             measured.append([statistics.median(column) for column in zip(*rounds)])
     calm, attacked, _ = zip(*measured)
-    yield Row("500 puts/s beside 16 clients at nice 19 that read all of 100,000 keys again and again",
+    yield Row("500 puts/s while 16 clients at nice 19 repeatedly read all 100,000 keys",
               [Figure("put p99 alone, ms", list(calm), None, 2), Figure("put p99 meanwhile, ms", list(attacked), Goal(at_most=1), 2),
-               Figure("the same against before", [after / before for after, before in zip(attacked, calm)], Goal(below=5), 1)],
-              "A range is read and encoded in parts of 250 keys, one to a turn of the reactor's loop.")
+               Figure("p99 slowdown factor", [after / before for after, before in zip(attacked, calm)], Goal(below=5), 1)],
+              "A range is read and encoded 250 keys at a time, one part per event loop iteration.")
 
 
 def failover(bench):
-    faults = [("kill -9 of the leader", "kill -9 {pid}", 200, "A closed connection tells the others at once: an election among them, and the clients' way to a live member."),
-              ("SIGSTOP of the leader", "kill -STOP {pid}", 800, "The election timeout of 300 to 600 ms: silence is all that the others notice."),
-              ("partition of the leader from the others", None, 800, "The same.")]
+    faults = [("kill -9 of the leader", "kill -9 {pid}", 200,
+               "Peers see the closed connection at once. The gap is one election, plus the time for clients to reach a live member."),
+              ("SIGSTOP of the leader", "kill -STOP {pid}", 800,
+               "Peers notice only silence, so they wait for the election timeout of 300 to 600 ms."),
+              ("partition of the leader from the others", None, 800, "Peers wait for the election timeout here too.")]
     gaps = {title: [] for title, *_ in faults}
     for index in range(len(bench.commands)):
         for wired in (False, True):  # behind a wire a dead member's port still accepts, which tells the others less than its own would

@@ -240,7 +240,16 @@ def sync_microseconds(directory):
     return sorted(times)[len(times) // 2] * 1e6
 
 
+def without_targets(text):
+    """Returns `text` without the final "target" and "met" columns of its tables. The scripts print them, but the manual omits them."""
+    lines, has_targets = [], False
+    for line in text.split("\n"):
+        has_targets = line.endswith("| target | met |") or (has_targets and line.startswith("|"))
+        lines.append(line.rsplit("|", 3)[0] + "|" if has_targets else line)
+    return "\n".join(lines)
+
+
 def write_section(begin, end, text):
     """Puts `text` between two marks of docs/reference/performance.md."""
     before, rest = PAGE.read_text().split(begin, 1)
-    PAGE.write_text(f"{before}{begin}\n\n{text}\n\n{end}{rest.split(end, 1)[1]}")
+    PAGE.write_text(f"{before}{begin}\n\n{without_targets(text)}\n\n{end}{rest.split(end, 1)[1]}")

@@ -104,11 +104,11 @@ def idle(_: argparse.Namespace) -> Rows:
         yield "1,000 spaces on three nodes, created one by one and written to", f"{took:.1f} s", "a minute", took <= 60
         time.sleep(settling)
         cpu = percent_of_a_core(cluster.processes)
-        yield "idle: CPU of the three together", f"{cpu:.1f} % of a core ({bare:.1f} without spaces)", "2 %", cpu <= 2
+        yield "idle: total CPU of the three nodes", f"{cpu:.1f} % of a core ({bare:.1f} without spaces)", "2 %", cpu <= 2
         kib = (cluster.resident_mib() - before_mib) * 1024 / len(names) / 3
         yield "idle: memory of a space, on each node", f"{kib:.0f} KiB", "50 KiB", kib <= 50
         took = seconds_until_all_write(cluster, names)
-        yield "a node is killed: until each has written again", f"{took:.2f} s", "2 s", took <= 2
+        yield "a node is killed: time until every space accepts a write", f"{took:.2f} s", "2 s", took <= 2
         time.sleep(settling)
         cpu = percent_of_a_core(cluster.processes[:-1])
         yield "idle, with that node dead", f"{cpu:.1f} % of a core", "4 %", cpu <= 4

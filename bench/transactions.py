@@ -81,7 +81,7 @@ def main() -> int:
         f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/transactions.py{''.join(' ' + a for a in sys.argv[1:])}`: "
         f"{arguments.rounds} rounds of {arguments.seconds:g} s. {servers.machine()}; a 200-byte append with fdatasync took {probe:.0f} us, and "
         f"{os.getloadavg()[0]:.0f} processes were busy at the end.", "",
-        "| clients | timeouts of the | transfers/s | without a coordinator | ratio | median ms | without a coordinator | longer by so many puts |",
+        "| clients | timeouts set per | transfers/s | without a coordinator | ratio | median ms | without a coordinator | added latency, in puts |",
         "|---|---|---|---|---|---|---|---|", *table])
     if arguments.no_write:
         print(text)
