@@ -68,7 +68,7 @@ void Say(const std::string& command, const client::Endpoint& endpoint, const Sta
   std::fprintf(stderr, "quorate %s: %s: %s\n", command.c_str(), endpoint.ToString().c_str(), status.message().c_str());
 }
 
-std::string Milliseconds(std::chrono::steady_clock::duration took) {
+std::string FormatLatency(std::chrono::steady_clock::duration took) {
   char text[32];
   std::snprintf(text, sizeof text, "%.6fms", std::chrono::duration<double, std::milli>(took).count());
   return text;
@@ -102,7 +102,7 @@ int Health(const EndpointArguments& arguments) {
       AskEach("endpoint health", arguments, [&](const client::Endpoint& endpoint, client::EtcdClient& client) {
         const auto begun = std::chrono::steady_clock::now();
         const Status health = CheckHealth(client);
-        const std::string took = Milliseconds(std::chrono::steady_clock::now() - begun);
+        const std::string took = FormatLatency(std::chrono::steady_clock::now() - begun);
         if (format == Format::kLines || format == Format::kEtcdJson) {
           JsonObject line;
           line.Add("endpoint", endpoint.ToString()).Add("health", health.ok()).Add("took", took);
