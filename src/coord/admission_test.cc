@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "coord/space/rows.h"
 #include "coord/state.h"
 #include "store/engine_memory/memory_engine.h"
 #include "store/executor_testing.h"
@@ -35,6 +36,8 @@ class AdmissionTest : public testing::Test {
   void BreakRights() { envelope_.auth_revision = 0; }
   void BreakLevel() { kind_.level = 2; }
   void BreakAlarms() { kind_.needs_agreeing_members = true; }
+  void DeleteSpace() { ASSERT_TRUE(state_->spaces.Follow(RowOf(Charter{1, {CopyId(ReplicaId(1), 1)}, true})).ok()); }
+  void MakeCommandInternal() { kind_.caller = Caller::kServer; }
 
   std::string Judge() { return state_->admission.Judge(envelope_, Plan(body_, kind_)).message(); }
   std::uint64_t Turns() { return *state_->sessions.LastSequence(kSession); }
@@ -93,6 +96,20 @@ TEST_F(AdmissionTest, AlarmsComeLast) {
   BreakAlarms();
   EXPECT_EQ(Judge(), kCorrupt);
   EXPECT_EQ(Turns(), 1u);
+}
+
+TEST_F(AdmissionTest, DeletedSpaceRefusesClientCommandButAdmitsInternalCommand) {
+  DeleteSpace();
+  EXPECT_EQ(Judge(), "quorate: the space was deleted");
+  MakeCommandInternal();
+  EXPECT_EQ(Judge(), "");
+}
+
+TEST_F(AdmissionTest, DeletedSpaceRefusesInternalCommandThatCorruptAlarmBlocks) {
+  DeleteSpace();
+  MakeCommandInternal();
+  BreakAlarms();
+  EXPECT_EQ(Judge(), "quorate: the space was deleted");
 }
 
 }  // namespace

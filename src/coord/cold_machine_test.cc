@@ -292,5 +292,24 @@ TEST_F(ColdMachineTest, WatchesReadHistoryAndReplacedValuesFromTheDisk) {
   EXPECT_EQ(m_->stats().keyspace.blocking_reads, 0u);
 }
 
+TEST_F(ColdMachineTest, DeleteWaitsForTheDiskOnlyIfItReturnsPreviousValues) {
+  const auto delete_entry = [this](std::string key, std::string end, bool prev_kv) {
+    Command command;
+    command.body = DeleteRangeRequest{std::move(key), std::move(end), prev_kv};
+    consensus::Entry entry;
+    entry.index = m_->applied().Next();
+    entry.kind = consensus::EntryKind::kCommand;
+    entry.payload = Bytes(EncodeCommand(command));
+    return entry;
+  };
+  const consensus::Entry plain = delete_entry("k100", "k110", false);
+  ASSERT_TRUE(m_->Prepare(plain, [] {}));
+  EXPECT_TRUE(m_->Apply(plain) != nullptr);
+  m_.Settle();
+  const consensus::Entry with_previous = delete_entry("k110", "k120", true);
+  EXPECT_FALSE(m_->Prepare(with_previous, [] {}));
+  m_.Settle();
+}
+
 }  // namespace
 }  // namespace quorate::coord

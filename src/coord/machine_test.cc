@@ -498,5 +498,34 @@ TEST(MachineTest, WhatMembersPublishIsReplacedAndSurvivesReopening) {
   EXPECT_THAT(members[1].client_urls, ElementsAre("http://b:2"));
 }
 
+TEST_F(RangeTest, ReadHashOfReadableRevisionReturnsThatRevisionsHash) {
+  for (const Revision at : {0, 4, 5}) {
+    Result<HashKv> read = Status::Internal("never answered");
+    m_->ReadHash(at, [&read](Result<HashKv> result) { read = std::move(result); });
+    m_.Settle();
+    ASSERT_TRUE(read.ok()) << read.status().message();
+    EXPECT_EQ(read->hash, m_->Hash(at)->hash);
+    EXPECT_EQ(read->hash_revision, at == 0 ? 5 : at);
+  }
+}
+
+TEST(MachineTest, CacheGetsTheMemoryThatIndexAndWriteBufferLeave) {
+  MachineOptions options;
+  options.memory_bytes = 64 << 20;
+  MachineHarness m(options);
+  // The write buffer reserves three tenths of the memory, and the index is empty.
+  EXPECT_GT(m->stats().cache_capacity, options.memory_bytes * 6 / 10);
+  EXPECT_LT(m->stats().cache_capacity, options.memory_bytes * 3 / 4);
+}
+
+TEST(MachineTest, CacheKeepsAnEighthOfTheMemoryWhenIndexExceedsTheLimit) {
+  MachineOptions options;
+  options.memory_bytes = 1 << 10;
+  MachineHarness m(options);
+  for (int i = 0; i < 200; ++i) m.Put(Numbered("key", i), "v");
+  m.Reopen();
+  EXPECT_EQ(m->stats().cache_capacity, options.memory_bytes / 8);
+}
+
 }  // namespace
 }  // namespace quorate::coord

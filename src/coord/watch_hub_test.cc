@@ -551,5 +551,17 @@ TEST(WatchPropertyTest, EveryWatchGetsExactlyItsEventsInOrder) {
   EXPECT_TRUE(rc::check([] { WatchModel().Run(*rc::gen::inRange(1, 150)); }));
 }
 
+TEST(WatchHubTest, RevisionWithoutEtcdEventsLeavesWatchSyncedWithoutPump) {
+  store::Harness h;
+  AppliedWatchHub hub(h.timeline());
+  Recorder sink;
+  const WatchHandle watch = hub.Add(WatchRequest{.key = "k", .end = {}, .id = 1}, &sink);
+  h.timeline().Begin();
+  h.keyspace(store::Model::kLock).Put("k", Bytes("v"), 0);
+  std::vector<store::Event> events = h.Commit();
+  hub.OnApplied(h->revision(), std::move(events));
+  EXPECT_TRUE(hub.Synced(watch));
+}
+
 }  // namespace
 }  // namespace quorate::coord

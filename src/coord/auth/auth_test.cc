@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 
+#include "coord/machine_backend.h"
 #include "coord/machine_test_util.h"
 
 namespace quorate::coord {
@@ -354,6 +355,60 @@ TEST_F(AuthTest, ASnapshotAndARestartBringItAllAlong) {
     EXPECT_TRUE((*m)->access().CheckRead(As("u"), "b", "").ok());
     EXPECT_FALSE((*m)->access().CheckRead(As("u"), "c", "").ok());
   }
+}
+
+TEST_F(AuthTest, LockIsVisibleWithReadOrWritePermissionOnItsName) {
+  Begin();
+  EXPECT_TRUE(m_->access().CheckSeesLock(As("u"), "a").ok());
+  EXPECT_TRUE(m_->access().CheckSeesLock(As("u"), "b").ok()) << "the user may only read this key";
+  EXPECT_TRUE(m_->access().CheckSeesLock(As("u"), "c").ok()) << "the user may only write this key";
+  EXPECT_EQ(m_->access().CheckSeesLock(As("u"), "d").message(), kDenied);
+}
+
+// A backend that has no log, and records the tokens that it is asked to renew.
+class RenewalRecordingBackend final : public MachineBackend {
+ public:
+  explicit RenewalRecordingBackend(Machine& machine) : machine_(machine) {}
+
+  Machine& machine() override { return machine_; }
+  std::vector<MemberInfo> members() const override { return {}; }
+  ClusterView cluster() const override { return {}; }
+  void ReadBarrier(const RequestContext&, std::function<void(Status)>) override { ADD_FAILURE(); }
+  void ResumeWatches() override {}
+  void MoveLeader(const RequestContext&, ReplicaId, std::function<void(Status)>) override { ADD_FAILURE(); }
+  Result<std::unique_ptr<SnapshotDownload>> OpenSnapshot(SnapshotFormat) override {
+    return Status::Unavailable("this backend has no snapshots");
+  }
+
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> renewals;  // The token's index and its TTL in milliseconds.
+
+ private:
+  void ProposeAs(const Identity&, const RequestContext&, Command&&, Done&&) override { ADD_FAILURE(); }
+  void Post(std::function<void()>) override { ADD_FAILURE(); }
+  void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals.emplace_back(token.value, ttl_ms); }
+
+  Machine& machine_;
+};
+
+TEST_F(AuthTest, UsedTokenIsRenewedOnceATenthOfItsTtlHasPassed) {
+  Begin();
+  m_.time_ns = kSecond;
+  ASSERT_EQ(DoAs({"", m_->auth().revision()}, AssignToken{"u", "digest", 10'000}), "ok");
+  const LogIndex token = m_->applied();
+  RenewalRecordingBackend backend(m_.machine());
+  RequestContext context;
+  context.who = ShownToken{token, "digest"};
+  const auto use_at = [&](std::uint64_t time_ns) {
+    m_.time_ns = time_ns;
+    EXPECT_EQ(Do(AdvanceTime{}), "ok");
+    bool admitted = false;
+    backend.Admit(context, Right::kUser, [&](const Status& status) { admitted = status.ok(); });
+    EXPECT_TRUE(admitted);
+  };
+  use_at(kSecond + kSecond / 2);
+  EXPECT_TRUE(backend.renewals.empty());
+  use_at(2 * kSecond);
+  EXPECT_THAT(backend.renewals, ElementsAre(testing::Pair(token.value, 10'000u)));
 }
 
 }  // namespace

@@ -181,5 +181,25 @@ TEST(ConsulStateTest, ATimerKeepsWhatItHadLeftWhereTimeBeginsAnew) {
   EXPECT_EQ(RowFromTimeZero("\x01s", row, 50), row);
 }
 
+TEST(ConsulStateTest, NodeIsFoundByIdAndRenamedWhenItsIdIsRegisteredUnderAnotherName) {
+  Harness state;
+  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"old", "ID-1"})}));
+  EXPECT_TRUE(state.Do({Op(Verb::kGet, Node{"", "id-1"})}));
+  EXPECT_FALSE(state.Do({Op(Verb::kGet, Node{"", "id-2"})}));
+  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"new", "id-1"})}));
+  EXPECT_TRUE(state.Do({Op(Verb::kGet, Node{"new"})}));
+  EXPECT_FALSE(state.Do({Op(Verb::kGet, Node{"old"})}));
+}
+
+TEST(ConsulStateTest, VerbForChecksFailsOnEntryAndLeavesItLocked) {
+  Harness state;
+  const Entry entry{"k", "v", 0, "s"};
+  ASSERT_TRUE(
+      state.Do({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Session{.id = "s", .node = "n"}), Op(Verb::kLock, entry)}));
+  EXPECT_FALSE(state.Do({Op(Verb::kRedefine, entry)}));
+  EXPECT_FALSE(state.Do({Op(Verb::kReport, entry)}));
+  EXPECT_TRUE(state.Do({Op(Verb::kUnlock, entry)})) << "the session still holds the lock";
+}
+
 }  // namespace
 }  // namespace quorate::coord::consul

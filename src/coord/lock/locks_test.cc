@@ -6,7 +6,9 @@
 
 #include "base/testing/pinned.h"
 #include "coord/lock/locks_testing.h"
+#include "coord/lock/texts.h"
 #include "coord/lock/used_calls.h"
+#include "coord/session/sessions.h"
 
 namespace quorate::coord {
 namespace {
@@ -243,6 +245,27 @@ TEST(UsedCallsTest, IsASetThatForgetsOnlyItsOldestGaps) {
   for (std::uint64_t run = 1; run <= UsedCalls::kRunsMax + 1; ++run) even.Add(2 * run);
   EXPECT_TRUE(even.Has(3));
   EXPECT_FALSE(even.Has(5));
+}
+
+TEST_F(LocksTest, AcquireWithTtlOutsideSessionLimitsIsRefused) {
+  const auto refusal = [this](std::int64_t session, std::uint64_t ttl_ms) {
+    AcquireLock acquire = Wish(Numbered("l", session), session);
+    acquire.ttl_ms = ttl_ms;
+    return Refusal(acquire);
+  };
+  EXPECT_EQ(refusal(20, kSessionTtlMinMs - 1), Reason::kSessionTtlOutOfRange);
+  EXPECT_EQ(refusal(21, kSessionTtlMinMs), Reason::kNone);
+  EXPECT_EQ(refusal(22, kSessionTtlMaxMs), Reason::kNone);
+  EXPECT_EQ(refusal(23, kSessionTtlMaxMs + 1), Reason::kSessionTtlOutOfRange);
+}
+
+TEST(LockQuotingTest, NonAsciiBytesAreKeptInNamesAndEscapedInKeys) {
+  EXPECT_EQ(QuoteName("caf\xc3\xa9"), "\"caf\xc3\xa9\"");
+  EXPECT_EQ(QuoteKey("caf\xc3\xa9"), "\"caf\\xc3\\xa9\"");
+}
+
+TEST(LockQuotingTest, ControlCharactersAndQuotesAreEscapedInNames) {
+  EXPECT_EQ(QuoteName("\n\x7f\"\\"), "\"\\x0a\\x7f\\\"\\\\\"");
 }
 
 }  // namespace

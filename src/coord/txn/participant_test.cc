@@ -315,5 +315,31 @@ TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
             "01010101030403050172");
 }
 
+TEST_F(ParticipantTest, RetryOfBlockedWriteDoesNotExtendTheTimeInWhichPreparesOvertakeIt) {
+  constexpr std::uint64_t kMillisecondNs = 1'000'000;
+  Prepare(1, {PutOf("hot")});
+  EXPECT_EQ(Refusal(PutOf("hot")), Reason::kHeld);
+  m_.time_ns += 40 * kMillisecondNs;
+  EXPECT_EQ(Refusal(PutOf("hot")), Reason::kHeld);
+  // Prepares may overtake the write for 50 ms, counted from its first refusal.
+  m_.time_ns += 20 * kMillisecondNs;
+  Settle(1);
+  EXPECT_EQ(Refusal(PartOf(TermsOf(2), Doing({PutOf("hot")}))), Reason::kHeld);
+  EXPECT_EQ(Refusal(PutOf("hot")), Reason::kNone);
+}
+
+TEST_F(ParticipantTest, LeaseQueryWaitsForPreparedPartOnlyIfItListsKeysThatThePartChanges) {
+  const auto blockers = [this](std::int64_t lease, bool with_keys) {
+    return m_->participant().ObstaclesOf(ServerIdentity(), LeaseQuery{lease, with_keys});
+  };
+  m_.Put("leased", "v", 1);
+  Prepare(1, {DeleteRangeRequest{"leased", ""}});
+  EXPECT_THAT(blockers(1, true), testing::ElementsAre(TermsOf(1).attempt));
+  EXPECT_THAT(blockers(1, false), testing::IsEmpty());
+  EXPECT_THAT(blockers(2, true), testing::IsEmpty());
+  Settle(1);
+  EXPECT_THAT(blockers(1, true), testing::IsEmpty());
+}
+
 }  // namespace
 }  // namespace quorate::coord::across

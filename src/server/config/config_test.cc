@@ -127,6 +127,36 @@ TEST(ServeConfigTest, WithTlsTheAdvertisedUrlsAreHttps) {
   EXPECT_TRUE(Validate(flags)->etcd_tls.self_signed);
 }
 
+TEST(ServeConfigTest, AdvertisePeerOverridesTheInitialClusterOnlyIfItIsReachable) {
+  ServeFlags flags = Three("n1");
+  for (const std::string address : {"", "0.0.0.0:2001", "127.0.0.1:2001"}) {
+    flags.advertise_peer = address;
+    const Result<ServeConfig> config = Validate(flags);
+    ASSERT_TRUE(config.ok()) << config.status().message();
+    const bool reachable = address == "127.0.0.1:2001";
+    EXPECT_EQ(config->advertise_peer_named, reachable) << address;
+    EXPECT_EQ(config->advertise_peer.ToString(), reachable ? "127.0.0.1:2001" : "127.0.0.1:1001") << address;
+  }
+}
+
+TEST(ServeConfigTest, TlsNegotiatesHttpWithClientsButNotWithPeers) {
+  ServeFlags flags;
+  flags.cert_file = flags.peer_cert_file = "server.pem";
+  flags.key_file = flags.peer_key_file = "server.key";
+  const Result<ServeConfig> config = Validate(flags);
+  ASSERT_TRUE(config.ok()) << config.status().message();
+  EXPECT_TRUE(config->etcd_tls.http);
+  EXPECT_FALSE(config->peer_tls.http);
+}
+
+TEST(ServeConfigTest, MalformedZooKeeperAddressIsRejected) {
+  ServeFlags flags;
+  flags.listen_zookeeper = "127.0.0.1:70000";
+  const Status status = Validate(flags).status();
+  EXPECT_EQ(status.code(), StatusCode::kInvalidArgument);
+  EXPECT_NE(status.message().find("--listen-zookeeper"), std::string::npos) << status.message();
+}
+
 TEST(ServeConfigTest, HttpBesideHttpsIsInTheClear) {
   ServeFlags flags;
   flags.cert_file = "server.pem";

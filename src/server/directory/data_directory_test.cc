@@ -15,6 +15,7 @@
 #include "env/memory_disk.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "server/directory/lineage.h"
 
 namespace quorate::server {
 namespace {
@@ -163,6 +164,46 @@ TEST(DataDirectory, TheAdviceOnAnEtcdsNamesPortsThatThereAre) {
     const std::string said = DataDirectory::Open(disk, random, &config, {}).status().message();
     EXPECT_NE(said.find(std::string("--to 127.0.0.1:") + ours), std::string::npos) << said;
   }
+}
+
+TEST(DataDirectory, SavedPeerIncarnationsAreLoadedAtTheNextStart) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeConfig config = *Validate({});
+  const env::KnownPeers peers = {{ReplicaId(5), {Incarnation(3), 200, 300, false, 77}}};
+  Result<DataDirectory> first = DataDirectory::Open(disk, random, &config, {});
+  ASSERT_TRUE(first.ok()) << first.status().message();
+  first->KeepLives(peers);
+  executor.RunDue();
+  disk.Crash(env::Survival::kNothing);
+  const Result<DataDirectory> second = DataDirectory::Open(disk, random, &config, {});
+  ASSERT_TRUE(second.ok()) << second.status().message();
+  EXPECT_EQ(second->lives(), peers);
+}
+
+TEST(DataDirectory, FirstStartIsRefusedIfTheInitialClusterOmitsThisMember) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeFlags flags;
+  flags.name = "n3";
+  flags.initial_cluster = "n1=127.0.0.1:1001,n2=127.0.0.1:1002";
+  Result<ServeConfig> config = Validate(flags);
+  ASSERT_TRUE(config.ok()) << config.status().message();
+  const Status status = DataDirectory::Open(disk, random, &*config, [](auto*) { return Status::Ok(); }).status();
+  EXPECT_NE(status.message().find("has no member called n3"), std::string::npos) << status.message();
+  EXPECT_FALSE(disk.Exists("cluster"));
+}
+
+TEST(LineageTest, TokenDerivesOnlyFromItselfAndItsAncestors) {
+  const std::string restored = RestoredToken("prod", "1f");
+  EXPECT_TRUE(ComesFrom("prod", "prod"));
+  EXPECT_TRUE(ComesFrom(restored, "prod"));
+  EXPECT_TRUE(ComesFrom(RecoveredToken(restored, ClusterId(7)), restored));
+  EXPECT_FALSE(ComesFrom("prod", restored));
+  EXPECT_FALSE(ComesFrom("production", "prod"));
+  EXPECT_FALSE(ComesFrom("test", "prod"));
 }
 
 }  // namespace

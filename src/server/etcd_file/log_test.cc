@@ -277,5 +277,14 @@ TEST_F(RequestTest, WhatLeasesHaveLeftIsNoted) {
   EXPECT_FALSE(logged.command);
 }
 
+TEST_F(RequestTest, DamagedBodyAfterAValidHeaderIsDataLoss) {
+  AskAs("", 0);
+  // Field 4 is the put. Its key claims to have five bytes, but has only one.
+  const std::string damaged = request_.SerializeAsString() + "\x22\x03\x0a\x05k";
+  const Status status = DecodeRequest(damaged, HashOf).status();
+  EXPECT_EQ(status.code(), StatusCode::kDataLoss);
+  EXPECT_NE(status.message().find("damaged"), std::string::npos) << status.message();
+}
+
 }  // namespace
 }  // namespace quorate::server::etcd_file

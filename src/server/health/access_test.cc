@@ -64,5 +64,15 @@ TEST(AccessCheckTest, ReportDoesNotGrowWithTheNumberOfSpaces) {
   EXPECT_TRUE(report.spaces[0].more);
 }
 
+TEST(AccessCheckTest, FixThatClosesSeveralPortsIsListedOnce) {
+  const AccessReport n1 =
+      ReportOfDefault({{Listens::kEtcd, Listens::kCertificate}, {Listens::kConsul, Listens::kOpen}});
+  const AccessReport n2 = ReportOfDefault({{Listens::kConsul, Listens::kAclAllow}, {Listens::kPeer, Listens::kOpen}});
+  const Finding finding = CheckAccess({{"n1", &n1}, {"n2", &n2}}).at(0);
+  ASSERT_EQ(finding.mend.size(), 2u);
+  EXPECT_NE(finding.mend[0].text.find("acl.default_policy=deny"), std::string::npos);
+  EXPECT_NE(finding.mend[1].text.find("--peer-cert-file"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace quorate::server::health

@@ -183,5 +183,52 @@ TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   std::filesystem::remove_all(data);
 }
 
+TEST_F(VitalsExchangeTest, PeerCountsAsLinkedBeforeItsFirstReport) {
+  Exchange exchange(*this, *this, *this, [] { return WellMembers(1)[0]; });
+  const ReplicaId peer(2);
+  exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
+  ASSERT_TRUE(exchange.heard().contains(peer));
+  EXPECT_TRUE(exchange.heard().at(peer).linked);
+  EXPECT_FALSE(exchange.heard().at(peer).vitals);
+  exchange.OnLinkDown(peer, LinkId(1));
+  EXPECT_FALSE(exchange.heard().at(peer).linked);
+  exchange.OnLinkUp(peer, LinkId(2), Incarnation(1));
+  EXPECT_TRUE(exchange.heard().at(peer).linked);
+}
+
+TEST(VitalsTest, QuarantinedReplicasSurviveEncoding) {
+  std::vector<Vitals> reports = WellMembers(1);
+  reports[0].integrity = {7, 2, 3, {{"tenant", true, "its state differs"}}};
+  const Integrity decoded = DecodeVitals(EncodeVitals(reports)).value().at(0).integrity;
+  EXPECT_EQ(decoded.agreed_index, 7);
+  EXPECT_EQ(decoded.quarantined, 2);
+  EXPECT_EQ(decoded.differing, 3);
+  ASSERT_EQ(decoded.examples.size(), 1u);
+  EXPECT_EQ(decoded.examples[0].space, "tenant");
+  EXPECT_TRUE(decoded.examples[0].quarantined);
+}
+
+TEST(FindingTest, DurationUsesTheNextUnitOnceItReachesTwoOfThatUnit) {
+  EXPECT_EQ(SaySeconds(119), "119 s");
+  EXPECT_EQ(SaySeconds(120), "2 min");
+  EXPECT_EQ(SaySeconds(7199), "119 min");
+  EXPECT_EQ(SaySeconds(7200), "2 h");
+  EXPECT_EQ(SaySeconds(2 * kSecondsPerDay - 1), "47 h");
+  EXPECT_EQ(SaySeconds(2 * kSecondsPerDay), "2 days");
+}
+
+TEST(SurveyTest, MissingClientAndPeerCertificatesAreReportedWithTheirFlags) {
+  env::TlsOptions files;
+  files.certificate_file = files.key_file = files.ca_file = ::testing::TempDir() + "/no-such-folder/missing.pem";
+  CertificateSurvey survey;
+  survey.AddMember(files, files);
+  std::string flags;
+  for (const Certificate& certificate : survey.Look()) {
+    flags += certificate.flag + " ";
+    EXPECT_FALSE(certificate.trouble.empty()) << certificate.flag;
+  }
+  EXPECT_EQ(flags, "--cert-file --trusted-ca-file --peer-cert-file --peer-trusted-ca-file ");
+}
+
 }  // namespace
 }  // namespace quorate::server::health

@@ -9,6 +9,7 @@
 
 #include "base/codec.h"
 #include "server/restore/restore_rows.h"
+#include "server/restore/restore_spaces.h"
 #include "store/engine.h"
 #include "store/state_hash.h"
 
@@ -92,6 +93,10 @@ TEST_F(RestoreRowsTest, ACompactionIsEnteredInOrderWhereThereWasNone) {
     EXPECT_EQ(out[0].key, "compact_revision");
     EXPECT_EQ(HashOf(rows) + restore.hash_change(), HashOf(out));
   }
+}
+
+TEST(RestoreSpacesTest, OnlyUnprintableCharactersInNamesAreReplaced) {
+  EXPECT_EQ(SomeNames({"a b~", "\x1f\x7f\xff"}), "a b~, " + std::string(3, '?'));
 }
 
 }  // namespace

@@ -1,0 +1,35 @@
+#include "server/databases/recovery_report.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+
+#include "coord/machine_test_util.h"
+#include "txn/ledger.h"
+#include "txn/names.h"
+
+namespace quorate::server {
+namespace {
+
+TEST(RecoveryReportTest, DatabaseOfATransactionIsNamedOnlyWhileNoRecoveryRuns) {
+  coord::MachineHarness store;
+  const auto find_database = [&] {
+    std::string found = "(no result)";
+    FindDatabaseWithoutRecovery(store.machine(), [&](std::string database) { found = std::move(database); });
+    store.Settle();
+    return found;
+  };
+  EXPECT_EQ(find_database(), "");
+
+  const txn::Begin begin(txn::LedgerIdentity(),
+                         {txn::MakeTransactionId(1'000, 1), {"billing", "stock"}, 1'000, 31'000});
+  for (const txn::Write& write : begin.next().writes) store.Put(write.key, write.value.value());
+  EXPECT_EQ(find_database(), "billing");
+
+  store.Put(std::string(txn::kReportKey), "a report");
+  EXPECT_EQ(find_database(), "");
+}
+
+}  // namespace
+}  // namespace quorate::server

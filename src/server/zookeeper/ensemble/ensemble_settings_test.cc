@@ -1,0 +1,33 @@
+#include "server/zookeeper/ensemble/ensemble_settings.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::server::zookeeper {
+namespace {
+
+TEST(EnsembleSettingsTest, KeyThatRequestsAnUnsupportedProtectionIsRejected) {
+  for (const std::string key :
+       {"audit.enable", "quorum.auth.serverRequireSasl", "metricsProvider.ssl.need.client.auth"}) {
+    for (const std::string origin : {"zoo.cfg:3", "--zookeeper"}) {
+      Properties properties;
+      properties.Set(key, "true", origin);
+      EnsembleSettings settings;
+      PassOverTheRest(properties, &settings);
+      EXPECT_FALSE(properties.status().ok()) << key;
+      EXPECT_TRUE(properties.status().message().starts_with(origin + ": " + key + ": ")) << key;
+    }
+  }
+}
+
+TEST(EnsembleSettingsTest, DisabledProtectionAndUnknownKeyInAFileAreIgnored) {
+  Properties properties;
+  properties.Set("audit.enable", "FALSE", "zoo.cfg:1");
+  properties.Set("preAllocSize", "1024", "zoo.cfg:2");
+  EnsembleSettings settings;
+  PassOverTheRest(properties, &settings);
+  EXPECT_TRUE(properties.status().ok()) << properties.status().message();
+  EXPECT_EQ(settings.passed_over, "audit.enable, preAllocSize");
+}
+
+}  // namespace
+}  // namespace quorate::server::zookeeper
