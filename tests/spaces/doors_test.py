@@ -17,7 +17,7 @@ import consul
 from fleet import PATIENCE_SECONDS, QUORATE, b64, free_ports, run, wait_for
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
-from kazoo.security import make_acl
+from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
 from tenant import NO_EDGES, Tenant, Watch, refused, settle_in, three_nodes
 import dns_wire
 from websocket import WebSocket
@@ -214,6 +214,15 @@ def kazoo_keeps_its_session_with_a_copy_and_without():
             assert client.retry(client.set, path, b"moved").ephemeralOwner == wait_for("its session", lambda: client.client_id)[0]
 
 
+def zookeeper_super_user_has_no_privileges_in_a_space():
+    port, = create("private", "n1", "--listen-zookeeper")
+    with kazoo(n1, port) as client:
+        client.create("/secret", acl=[make_digest_acl("owner", "password", all=True)])
+        client.add_auth("digest", "super:secret")
+        with contextlib.suppress(NoAuthError):
+            raise AssertionError(client.get("/secret"))
+
+
 def consul_and_dns_are_relayed():
     http, dns = create("catalogue", "n3", "--listen-consul", "--listen-dns")
     near, far = (consul.Consul(node.host, http) for node in (n3, n1))
@@ -271,9 +280,11 @@ def nodes_stop_cleanly_with_clients_in_their_spaces():
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    with three_nodes(prepare=bind_by_flags) as fleet:
+    super_user = "DigestAuthenticationProvider.superDigest=" + make_digest_acl_credential("super", "secret")
+    with three_nodes("--zookeeper", super_user, prepare=bind_by_flags) as fleet:
         n1, n2, n3 = fleet.members
         run([etcdctl_has_an_etcd_of_its_own_at_every_node, a_port_leads_to_its_space_and_no_other,
              a_taken_port_is_tried_again_and_goes_with_its_space, a_port_of_the_node_itself_is_refused, websockets_and_our_own_clients_name_a_space,
              watches_and_waits_go_on_while_the_copy_moves, kazoo_keeps_its_session_with_a_copy_and_without, consul_and_dns_are_relayed,
+             zookeeper_super_user_has_no_privileges_in_a_space,
              garbage_stops_nobody, a_watch_outlives_the_node_that_served_it, nodes_stop_cleanly_with_clients_in_their_spaces])
