@@ -10,7 +10,6 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 
@@ -23,8 +22,14 @@ SUITES = {
 }
 PROGRAMS = {"store_rocksdb": "src/store/engine_rocksdb/store_rocksdb_test"}
 PROTOCOLS = ("raft", "paxos", "zab")
-# For what the simulator does not have; the shorter ones of tests/process.
-PROCESS_TESTS = ("metrics", "flags", "service", "tls", "auth", "membership", "snapshot", "damage", "set_back", "restore_faults")
+# The process suites below tests/ cover code that the simulator does not run. A fault is tried with the first row that matches its path.
+PROCESS_TESTS = {
+    ("server/consul/",): ("consul/checks", "consul/dns", "consul/operating"),
+    ("server/zookeeper/",): ("zookeeper/words", "zookeeper/zoo_cfg"),
+    ("server/spaces/",): ("spaces/doors", "spaces/life"),
+    ("",): ("process/metrics", "process/flags", "process/service", "process/tls", "process/auth", "process/membership", "process/snapshot",
+            "process/damage", "process/set_back", "process/restore_faults"),
+}
 QUICK_SECONDS = 0.5  # tests below it share a process
 TOGETHER = 30        # as many
 MEMORY_BYTES_MAX = 8 << 30
@@ -43,7 +48,7 @@ def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str 
     """Exit status (None: it did not end) and what it said. It gets five times `seconds` of a processor; whatever it began ends with it."""
     scratch = tempfile.mkdtemp(prefix="try-", dir=WORK)
     environment = {**os.environ, "TMPDIR": scratch, "TEST_TMPDIR": scratch + "/", "QUORATE_BINARY": str(BUILD / "quorate"),
-                   "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
+                   "QUORATE_FAIL_FAST": "1", "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
     limits = ("prlimit", f"--cpu={5 + int(5 * seconds)}", "--core=0", f"--as={MEMORY_BYTES_MAX}")
     with subprocess.Popen(last(limits + command), cwd=TREE, env=environment, start_new_session=True, text=True, errors="replace",
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
@@ -116,7 +121,8 @@ def seeds_of(protocol: str, seeds: int) -> Test:
 
 
 def process_test(name: str) -> Test:
-    return Test(f"process.{name}", (sys.executable, str(ROOT / f"tests/process/{name}_test.py")))
+    """Returns the suite `name`. It runs with Debian's Python, which has the client libraries that some suites need."""
+    return Test(name.replace("/", "."), ("/usr/bin/python3", str(ROOT / f"tests/{name}_test.py")))
 
 
 def _who(test: Test, status: int | None, said: str) -> str:

@@ -317,5 +317,7 @@ def run(tests):
             print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
             for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
                 print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
+            if os.environ.get("QUORATE_FAIL_FAST"):  # Each further failing case may wait for a long timeout.
+                break
     print(f"{passed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
