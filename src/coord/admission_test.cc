@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "coord/space/rows.h"
 #include "coord/state.h"
 #include "store/engine_memory/memory_engine.h"
 #include "store/executor_testing.h"
@@ -35,6 +36,11 @@ class AdmissionTest : public testing::Test {
   void BreakPermissions() { envelope_.auth_revision = 0; }
   void BreakLevel() { kind_.level = 2; }
   void BreakAlarms() { kind_.blocked_by_corrupt_alarm = true; }
+  void DeleteSpace() {
+    ASSERT_TRUE(
+        state_->spaces.SetDesiredConfig(EncodeRow(DesiredConfig{1, {MakeReplicaId(ReplicaId(1), 1)}, true})).ok());
+  }
+  void MakeCommandInternal() { kind_.auth_rule = AuthRule::kInternal; }
 
   std::string Refusal() { return state_->admission.Judge(envelope_, Plan(body_, kind_)).message(); }
   std::uint64_t LastSequence() { return *state_->sessions.LastSequence(kSession); }
@@ -93,6 +99,20 @@ TEST_F(AdmissionTest, AlarmsAreCheckedLast) {
   BreakAlarms();
   EXPECT_EQ(Refusal(), kCorrupt);
   EXPECT_EQ(LastSequence(), 1u);
+}
+
+TEST_F(AdmissionTest, DeletedSpaceRefusesClientCommandButAdmitsInternalCommand) {
+  DeleteSpace();
+  EXPECT_EQ(Refusal(), "quorate: the space was deleted");
+  MakeCommandInternal();
+  EXPECT_EQ(Refusal(), "");
+}
+
+TEST_F(AdmissionTest, DeletedSpaceRefusesInternalCommandThatCorruptAlarmBlocks) {
+  DeleteSpace();
+  MakeCommandInternal();
+  BreakAlarms();
+  EXPECT_EQ(Refusal(), "quorate: the space was deleted");
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ import consul
 from fleet import PATIENCE_SECONDS, QUORATE, b64, free_ports, run, wait_for
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
-from kazoo.security import make_acl
+from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
 from tenant import NO_EDGES, Tenant, Watch, refused, settle_in, three_nodes
 import dns_wire
 from websocket import WebSocket
@@ -215,6 +215,15 @@ def kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica():
             assert client.retry(client.set, path, b"moved").ephemeralOwner == wait_for("its session", lambda: client.client_id)[0]
 
 
+def zookeeper_super_user_has_no_privileges_in_a_space():
+    port, = create("private", "n1", "--listen-zookeeper")
+    with kazoo(n1, port) as client:
+        client.create("/secret", acl=[make_digest_acl("owner", "password", all=True)])
+        client.add_auth("digest", "super:secret")
+        with contextlib.suppress(NoAuthError):
+            raise AssertionError(client.get("/secret"))
+
+
 def consul_and_dns_requests_work_at_a_node_without_a_replica():
     http, dns = create("catalogue", "n3", "--listen-consul", "--listen-dns")
     near, far = (consul.Consul(node.host, http) for node in (n3, n1))
@@ -272,11 +281,13 @@ def nodes_stop_cleanly_with_clients_in_their_spaces():
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    with three_nodes(prepare=bind_by_flags) as fleet:
+    super_user = "DigestAuthenticationProvider.superDigest=" + make_digest_acl_credential("super", "secret")
+    with three_nodes("--zookeeper", super_user, prepare=bind_by_flags) as fleet:
         n1, n2, n3 = fleet.members
         run([etcdctl_sees_a_space_as_a_separate_etcd_at_every_node, a_port_leads_to_its_space_and_no_other,
              a_busy_port_is_retried_and_closes_when_its_space_is_deleted, a_port_of_the_node_itself_is_refused,
              websocket_and_quorate_clients_select_a_space_by_name, watches_and_lock_waits_continue_while_the_replica_moves,
              kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
+             zookeeper_super_user_has_no_privileges_in_a_space,
              invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
              nodes_stop_cleanly_with_clients_in_their_spaces])

@@ -183,5 +183,25 @@ TEST(ConsulStateTest, RebasedTimerKeepsItsRemainingTime) {
   EXPECT_EQ(RowWithRebasedTimer("\x01s", row, 50), row);
 }
 
+TEST(ConsulStateTest, NodeIsFoundByIdAndRenamedWhenItsIdIsRegisteredUnderAnotherName) {
+  Harness state;
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"old", "ID-1"})}));
+  EXPECT_TRUE(state.TryApply({Op(Verb::kGet, Node{"", "id-1"})}));
+  EXPECT_FALSE(state.TryApply({Op(Verb::kGet, Node{"", "id-2"})}));
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, Node{"new", "id-1"})}));
+  EXPECT_TRUE(state.TryApply({Op(Verb::kGet, Node{"new"})}));
+  EXPECT_FALSE(state.TryApply({Op(Verb::kGet, Node{"old"})}));
+}
+
+TEST(ConsulStateTest, VerbForChecksFailsOnEntryAndLeavesItLocked) {
+  Harness state;
+  const Entry entry{"k", "v", 0, "s"};
+  ASSERT_TRUE(state.TryApply(
+      {Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Session{.id = "s", .node = "n"}), Op(Verb::kLock, entry)}));
+  EXPECT_FALSE(state.TryApply({Op(Verb::kRedefine, entry)}));
+  EXPECT_FALSE(state.TryApply({Op(Verb::kReport, entry)}));
+  EXPECT_TRUE(state.TryApply({Op(Verb::kUnlock, entry)})) << "the session still holds the lock";
+}
+
 }  // namespace
 }  // namespace quorate::coord::consul

@@ -65,5 +65,16 @@ TEST(AccessCheckTest, ReportDoesNotGrowWithTheNumberOfSpaces) {
   EXPECT_TRUE(report.spaces[0].has_more_names);
 }
 
+TEST(AccessCheckTest, FixThatClosesSeveralPortsIsListedOnce) {
+  const AccessReport n1 =
+      ReportOfDefault({{Listener::kEtcd, Listener::kCertificate}, {Listener::kConsul, Listener::kOpen}});
+  const AccessReport n2 =
+      ReportOfDefault({{Listener::kConsul, Listener::kAclAllow}, {Listener::kPeer, Listener::kOpen}});
+  const Finding finding = CheckAccess({{"n1", &n1}, {"n2", &n2}}).at(0);
+  ASSERT_EQ(finding.fixes.size(), 2u);
+  EXPECT_NE(finding.fixes[0].text.find("acl.default_policy=deny"), std::string::npos);
+  EXPECT_NE(finding.fixes[1].text.find("--peer-cert-file"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace quorate::server::health

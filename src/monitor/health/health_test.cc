@@ -188,5 +188,52 @@ TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   std::filesystem::remove_all(data);
 }
 
+TEST_F(ReportExchangeTest, PeerCountsAsLinkedBeforeItsFirstReport) {
+  ReportExchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
+  const ReplicaId peer(2);
+  exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
+  ASSERT_TRUE(exchange.peers().contains(peer));
+  EXPECT_TRUE(exchange.peers().at(peer).linked);
+  EXPECT_FALSE(exchange.peers().at(peer).report);
+  exchange.OnLinkDown(peer, LinkId(1));
+  EXPECT_FALSE(exchange.peers().at(peer).linked);
+  exchange.OnLinkUp(peer, LinkId(2), Incarnation(1));
+  EXPECT_TRUE(exchange.peers().at(peer).linked);
+}
+
+TEST(HealthReportTest, QuarantinedReplicasSurviveEncoding) {
+  std::vector<HealthReport> reports = HealthyMembers(1);
+  reports[0].integrity = {7, 2, 3, {{"tenant", true, "its state differs"}}};
+  const Integrity decoded = DecodeHealthReports(EncodeHealthReports(reports)).value().at(0).integrity;
+  EXPECT_EQ(decoded.agreed_index, 7);
+  EXPECT_EQ(decoded.quarantined, 2);
+  EXPECT_EQ(decoded.differing, 3);
+  ASSERT_EQ(decoded.examples.size(), 1u);
+  EXPECT_EQ(decoded.examples[0].space, "tenant");
+  EXPECT_TRUE(decoded.examples[0].quarantined);
+}
+
+TEST(FindingTest, DurationUsesTheNextUnitOnceItReachesTwoOfThatUnit) {
+  EXPECT_EQ(FormatSeconds(119), "119 s");
+  EXPECT_EQ(FormatSeconds(120), "2 min");
+  EXPECT_EQ(FormatSeconds(7199), "119 min");
+  EXPECT_EQ(FormatSeconds(7200), "2 h");
+  EXPECT_EQ(FormatSeconds(2 * kSecondsPerDay - 1), "47 h");
+  EXPECT_EQ(FormatSeconds(2 * kSecondsPerDay), "2 days");
+}
+
+TEST(SurveyTest, MissingClientAndPeerCertificatesAreReportedWithTheirFlags) {
+  env::TlsOptions files;
+  files.certificate_file = files.key_file = files.ca_file = ::testing::TempDir() + "/no-such-folder/missing.pem";
+  CertificateScanner scanner;
+  scanner.AddMember(files, files);
+  std::string flags;
+  for (const Certificate& certificate : scanner.Scan()) {
+    flags += certificate.flag + " ";
+    EXPECT_FALSE(certificate.problem.empty()) << certificate.flag;
+  }
+  EXPECT_EQ(flags, "--cert-file --trusted-ca-file --peer-cert-file --peer-trusted-ca-file ");
+}
+
 }  // namespace
 }  // namespace quorate::server::health

@@ -1,0 +1,25 @@
+#include "server/routing/advertised_urls.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::server {
+namespace {
+
+TEST(AdvertisedUrlsTest, PortOfASpaceIsAdvertisedOnlyWhileItIsOpen) {
+  ServeConfig config;
+  AdvertisedUrls urls(config);
+  SpaceAddress port;
+  port.space = "shop";
+  port.address.host_port = {"127.0.0.1", 2400};
+
+  EXPECT_TRUE(urls.UpdateLocal({port}));
+  EXPECT_EQ(urls.UrlsOf("shop", config.self), std::vector<std::string>{"http://127.0.0.1:2400"});
+  EXPECT_TRUE(urls.UrlsOf("other", config.self).empty());
+  EXPECT_FALSE(urls.UpdateLocal({port})) << "The same ports are no change.";
+
+  EXPECT_TRUE(urls.UpdateLocal({}));
+  EXPECT_TRUE(urls.UrlsOf("shop", config.self).empty());
+}
+
+}  // namespace
+}  // namespace quorate::server
