@@ -59,7 +59,7 @@ TEST(FeatureLevelRaiserTest, LevelIsNotRaisedWhileAMemberIsUnreachableOrOlder) {
 
 TEST(FeatureLevelRaiserTest, NewEmptyOrRestoredClusterRaisesLevelWithoutDelay) {
   EXPECT_EQ(UpgradedCluster(coord::kFeatureLevelMin).LevelAfter(0), kNewest);
-  EXPECT_EQ(UpgradedCluster(kNewest - 1, /*data=*/false).LevelAfter(0), kNewest);
+  EXPECT_EQ(UpgradedCluster(kNewest - 1, /*has_data=*/false).LevelAfter(0), kNewest);
   UpgradedCluster restored(coord::kFeatureLevelMin);
   restored.member.group.ApplyCommand(coord::EncodeCommand({{}, coord::RaiseFeatureLevel{kNewest - 1, {}}}));
   restored.support.level = 0;  // Its last member has not started yet.

@@ -309,6 +309,7 @@ inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<Refe
   }
   Flush();
   std::vector<RecordKey> record_keys;
+  record_keys.reserve(all_kept.size());
   for (const auto& [record_key, text] : all_kept) record_keys.push_back(record_key);
   EXPECT_EQ(StoredRecordKeys(), record_keys);
 }

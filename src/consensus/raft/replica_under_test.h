@@ -22,6 +22,7 @@ inline Entry MakeEntry(std::uint64_t index, std::uint64_t term) {
 }
 inline std::vector<Entry> MakeLog(const std::vector<std::uint64_t>& terms) {
   std::vector<Entry> log;
+  log.reserve(terms.size());
   for (const std::uint64_t term : terms) log.push_back(MakeEntry(log.size() + 1, term));
   return log;
 }
@@ -125,11 +126,13 @@ class ReplicaUnderTest {
   const std::vector<ReplicaId>& peers_with_lost_log() const { return peers_with_lost_log_; }
   std::vector<std::uint64_t> LogTerms() const {
     std::vector<std::uint64_t> terms;
+    terms.reserve(log_.size());
     for (const Entry& entry : log_) terms.push_back(entry.ballot.number);
     return terms;
   }
   std::vector<std::uint64_t> Decided() const {
     std::vector<std::uint64_t> indices;
+    indices.reserve(decided_.size());
     for (const Entry& entry : decided_) indices.push_back(entry.index.value);
     return indices;
   }

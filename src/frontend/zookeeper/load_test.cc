@@ -169,7 +169,7 @@ TEST(ZooKeeperCostTest, EventDoesNotVisitNonRecursiveWatchesOfAncestors) {
     for (ConnectionId id = 1; id <= n; ++id) table.Add("/a", id, WatchMode::kOnce);
     std::vector<ConnectionId> notified;
     const Cost cost = MeasureCost([&] {
-      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*tell_recursive=*/true, &notified);
+      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*notify_recursive=*/true, &notified);
     });
     EXPECT_EQ(notified, std::vector<ConnectionId>(200, 0));
     return cost;

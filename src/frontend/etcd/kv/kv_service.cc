@@ -138,7 +138,7 @@ void KvService::Range(std::string_view message, const Reply& reply) {
 
 void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
   const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
-  coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
+  coord::RangeQuery query{std::move(request), {}, /*single_page_only=*/true, serializable};
   std::shared_ptr<const coord::RangeRequest> saved_request;  // Needed if the range turns out to be long.
   if (!query.range.end.empty()) {
     query.page = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;

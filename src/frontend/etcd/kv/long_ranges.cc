@@ -42,7 +42,7 @@ void LongRanges::Begin(const TaskPtr& task) {
 
 void LongRanges::ReadWhole(const TaskPtr& task) {
   if (!task->reply.live()) return End();
-  const coord::RangeQuery query{task->request, {}, /*whole_or_nothing=*/false, task->serializable};
+  const coord::RangeQuery query{task->request, {}, /*single_page_only=*/false, task->serializable};
   wiring_.backend.Read(task->reply.context(), query, [this, task](const Result<coord::Answer>& read) {
     if (!read.ok()) {
       task->reply.Fail(read.status());

@@ -14,7 +14,8 @@ TEST(EnsembleSettingsTest, KeyThatRequestsAnUnsupportedProtectionIsRejected) {
       EnsembleSettings settings;
       IgnoreUnusedKeys(properties, &settings);
       EXPECT_FALSE(properties.status().ok()) << key;
-      EXPECT_TRUE(properties.status().message().starts_with(origin + ": " + key + ": ")) << key;
+      const std::string prefix = std::string(origin).append(": ").append(key).append(": ");
+      EXPECT_TRUE(properties.status().message().starts_with(prefix)) << key;
     }
   }
 }
