@@ -7,8 +7,8 @@
 //
 // A member that falls silent is noticed only when it misses an entry. So a session that falls due first waits until
 // every member has acknowledged a further entry or counts as lost. Its postponement is fixed at that moment, so a
-// member that fails again and again cannot keep it alive. A new leader renews all sessions (coord::ZnodeChores), and
-// counts every absent member as just lost.
+// member that fails again and again cannot keep it alive. A new leader renews all sessions (coord::ZnodePeriodicTasks),
+// and counts every absent member as just lost.
 //
 // Runs on the main thread for the system group, and on the space's strand for any other group. All times come from the
 // monotonic clock.

@@ -42,7 +42,7 @@ struct ProposalRefused {
 struct SnapshotFrame {  // snapshot_message.h
   Bytes payload;
 };
-struct Lull {};  // sleep.h; between copies of a space only
+struct Lull {};  // quiescer.h; between copies of a space only
 struct Rouse {};
 struct NotLeading {};  // The answer to a Rouse from a follower that may be waiting for a busy leader (busy_peers.h).
 using PeerMessage = std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame, Lull,

@@ -1,7 +1,7 @@
 // EtcdState: an etcd database file as the rows of a snapshot of ours, so that `quorate snapshot restore` makes members
 // of it: every key with its history, leases with the time they had left, users and roles.
 //
-// Used by server/restore/restore and cli/. Thread rule: one thread; blocks on the disk. Memory: a key's name for each
+// Used by backup/restore and cli/. Thread rule: one thread; blocks on the disk. Memory: a key's name for each
 // key with a lease, and the small buckets.
 #pragma once
 

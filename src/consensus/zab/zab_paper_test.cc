@@ -1,7 +1,7 @@
 // The Zab paper, phase by phase: one node (1) under test, everybody else played by hand. Junqueira, Reed, Serafini,
 // "Zab: High-performance broadcast for primary-backup systems", DSN 2011 (paper), whose algorithms name the leader's
 // steps l.1.1 and so on, the follower's f.1.1; Medeiros, "ZooKeeper's atomic broadcast protocol", 2012; Shraer et al.,
-// USENIX ATC 2012; and what core.h and docs/dev/protocols/zab.md add. zab_reconfiguration_test.cc has members and
+// USENIX ATC 2012; and what core.h and docs/dev/protocols/zab.md add. zab_members_and_reads_test.cc has members and
 // reads; the properties of section 3 (integrity, total order, agreement, primary order, primary integrity) are held by
 // random_test.cc.
 #include <gtest/gtest.h>

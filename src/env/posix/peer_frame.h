@@ -33,7 +33,7 @@ enum class PeerFrameKind : std::uint8_t {
   kMessage = 5,
   kJoin = 6,        // instead of a hello: somebody with an empty data directory asks who it is (node/membership/join.h)
   kJoinAnswer = 7,  // and is told; the connection ends here
-  // The two that follow are sent only to whose hello says that it knows them (peer_memory.h).
+  // The two that follow are sent only to whose hello says that it knows them (incarnation_tracker.h).
   kPosition = 8,  // how far the sender's log is durable (a varint)
   kLives = 9,     // what it remembers of the others; before the first message of a link
 };

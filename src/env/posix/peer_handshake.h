@@ -34,7 +34,8 @@ struct PeerHello {
   // that has forgotten what it promised.
   std::uint64_t directory = 0;
   std::uint32_t feature_level = 1;  // the highest that the sender's build knows; builds that do not say know 1
-  // The last write in the sender's log when it started (peer_memory.h). Builds that say so take kPosition frames.
+  // The last write in the sender's log when it started (incarnation_tracker.h). Builds that say so take kPosition
+  // frames.
   std::optional<std::uint64_t> found;
   std::uint64_t start = 0;  // random for each start; with `found`
   StartHistory starts;      // with `found`

@@ -40,7 +40,8 @@ struct TlsOptions {
   std::optional<Passwords> stores;
   enum class Asks { kInsists, kPolitely, kNever };  // for the certificate of who is accepted, where there is a CA
   Asks asks = Asks::kInsists;
-  // Whose certificate must name its host. kMembers: also that of a member who calls, and both by NamesMember.
+  // Whose certificate must name its host. kMembers: also that of a member who calls, and both by
+  // MatchesHostOrCommonName.
   enum class Hosts { kDialled, kMembers, kNobody };
   Hosts hosts = Hosts::kDialled;
 

@@ -80,12 +80,12 @@ class Nemesis {
   void DamageLog();
   void DamageSnapshot();
   void JumpClock();
-  void SetBack();  // nemesis_set_back.cc
+  void SetBack();  // nemesis_rollback.cc
   void Grow() { Count(churn_.Grow()); }
   void Shrink() { Count(churn_.Shrink()); }
   void Replace() { Count(churn_.Replace()); }
   void Move() { Count(churn_.Move()); }
-  // nemesis_steps.cc: what was missing comes back in steps.
+  // nemesis_gradual_recovery.cc: what was missing comes back in steps.
   void RefillDisk();
   void MendLinks();
   void EaseFlush();

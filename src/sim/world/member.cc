@@ -232,7 +232,7 @@ bool Member::damaged() {
 
 // ---- Who the others are
 
-// Who joins takes the others for voters, and is nobody itself until the log says so (server/membership/join).
+// Who joins takes the others for voters, and is nobody itself until the log says so (node/membership/join).
 void Member::Learn(members::MemberList members, bool joins) {
   told_ = std::move(members);
   network_.Move(id(), address());

@@ -23,7 +23,7 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
   rocksdb::Options options;
   options.create_if_missing = true;
   options.env = &env;
-  options.max_bgerror_resume_count = 0;  // patient_file.h says why
+  options.max_bgerror_resume_count = 0;  // retrying_file.h says why
   options.compression = rocksdb::kLZ4Compression;
   options.level_compaction_dynamic_level_bytes = true;
   options.write_buffer_size = 1 << 20;  // unused but for what RocksDB does on its own

@@ -32,7 +32,7 @@ class RocksFiles {
   Status TakeIn(const std::vector<std::string>& paths);
   // Removes all rows of [begin, end); nobody reads them any more.
   Status Clean(const std::string& begin, const std::string& end);
-  // From now on a manifest that cannot be written is waited for (patient_file.h); `tell` as GuardedFiles::Wait says.
+  // From now on a manifest that cannot be written is waited for (retrying_file.h); `tell` as GuardedFiles::Wait says.
   void Wait(std::function<void(const Status&)> tell) {
     disk_->EnableRetries([tell = std::move(tell)](const rocksdb::IOStatus& status) { tell(FromRocksStatus(status)); });
   }

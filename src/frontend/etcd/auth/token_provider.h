@@ -19,7 +19,8 @@ class TokenProvider {
   virtual ~TokenProvider() = default;
   // What `token` stands for at this moment.
   virtual coord::Credential Show(std::string_view token) = 0;
-  // The same of a token that may be another space's. It is a BadToken in every group but `space`, unless that is 0.
+  // The same of a token that may be another space's. It is an InvalidToken in every group but `space`, unless that is
+  // 0.
   struct Shown {
     coord::Credential who;
     GroupId space = {};

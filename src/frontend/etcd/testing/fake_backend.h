@@ -26,7 +26,7 @@ namespace quorate::frontend::etcd {
 
 class ManualExecutor final : public env::Executor {
  public:
-  // Another executor, in another thread (home_thread_testing.h).
+  // Another executor, in another thread (main_thread_testing.h).
   class Companion {
    public:
     virtual ~Companion() = default;
