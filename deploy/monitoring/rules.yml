@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader: nothing is written"
-          description: "Start the members that are down, or mend the network. Only if most are lost for good: quorate recover --data-dir DIR. `quorate doctor` says how the cluster is."
+          description: "Start the members that are down, or repair the network. If a majority is lost permanently, run quorate recover --data-dir DIR. `quorate doctor` says how the cluster is."
       - alert: QuorateMemberCutOff
         expr: |-
           quorate_has_leader{job=~".*quorate.*"} == 0 and on (job) (max by (job) (quorate_has_leader{job=~".*quorate.*"}) or 0 * max by (job) (up{job=~".*quorate.*"})) == 1
