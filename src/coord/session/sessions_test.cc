@@ -8,6 +8,7 @@
 #include "coord/machine_test_util.h"
 #include "coord/session/expiry.h"
 #include "coord/session/record.h"
+#include "coord/time/cluster_time.h"
 
 namespace quorate::coord {
 namespace {
