@@ -29,8 +29,7 @@ std::string FlagTablesMarkdown() {
     const std::string_view title = server::FlagGroupTitle(spec.group);
     if (title.empty()) continue;
     if (title != group) {
-      out.append("\n### ").append(title).append(
-          "\n\n| key | value | default | a number alone | variable | meaning |\n");
+      out.append("\n### ").append(title).append("\n\n| key | value | default | default unit | variable | meaning |\n");
       out += "|---|---|---|---|---|---|\n";
       group = title;
     }
@@ -56,7 +55,7 @@ TEST(ConfigurePageTest, PageMatchesCurrentServeFlags) {
   }
   EXPECT_TRUE(page.substr(begin, to - begin) == FlagTablesMarkdown())
       << kConfigurePagePath
-      << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* writes it anew.";
+      << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=ConfigurePageTest.* regenerates it.";
 }
 
 }  // namespace

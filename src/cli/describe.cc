@@ -199,15 +199,15 @@ std::string ManPage(const CLI::App& root) {
   Walk(root, {},
        [&](const CLI::App& app, const std::vector<std::string>& words) { AppendManSection(app, words, &page); });
   const CLI::App* const asks = root.get_subcommand("get");  // as good as any of them
-  page += ".SH CONNECTION\nEvery command that asks a server takes these flags.\n";
+  page += ".SH CONNECTION\nEvery command that connects to a server accepts these flags.\n";
   for (const FlagSection& part : FlagSections(*asks)) {
     if (part.title != kConnectionSection) continue;
     for (const CLI::Option* flag : part.flags) page += ManEntry(GetFlagInfo(*asks, *flag));
   }
   page +=
-      ".SH EXIT STATUS\n.TP\n0\ngood\n.TP\n1\nthe server or a check said no\n.TP\n2\nit could not run: wrong flags, or "
-      "nobody there\n.PP\n\\fBquorate lock\\fR and \\fBquorate locks run\\fR end with the exit status of their "
-      "command.\n";
+      ".SH EXIT STATUS\n.TP\n0\nsuccess\n.TP\n1\nthe server refused the request, or a check failed\n.TP\n2\nthe "
+      "command could not run: invalid flags, or no server was reachable\n.PP\n\\fBquorate lock\\fR and \\fBquorate "
+      "locks run\\fR exit with the status of their command.\n";
   return page;
 }
 

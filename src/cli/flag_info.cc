@@ -72,7 +72,7 @@ bool IsServeCommand(const CLI::App& command) {
 std::string FlagInfo::FullDescription() const {
   std::string notes;
   for (const std::string& note : {default_value.empty() ? "" : "default " + default_value,
-                                  unit.empty() ? "" : "a number alone: " + unit, env_variable}) {
+                                  unit.empty() ? "" : "default unit: " + unit, env_variable}) {
     if (!note.empty()) notes.append(notes.empty() ? "" : "; ").append(note);
   }
   if (notes.empty()) return description;

@@ -50,7 +50,7 @@ std::string ConvertToSeconds(std::string& text, bool whole_seconds) {
   if (*time % kNsPerSecond == 0) {
     text = std::to_string(*time / kNsPerSecond);
   } else if (whole_seconds) {
-    return "\"" + text + "\" is not in whole seconds";
+    return "\"" + text + "\" is not a whole number of seconds";
   } else {
     char number[64];
     std::snprintf(number, sizeof number, "%.9f", static_cast<double>(*time) / kNsPerSecond);

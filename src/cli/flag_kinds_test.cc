@@ -62,7 +62,7 @@ TEST_F(FlagKindsTest, TimeAndSizeFlagsAcceptUnitsInEveryCommand) {
 TEST_F(FlagKindsTest, InvalidTimeErrorQuotesValueAndShowsFormat) {
   EXPECT_EQ(RefusalMessage({"get", "k", "--timeout", "5x"}),
             "--timeout: \"5x\" is not a time like 90s, 1h30m, 250ms or 7d");
-  EXPECT_EQ(RefusalMessage({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not in whole seconds");
+  EXPECT_EQ(RefusalMessage({"lease", "grant", "1500ms"}), "TTL: \"1500ms\" is not a whole number of seconds");
   EXPECT_EQ(RefusalMessage({"lease", "grant", "1h"}), "");
 }
 

@@ -60,14 +60,14 @@ TEST_F(HelpTest, ServeHelpGroupsFlagsAndShowsDefaults) {
   std::istringstream words(serve->help("", CLI::AppFormatMode::All));
   for (std::string word; words >> word;) all += word + " ";
   EXPECT_NE(all.find("QUORATE_CIPHER_SUITES"), std::string::npos) << all;
-  EXPECT_NE(all.find("(default 50ms; a number alone: ms;"), std::string::npos) << all;
+  EXPECT_NE(all.find("(default 50ms; default unit: ms;"), std::string::npos) << all;
 }
 
 TEST_F(HelpTest, ManPageShowsDefaultsUnitsAndEnvVariables) {
   const std::string page = ManPage(app);
   EXPECT_EQ(page.find("\\fB\\-\\-cacert\\fR"), page.rfind("\\fB\\-\\-cacert\\fR")) << "the same for all commands";
   EXPECT_NE(page.find(".TP\n\\fB\\-\\-heartbeat\\-interval\\fR TIME\n"), std::string::npos);
-  EXPECT_NE(page.find("(default 50ms; a number alone: ms; QUORATE_HEARTBEAT_INTERVAL)"), std::string::npos);
+  EXPECT_NE(page.find("(default 50ms; default unit: ms; QUORATE_HEARTBEAT_INTERVAL)"), std::string::npos);
   EXPECT_NE(page.find("\\fB\\-\\-join\\fR\n"), std::string::npos) << "a switch takes nothing";
 }
 

@@ -84,8 +84,8 @@ int Main(int argc, char** argv) {
   app.formatter(MakeHelpFormatter());
   app.footer(
       "Start here:\n"
-      "  quorate local                a three-node cluster on this machine\n"
-      "  quorate serve                one node on 127.0.0.1:2379, data in ./quorate.data\n"
+      "  quorate local                run a three-node cluster on this machine\n"
+      "  quorate serve                run one node on 127.0.0.1:2379, data in ./quorate.data\n"
       "  quorate put greeting hello   then: quorate get greeting\n"
       "Help: `quorate COMMAND --help`, or `quorate man | man -l -` for the manual.\n"
       "Drop-in replacements: quorate etcd, quorate etcdctl, quorate etcdutl");

@@ -50,7 +50,8 @@ void PrintPossibleDataLoss(const server::RecoverReport& report) {
             std::to_string(report.last_index.value) + ").");
   PrintLine("May be missing: what the others acknowledged after " +
             (has_write_time ? FormatTime(report.last_wall_ns) : "that revision") + ".");
-  PrintLine("  If " + name + " was with them to their end, at most the writes of their last moment.");
+  PrintLine("  If " + name +
+            " was in contact with them until they failed, only their very last writes can be missing.");
   if (has_write_time) {
     PrintLine("  If they went on without it, about " + std::to_string(report.writes_in_last_minute) +
               " writes for each minute, going by its last one.");
@@ -66,17 +67,19 @@ void PrintPossibleDataLoss(const server::RecoverReport& report) {
   if (report.skipped_spaces.empty()) return;
   PrintLine("It has NO copy of these, which are left out: " + server::AbbreviateNames(report.skipped_spaces));
   PrintLine(WithProgramName("  quorate space restore") +
-            " brings each back from a backup, or --from-data-dir of a node that had it.");
+            " restores each one from a backup, or with --from-data-dir from a node that had a replica.");
 }
 
 void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::string& data_dir) {
   PrintLine("It is now the only member of the new cluster " + Hex(report.restored->cluster.value) + ", at revision " +
             std::to_string(report.restored->revision) + ".");
   PrintLine("What its directory held is in " + QuoteForShell(report.old_data_path) + ".");
-  PrintLine("Start it before any other member, with the command that it always had, or:");
+  PrintLine("Start it before any other member, with its usual command or with:");
   PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
   if (report.peers.empty()) return;
-  PrintLine("Then add and start the others, one at a time. One that has its old data sets it aside:");
+  PrintLine(
+      "Then add and start the other members, one at a time. A member that still has its old data sets that data "
+      "aside:");
   for (const server::Member& peer : report.peers) {
     PrintLine(WithProgramName("  quorate member add ") + QuoteForShell(peer.name.empty() ? "NAME" : peer.name) +
               " --peer " + QuoteForShell(peer.peer.ToString()));

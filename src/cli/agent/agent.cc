@@ -138,7 +138,7 @@ class Agent {
     }
     Status status = files.ok() ? Reconcile()
                                : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
-    if (status.ok()) LogInfo("the files are reloaded");
+    if (status.ok()) LogInfo("reloaded the config files");
     for (const Proxy::ResponseCallback& respond : callbacks)
       respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;

@@ -22,8 +22,9 @@ Status AgentState::Open(const std::string& directory, env::Executor& executor) {
   RETURN_IF_ERROR(disk_->Lock("agent.lock"));
   const Status loaded = disk_->Exists(kStateFile) ? Load() : Status::Ok();
   if (loaded.ok()) return Save();
-  return Status::DataLoss(directory + "/" + kStateFile + ": " + loaded.message() +
-                          ". Without it, checks that are in no file must be registered again");
+  return Status::DataLoss(
+      directory + "/" + kStateFile + ": " + loaded.message() +
+      ". If you delete this file, checks that are not defined in a config file must be registered again");
 }
 
 Status AgentState::Load() {

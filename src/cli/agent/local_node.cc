@@ -24,15 +24,14 @@ Result<std::string> FindLocalAddress(const ConnectionArguments& connection) {
       if (!error) return socket.local_endpoint(error).address().to_string();
     }
   }
-  return Status::Unavailable("there is no way to a server (" + error.message() +
-                             "); to start anyway, give --advertise");
+  return Status::Unavailable("no route to any server (" + error.message() + "); to start anyway, give --advertise");
 }
 
 }  // namespace
 
 Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments) {
   coord::consul::Node node{arguments.node.empty() ? boost::asio::ip::host_name() : arguments.node};
-  if (Printable(Trim(node.name)) != node.name) return Status::InvalidArgument("--node: that is no name");
+  if (Printable(Trim(node.name)) != node.name) return Status::InvalidArgument("--node: not a valid node name");
   for (const std::string& pair : arguments.node_meta) {
     const std::size_t separator = pair.find_first_of("=:");
     if (separator == std::string::npos)

@@ -64,8 +64,8 @@ void NodeHeartbeat::ScheduleHeartbeat() {
 
 void NodeHeartbeat::OnHeartbeatReply(const Status& status) {
   if (std::exchange(last_heartbeat_ok_, status.ok()) != status.ok()) {
-    last_heartbeat_ok_ ? LogInfo("the servers hear this agent again")
-                       : LogWarn("no server takes the heartbeat: " + status.message());
+    last_heartbeat_ok_ ? LogInfo("the servers accept this agent's heartbeats again")
+                       : LogWarn("no server accepts the heartbeat: " + status.message());
   }
   joined_ = !IsUnknownCheckError(status.message());
   if (joined_) ScheduleHeartbeat();

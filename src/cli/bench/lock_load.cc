@@ -158,7 +158,7 @@ class Contender final : public net::ClientCallHandler {
   template <class Response>
   Response ParseResponse() {
     Response response;
-    if (!response.ParseFromString(response_)) load_.failure = Status::Internal("an answer cannot be read");
+    if (!response.ParseFromString(response_)) load_.failure = Status::Internal("cannot parse a response");
     return response;
   }
   std::string name() const { return load_.prefix + std::to_string(lock_index_); }
@@ -196,7 +196,7 @@ Status ContendFor(LockLoadContext& load, double seconds) {
 
 Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options) {
   if (options.clients > options.conns * kClientsPerConnMax) {
-    return Status::InvalidArgument("so many --clients need more --conns");
+    return Status::InvalidArgument("too many --clients for this number of connections: increase --conns");
   }
   LockLoadContext load(options);
   const auto work = boost::asio::make_work_guard(load.io_context);

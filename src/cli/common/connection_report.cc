@@ -55,9 +55,9 @@ EndpointProbe ProbeEndpoint(const ConnectionArguments& arguments) {
   probe.answered = true;
   probe.knows_leader = status->leader() != 0;
   if (!probe.knows_leader) {
-    probe.description = "answers, but knows no leader";
+    probe.description = "answers, but has no leader";
   } else if (status->leader() == status->header().member_id()) {
-    probe.description = "answers, and leads";
+    probe.description = "answers, and is the leader";
   } else {
     probe.description = "answers; the leader is " + LookUpLeaderName(client, status->leader());
   }
@@ -70,12 +70,13 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes) {
   };
   const bool any_unreachable = !std::all_of(probes.begin(), probes.end(), std::mem_fn(&EndpointProbe::answered));
   if (!any_probe(&EndpointProbe::answered)) {
-    return "Is a server running? `quorate local` starts a cluster; --endpoints or QUORATE_ENDPOINTS says where one is.";
+    return "Is a server running? Start a cluster with `quorate local`, or set --endpoints or QUORATE_ENDPOINTS to the "
+           "address of an existing one.";
   }
   if (!any_probe(&EndpointProbe::knows_leader)) {
-    return "Without a leader nothing is written, and only --serializable reads are answered. More than half of the "
-           "members must run and reach each other: start those that do not. `quorate doctor` says who is missing, and "
-           "what to do if they are lost.";
+    return "Without a leader, the cluster accepts no writes and serves only --serializable reads. More than half of "
+           "the members must be running and able to reach each other: start the members that are down. `quorate "
+           "doctor` shows which members are missing, and what to do if they are lost.";
   }
   return any_unreachable
              ? "The cluster has a leader: try again without the endpoints that do not answer."

@@ -19,7 +19,8 @@ class IncomingFile {
   ~IncomingFile() {
     if (file_ == nullptr) return;
     file_ = nullptr;
-    if (!committed_ && !disk_->Remove(temp_name_).ok()) std::fprintf(stderr, "%s is left behind\n", temp_name_.c_str());
+    if (!committed_ && !disk_->Remove(temp_name_).ok())
+      std::fprintf(stderr, "could not remove the temporary file %s\n", temp_name_.c_str());
   }
   IncomingFile(const IncomingFile&) = delete;
   IncomingFile& operator=(const IncomingFile&) = delete;

@@ -123,16 +123,16 @@ Status LoadSettings(const std::string& file, Settings* settings) {
 
 std::string ExampleConfigFile(const Settings& settings) {
   std::string out =
-      "# Settings of `quorate serve --config FILE`. A line that begins with # shows what holds without it.\n"
-      "# Flags of the same names beat variables (data-dir is QUORATE_DATA_DIR), which beat this file.\n"
-      "# `quorate serve --check-config --config FILE` says what would run, and where each value comes from.\n";
+      "# Settings of `quorate serve --config FILE`. A commented-out setting shows its default.\n"
+      "# Flags override environment variables (data-dir is QUORATE_DATA_DIR), which override this file.\n"
+      "# `quorate serve --check-config --config FILE` prints the effective settings and the source of each.\n";
   std::string_view group;
   for (const FlagSpec& spec : server::ServeFlagSpecs()) {
     if (server::FlagGroupTitle(spec.group).empty()) continue;
     AppendGroupHeading(spec, &group, &out);
     std::string text(spec.help);
     if (spec.default_value.empty() && !spec.value_name.empty()) text.append(": ").append(spec.value_name);
-    if (!spec.unit.empty()) text.append(" (a number alone: ").append(spec.unit).append(")");
+    if (!spec.unit.empty()) text.append(" (default unit: ").append(spec.unit).append(")");
     const bool given = settings.origins.contains(spec.name);
     out += "\n" + TomlComment(text) + (given ? "" : "#") +
            TomlAssignment(spec, given ? settings.flags.*spec.field : std::string(spec.default_value)) + "\n";

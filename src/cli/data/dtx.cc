@@ -82,12 +82,13 @@ int ListTransactions(const DtxArguments& arguments) {
   if (!entries.ok()) return Fail("dtx ls", entries.status());
   for (const txn::Entry& entry : *entries) PrintLedgerEntry(entry, arguments.json);
   if (entries->size() == kListedTransactionsMax)
-    std::fprintf(stderr, "there are more: these are the oldest %lld\n", static_cast<long long>(kListedTransactionsMax));
+    std::fprintf(stderr, "there may be more transactions: only the oldest %lld are shown\n",
+                 static_cast<long long>(kListedTransactionsMax));
   return intents_exit;
 }
 
 int ShowTransaction(const DtxArguments& arguments) {
-  if (!txn::IdTimeMs(arguments.id)) return FailToRun("dtx show", "\"" + arguments.id + "\" is no transaction's id");
+  if (!txn::IdTimeMs(arguments.id)) return FailToRun("dtx show", "\"" + arguments.id + "\" is not a transaction ID");
   const Result<LedgerConnection> connection = ConnectToLedger(arguments);
   if (!connection.ok()) return FailToRun("dtx show", connection.status().message());
   const Result<std::vector<txn::Entry>> attempts = connection->ledger->Read(txn::EntryRangeOf(arguments.id));
@@ -100,8 +101,10 @@ int ShowTransaction(const DtxArguments& arguments) {
         Joined(entry.missing_in, ",").c_str());
   }
   if (!attempts->empty()) return kExitGood;
-  std::fprintf(stderr, "%s is expired: it was never begun, or is over for more than a day\n", arguments.id.c_str());
-  std::fputs("one of spaces alone is not shown here: run it again with its --id\n", stderr);
+  std::fprintf(stderr, "%s is expired: it never started, or it finished more than a day ago\n", arguments.id.c_str());
+  std::fputs(
+      "a transaction that involves only spaces is not shown here: to get its outcome, run it again with its --id\n",
+      stderr);
   return kExitRefused;
 }
 
@@ -116,7 +119,8 @@ int ResolveTransaction(const DtxArguments& arguments) {
   }
   if (!txn::IdTimeMs(arguments.id) || (arguments.outcome != "commit" && arguments.outcome != "abort") ||
       arguments.reason.empty()) {
-    return FailToRun("dtx resolve", "wants an id, commit or abort, and --why: it is recorded");
+    return FailToRun("dtx resolve",
+                     "requires a transaction ID, an outcome (commit or abort), and a reason to record (--why)");
   }
   const Result<std::vector<txn::Entry>> attempts = connection->ledger->Read(txn::EntryRangeOf(arguments.id));
   if (!attempts.ok()) return Fail("dtx resolve", attempts.status());

@@ -33,10 +33,11 @@ bool NamesAnotherSpace(const DriversArguments& arguments) {
 Status ValidateDriversArguments(const std::string& command, const DriversArguments& arguments) {
   if (command != "recover" && NamesAnotherSpace(arguments)) {
     return Status::InvalidArgument(
-        "with databases, transactions are decided in default: name spaces in the steps, not by --space");
+        "transactions with databases are decided in the default space: name other spaces in the steps, not with "
+        "--space");
   }
   if (arguments.password.empty() && arguments.user.find(':') == std::string::npos) return {};
-  return Status::InvalidArgument("a password is given by --password-file: others can see a command's words");
+  return Status::InvalidArgument("pass the password with --password-file: other users can see command-line arguments");
 }
 
 // Returns the command-line arguments to forward to quorate-drivers.
@@ -71,13 +72,15 @@ int ExecDrivers(const std::string& subcommand, const DriversArguments& arguments
   for (std::string& arg : args) argv.push_back(arg.data());
   argv.push_back(nullptr);
   execvp(argv[0], argv.data());
-  return FailToRun("dtx " + subcommand, std::string("quorate-drivers: ") + std::strerror(errno) +
-                                            ": it is a program of its own, which knows the databases");
+  return FailToRun("dtx " + subcommand,
+                   std::string("quorate-drivers: ") + std::strerror(errno) +
+                       ": this command needs that separate program, which contains the database drivers");
 }
 
 int RunStepsFile(const DriversArguments& arguments) {
   if (arguments.databases.empty()) return RunCrossSpaceTransaction(arguments);
-  if (arguments.commit_protocol == "one-round") return FailToRun("dtx run", "with --databases a commit has two rounds");
+  if (arguments.commit_protocol == "one-round")
+    return FailToRun("dtx run", "--commit one-round cannot be used with --databases, which needs two rounds");
   return ExecDrivers("run", arguments);
 }
 

@@ -56,7 +56,8 @@ int PrintTransactionOutcome(const std::string& id, int exit, bool json) {
 }
 
 void PrintReadResults(const v1::PartResponse& part, bool json) {
-  if (part.responses_lost()) std::fprintf(stderr, "%s: what was read is too much to tell\n", part.space().c_str());
+  if (part.responses_lost())
+    std::fprintf(stderr, "%s: the read results are too large to return\n", part.space().c_str());
   for (const etcdserverpb::ResponseOp& response : part.responses()) {
     for (const mvccpb::KeyValue& kv : response.response_range().kvs()) {
       JsonObject line;
@@ -79,7 +80,7 @@ int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& argumen
     return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json)
                                                         : kExitCouldNotRun;
   }
-  if (response->repeated()) std::fputs("it was decided before\n", stderr);
+  if (response->repeated()) std::fputs("the transaction was decided before, by an earlier run\n", stderr);
   if (!response->succeeded()) std::fputs("a compare does not hold\n", stderr);
   for (const v1::PartResponse& part : response->parts()) PrintReadResults(part, arguments.json);
   return PrintTransactionOutcome(id, response->succeeded() ? kExitGood : kExitRefused, arguments.json);
@@ -109,7 +110,7 @@ int RunCrossSpaceTransaction(DtxRunArguments arguments) {
   const Result<std::uint64_t> limit_ns =
       ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kNsPerSecond);
   if (!limit_ns.ok() || *limit_ns < kNsPerSecond || *limit_ns > 3'600 * kNsPerSecond) {
-    return FailToRun("dtx run", "--limit is 1 to 3600 seconds");
+    return FailToRun("dtx run", "--limit must be from 1 to 3600 seconds");
   }
   Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps_file, {}, arguments.space);
   if (!steps.ok()) return FailToRun("dtx run", steps.status().message());
@@ -130,13 +131,13 @@ int ListIntentLocks(client::EtcdClient& store, bool json) {
                                      client::EtcdClient::Effect::kRead);
   if (status.code() == StatusCode::kUnimplemented) return kExitGood;  // The server does not support spaces.
   if (status.code() == StatusCode::kPermissionDenied) {
-    std::fputs("what transactions hold in spaces is shown to root only\n", stderr);
+    std::fputs("only root can list the keys that transactions lock in spaces\n", stderr);
     return kExitGood;
   }
   if (!status.ok()) return Fail("dtx ls", status);
   for (const v1::HeldPart& part : response.parts()) PrintIntentLocks(part, json);
   for (const std::string& space : response.unheard())
-    std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
+    std::fprintf(stderr, "space %s did not report its locked keys\n", space.c_str());
   return response.unheard().empty() ? kExitGood : kExitRefused;
 }
 

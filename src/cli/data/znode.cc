@@ -21,15 +21,15 @@ namespace {
 constexpr std::int32_t kSequenceFlag = 2;
 constexpr std::pair<Code, const char*> kErrorMessages[] = {
     {Code::kNoNode, "no such znode"},
-    {Code::kNoAuth, "not allowed, by an ACL (--user) or by a lock's guard (--fence)"},
-    {Code::kBadVersion, "it has another version"},
-    {Code::kNodeExists, "it exists already"},
-    {Code::kNotEmpty, "it has children"},
+    {Code::kNoAuth, "permission denied by an ACL (see --user) or by a lock's guard (see --fence)"},
+    {Code::kBadVersion, "the znode has a different version"},
+    {Code::kNodeExists, "the znode already exists"},
+    {Code::kNotEmpty, "the znode has children"},
     {Code::kNoChildrenForEphemerals, "its parent is ephemeral"},
-    {Code::kQuotaExceeded, "a quota is used up"},
-    {Code::kBadArguments, "the server does not do that to this znode"},
-    {Code::kAuthRequired, "the server serves only who has authenticated"},
-    {Code::kUnimplemented, "the server does not know the operation"}};
+    {Code::kQuotaExceeded, "quota exceeded"},
+    {Code::kBadArguments, "the server does not allow this operation on this znode"},
+    {Code::kAuthRequired, "the server requires authentication"},
+    {Code::kUnimplemented, "the server does not support this operation"}};
 
 Status CodeToStatus(std::string_view path, Code code) {
   if (code == Code::kOk) return Status::Ok();
@@ -205,7 +205,7 @@ Status RunVerb(const ZnodeArguments& arguments, const std::string& data, Client&
 int RunZnode(const ZnodeArguments& arguments) {
   const std::string command = "znode " + arguments.verb;
   if (!coord::IsValidPath(arguments.path + (arguments.sequential ? "0" : ""))) {
-    return FailToRun(command, "\"" + Printable(arguments.path) + "\" is no path of a znode, like /a/b");
+    return FailToRun(command, "\"" + Printable(arguments.path) + "\" is not a znode path, like /a/b");
   }
   const Result<Ensemble> ensemble = EnsembleOf(arguments);
   if (!ensemble.ok()) return FailToRun(command, ensemble.status().message());
@@ -213,7 +213,8 @@ int RunZnode(const ZnodeArguments& arguments) {
       arguments.verb == "set" && !arguments.value ? ReadAllStdin() : arguments.value.value_or("");
   if (!data.ok()) return FailToRun(command, data.status().message());
   const Result<std::unique_ptr<Client>> client = Client::Open(*ensemble);
-  if (!client.ok()) return FailToRun(command, client.status().message() + "; is that a port of --listen-zookeeper?");
+  if (!client.ok())
+    return FailToRun(command, client.status().message() + "; is that a ZooKeeper port (--listen-zookeeper)?");
   const Status status = RunVerb(arguments, *data, **client);
   return status.ok() ? kExitGood : Fail(command, status);
 }

@@ -53,8 +53,8 @@ Result<ApiServer> ApiServer::Open(const std::string& account_dir, const PodNames
   const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
   if (host == nullptr || port == nullptr) {
     return Status::FailedPrecondition(
-        "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: this is the command of a pod. Elsewhere: "
-        "quorate serve");
+        "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: this command runs only in a pod. Outside "
+        "Kubernetes, use quorate serve");
   }
   const Result<env::HostPort> address = env::ParseHostPort(std::string("[") + host + "]:" + port);
   if (!address.ok()) return Status::InvalidArgument("KUBERNETES_SERVICE_HOST: " + address.status().message());
@@ -90,7 +90,7 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
   const std::string error_prefix = "the API server at " + host;
   if (!response.ok()) return Status::Unavailable(error_prefix + ": " + response.status().message());
   const std::size_t header_end = response->find("\r\n\r\n");
-  if (header_end == std::string::npos) return Status::Unavailable(error_prefix + ": half an answer");
+  if (header_end == std::string::npos) return Status::Unavailable(error_prefix + ": incomplete response");
   const std::string code = response->substr(response->find(' ') + 1, 3);
   std::string content = response->substr(header_end + 4);
   ObjectFields fields = ParseJsonObject(content);
@@ -99,7 +99,7 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
                   error_prefix + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
   }
   // A truncated response must not be mistaken for an empty record.
-  if (!fields.contains("metadata")) return Status::Unavailable(error_prefix + ": half an answer");
+  if (!fields.contains("metadata")) return Status::Unavailable(error_prefix + ": incomplete response");
   return content;
 }
 

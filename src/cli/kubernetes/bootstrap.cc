@@ -30,9 +30,9 @@ Status ReconcileVolume(Pod& pod, const ClusterRecord& record) {
     RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
   } else if (identity->cluster) {
     if (!record.cluster || record.cluster == identity->cluster) return Status::Ok();
-    return Status::FailedPrecondition("this volume is of cluster " + Hex(identity->cluster.value) +
-                                      ", and the ConfigMap " + pod.names.stateful_set() + "-cluster names " +
-                                      Hex(record.cluster.value) + ": nothing was touched. Give " + pod.config.name +
+    return Status::FailedPrecondition("this volume belongs to cluster " + Hex(identity->cluster.value) +
+                                      ", but the ConfigMap " + pod.names.stateful_set() + "-cluster names " +
+                                      Hex(record.cluster.value) + ": nothing was changed. Give " + pod.config.name +
                                       " its own volume, or an empty one");
   }
   const Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
@@ -45,11 +45,11 @@ Status ReconcileVolume(Pod& pod, const ClusterRecord& record) {
 Status CreateCluster(Pod& pod, const ClusterRecord& record) {
   const Result<StatefulSetScale> scale = pod.api.ReadScale();
   if (!scale.ok()) return scale.status();
-  if (scale->desired_replicas <= 0) return Status::Unavailable("founds no cluster while replicas is 0");
+  if (scale->desired_replicas <= 0) return Status::Unavailable("not creating a cluster while replicas is 0");
   for (int ordinal = 1; ordinal < scale->desired_replicas; ++ordinal) {
     if (record.pods.contains(ordinal)) continue;
-    return Status::Unavailable("waits for " + pod.names.Name(ordinal) +
-                               " to start: a cluster is founded when no pod has data");
+    return Status::Unavailable("waiting for " + pod.names.Name(ordinal) +
+                               " to start: a new cluster is created only if no pod has data");
   }
   // Reuse an existing next/, because an earlier update that got no response may still add it to the record.
   Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
@@ -66,7 +66,7 @@ Status CreateCluster(Pod& pod, const ClusterRecord& record) {
   updated.cluster = next->cluster;
   updated.pods[0] = next->member;
   RETURN_IF_ERROR(pod.api.UpdateRecord(record, updated));
-  LogInfo(pod.config.name + " founds cluster " + Hex(updated.cluster.value));
+  LogInfo(pod.config.name + " creates cluster " + Hex(updated.cluster.value));
   return pod.volume.ActivateNext();
 }
 
@@ -74,10 +74,10 @@ Status RequestMembership(const Pod& pod, const ClusterRecord& record, ReplicaId 
   ClusterRecord updated = record;
   updated.pods[pod.names.own_ordinal()] = id;
   RETURN_IF_ERROR(pod.api.UpdateRecord(record, updated));
-  if (!record.cluster) return Status::Unavailable("waits for " + pod.names.Name(0) + " to found the cluster");
+  if (!record.cluster) return Status::Unavailable("waiting for " + pod.names.Name(0) + " to create the cluster");
   return Status::Unavailable(
-      "has no data, and waits for the leader of cluster " + Hex(record.cluster.value) +
-      " to take it in. If most volumes are lost there is no leader: restore a backup (docs/guide/kubernetes.md)");
+      "this pod has no data, and is waiting for the leader of cluster " + Hex(record.cluster.value) +
+      " to add it. If most volumes are lost, there is no leader: restore a backup (docs/guide/kubernetes.md)");
 }
 
 Status JoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId id) {
@@ -109,15 +109,16 @@ Result<std::string> NewestBackup(const std::string& from) {
   for (const auto& file : std::filesystem::directory_iterator(from, error)) {
     if (file.path().extension() == ".snap") backups.emplace(file.last_write_time(error), file.path().string());
   }
-  if (backups.empty()) return Status::NotFound("there is no file *.snap in " + from);
+  if (backups.empty()) return Status::NotFound("there is no *.snap file in " + from);
   return backups.rbegin()->second;
 }
 
 Status CheckScaledToZero(const Pod& pod) {
   const Result<StatefulSetScale> scale = pod.api.ReadScale();
   if (!scale.ok() || (scale->desired_replicas == 0 && scale->current_pods == 0)) return scale.status();
-  return Status::FailedPrecondition("the cluster has pods, and stays as it is. First: kubectl scale statefulset " +
-                                    pod.names.stateful_set() + " --replicas 0, and wait until they are gone");
+  return Status::FailedPrecondition(
+      "the cluster still has pods, so it was not changed. First run kubectl scale statefulset " +
+      pod.names.stateful_set() + " --replicas 0, and wait until they are gone");
 }
 
 }  // namespace
@@ -138,7 +139,7 @@ Status BootstrapVolume(Pod& pod, TerminationSignal& termination) {
 
 Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump) {
   if (pod.names.own_ordinal() != 0)
-    return Status::InvalidArgument("QUORATE_NAME: a restore is for " + pod.names.Name(0));
+    return Status::InvalidArgument("QUORATE_NAME: a restore must run as " + pod.names.Name(0));
   RETURN_IF_ERROR(CheckScaledToZero(pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   const Result<ClusterRecord> record = pod.api.ReadRecord();

@@ -68,7 +68,7 @@ Result<ClusterRecord> DecodeRecord(const RecordData& data, const PodNames& names
     if (ReadRecordEntry(key, value, names, &record)) continue;
     return Status::InvalidArgument(
         "\"" + key + "\" in the ConfigMap " + names.stateful_set() +
-        "-cluster is not as the pods write it: take all data out of it, and they write it anew");
+        "-cluster is invalid: remove all data from the ConfigMap, and the pods will write it again");
   }
   return record;
 }

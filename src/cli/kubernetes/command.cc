@@ -28,7 +28,7 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
   RETURN_IF_ERROR(LoadSettings(arguments.config_file, &settings));
   for (const char* flag : {"initial-cluster", "initial-cluster-state", "join"}) {
     if (!settings.origins.contains(flag)) continue;
-    return Status::InvalidArgument(settings.origins.at(flag) + ": the pods find each other by themselves; leave " +
+    return Status::InvalidArgument(settings.origins.at(flag) + ": the pods discover each other automatically; leave " +
                                    flag + " out");
   }
   settings.flags.join = "true";  // The member's identity comes only from the volume.

@@ -14,7 +14,7 @@ constexpr int kFailedScaleReadsMax = 3;
 
 std::string DescribeMemberChange(const MemberChange& change, const PodNames& names) {
   const std::string name = names.Name(change.ordinal);
-  if (!change.to_add) return name + " is scaled away: removing member " + Hex(change.to_remove.value);
+  if (!change.to_add) return name + " was removed by a scale-down: removing member " + Hex(change.to_remove.value);
   if (!change.to_remove) return name + " is new: adding member " + Hex(change.to_add.value);
   return name + " has no data: replacing member " + Hex(change.to_remove.value) + " by " + Hex(change.to_add.value);
 }
@@ -43,15 +43,16 @@ bool PodController::MayStop() {
   const Result<StatefulSetScale> scale = pod_.api.ReadScale();
   if (!scale.ok()) {
     if (leaving_ || ++failed_scale_reads_ < kFailedScaleReadsMax) return false;
-    LogWarn(scale.status().message() + ". If this pod is scaled away, the leader removes its member later");
+    LogWarn(scale.status().message() +
+            ". If a scale-down is removing this pod, the leader will remove its member later");
   } else if (scale->desired_replicas > 0 && pod_.names.own_ordinal() >= scale->desired_replicas) {
     if (!std::exchange(leaving_, true)) {
       LogInfo("replicas is " + std::to_string(scale->desired_replicas) + ": " + pod_.config.name +
-              " leaves the cluster, and serves until the others can do without it");
+              " is leaving the cluster, and keeps serving until its member is removed");
     }
     return false;
   }
-  LogInfo(pod_.config.name + " stops, and stays a member");
+  LogInfo(pod_.config.name + " is stopping, but remains a member");
   return true;
 }
 
@@ -61,10 +62,10 @@ Status PodController::Reconcile(const MembershipState& state) {
   superseded_ = record->replaced_clusters.contains(identity_.cluster) || record->removed.contains(identity_.member);
   if (superseded_) return Status::Ok();
   if (record->cluster && record->cluster != identity_.cluster) {
-    return Status::FailedPrecondition("this member is of cluster " + Hex(identity_.cluster.value) +
-                                      ", and the ConfigMap " + pod_.names.stateful_set() + "-cluster names " +
-                                      Hex(record->cluster.value) +
-                                      ". If that is wrong, take all data out of it, and the pods write it anew");
+    return Status::FailedPrecondition(
+        "this member belongs to cluster " + Hex(identity_.cluster.value) + ", but the ConfigMap " +
+        pod_.names.stateful_set() + "-cluster names " + Hex(record->cluster.value) +
+        ". If the ConfigMap is wrong, remove all data from it, and the pods will write it again");
   }
   ClusterRecord updated = *record;
   updated.cluster = identity_.cluster;
@@ -113,7 +114,7 @@ Status PodController::CheckMajority(const MembershipState& state, const ClusterR
   }
   if (state.has_leader || replicas <= 0 || 2 * scaled_away < members.size()) return Status::Ok();
   return Status::Unavailable(
-      "no majority: pods were scaled away before their members could leave. Bring them back with kubectl scale "
+      "no majority: a scale-down removed pods before their members could leave. Bring them back with kubectl scale "
       "statefulset " +
       pod_.names.stateful_set() + " --replicas " + std::to_string(replicas_needed) +
       ", and scale down when all are ready");

@@ -18,8 +18,8 @@ Status Volume::Open(const std::string& root) {
   disk_ = *std::move(disk);
   if (disk_->Exists("cluster") || disk_->Exists("member/snap")) {
     return Status::FailedPrecondition(root +
-                                      " holds the data of `quorate serve` or of an etcd: give the pod an empty volume, "
-                                      "and bring the data in by a backup and `quorate kubernetes restore`");
+                                      " holds the data of `quorate serve` or of etcd: give the pod an empty volume, "
+                                      "and import the data from a backup with `quorate kubernetes restore`");
   }
   return disk_->Lock("lock");
 }
@@ -64,7 +64,7 @@ Status Volume::SetAside(const std::string& folder) {
   if (!disk_->Exists(kMember)) return Status::Ok();
   RETURN_IF_ERROR(Delete(folder));
   RETURN_IF_ERROR(disk_->Rename(kMember, folder));
-  LogInfo("the data on this volume is no member's any more: it is kept in " + Path(folder));
+  LogInfo("the data on this volume no longer belongs to a member: it was moved to " + Path(folder));
   return disk_->SyncDirectory("");
 }
 

@@ -45,13 +45,14 @@ std::optional<ClusterHealth> BuildClusterView(const std::vector<ProbeResult>& pr
 }
 
 std::vector<Remedy> TlsRemedies(const ProbeResult& probe) {
-  const Remedy use_admin_port{"A member's admin port answers without TLS; on its machine",
+  const Remedy use_admin_port{"Or use the admin port, which needs no TLS. On the member's machine, run",
                               "quorate doctor --config FILE"};
   if (probe.error.find(" ended on ") != std::string::npos) {
-    return {{"Put renewed files in the place of that member's --cert-file and --key-file; no restart is needed"},
+    return {{"Replace that member's --cert-file and --key-file with renewed files; no restart is needed"},
             use_admin_port};
   }
-  return {{"Name the CA, and a valid certificate if members ask for one (docs/guide/troubleshoot.md)",
+  return {{"Pass the CA certificate, and a valid client certificate if the members require one "
+           "(docs/guide/troubleshoot.md)",
            Concat("quorate doctor --endpoints ", ShellQuote("https" + probe.url.substr(probe.url.find(':'))),
                   " --cacert FILE --cert FILE --key FILE")},
           use_admin_port};
@@ -63,17 +64,19 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
   };
   switch (probe.kind) {
     case ProbeResult::Kind::kTlsError:
-      return make_finding(" runs, but TLS with it fails: ", TlsRemedies(probe));
+      return make_finding(" is running, but the TLS connection to it fails: ", TlsRemedies(probe));
     case ProbeResult::Kind::kStarting:
-      return make_finding(" does not serve yet: ",
-                          {{"Wait; one that asks to be let in needs the others to have a leader"}});
+      return make_finding(
+          " is not serving yet: ",
+          {{"Wait for it to start. A member that is joining needs the other members to have a leader"}});
     case ProbeResult::Kind::kUnknownServer:
-      return make_finding(" is an etcd, an older Quorate or something else: ",
-                          {{"The first two answer", "quorate status"}});
+      return make_finding(" is etcd, an older version of Quorate, or another kind of server: ",
+                          {{"For etcd or an older version of Quorate, run", "quorate status"}});
     default:
       return make_finding(" does not answer: ",
-                          {{"Check the address and the way there, or name other members with --endpoints"},
-                           {"On a member's machine, also while it does not run", "quorate doctor --data-dir DIR"}});
+                          {{"Check the address and the network, or pass other members in --endpoints"},
+                           {"On a member's machine, you can check its data directory even if the member is stopped",
+                            "quorate doctor --data-dir DIR"}});
   }
 }
 
@@ -89,16 +92,16 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
   if (!probe.reports.empty()) {
     const health::HealthReport& report = probe.reports.front();
     if (report.cluster == view.best_report().cluster) return;
-    return out->push_back(
-        {Severity::kCritical,
-         Check::kClusters,
-         report.name,
-         Concat(report.name, " at ", probe.url, " is of cluster ", Hex(report.cluster.value), ", ",
-                view.best_report().name, " of ", Hex(view.best_report().cluster.value),
-                ": clients that use both see different data"),
-         {{"If it was left behind by a recovery or a restore: stop it, move its directory away, and add it anew",
-           Concat("quorate member add ", ShellQuote(report.name), " --peer HOST:PORT")},
-          {"Else correct the endpoints"}}});
+    return out->push_back({Severity::kCritical,
+                           Check::kClusters,
+                           report.name,
+                           Concat(report.name, " at ", probe.url, " belongs to cluster ", Hex(report.cluster.value),
+                                  ", but ", view.best_report().name, " belongs to cluster ",
+                                  Hex(view.best_report().cluster.value), ": clients that use both see different data"),
+                           {{"If it is left over from before a recovery or a restore, stop it, move its data directory "
+                             "away, and add it again",
+                             Concat("quorate member add ", ShellQuote(report.name), " --peer HOST:PORT")},
+                            {"Otherwise, correct the endpoints"}}});
   }
   const std::vector<health::MemberStatus>& members = view.best_report().members;
   const auto member =
@@ -123,25 +126,26 @@ Finding DiagnosePeerPorts(const LocalMember& local) {
         .push_back(Concat(member.name, " (", member.peer_url, member.reachable ? "" : ": ", member.problem, ")"));
   }
   const Remedy query_members{
-      "Ask at their client or admin ports",
+      "Query their client or admin ports",
       Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellQuote(local.report.data_dir))};
   if (2 * unreachable.size() < local.report.members.size()) {
     if (local.running) reachable.insert(reachable.begin(), local.report.name);
     return {Severity::kCritical,
             Check::kUnreachable,
             "",
-            Concat("members run, but none could be asked: ", health::FormatNames(reachable)),
+            Concat("members are running, but none could be queried: ", health::FormatNames(reachable)),
             {query_members}};
   }
   Finding finding{
       Severity::kCritical,
       Check::kQuorum,
       "",
-      Concat("no quorum from here: nothing answers on the peer ports of ", health::FormatNames(unreachable)),
-      {{"Start them, or mend the network: the cluster then goes on by itself, and nothing is lost"}}};
+      Concat("no quorum is reachable from this machine: nothing answers on the peer ports of ",
+             health::FormatNames(unreachable)),
+      {{"Start these members, or repair the network. The cluster then resumes automatically, and no data is lost"}}};
   if (local.state == LocalMember::State::kIntact) {
     finding.fixes.push_back(health::RecoverRemedy(
-        Concat("Only if they are lost for good: keep ", local.report.name, " stopped"), local.report.data_dir));
+        Concat("Only if they are permanently lost: keep ", local.report.name, " stopped"), local.report.data_dir));
   }
   return finding;
 }
@@ -158,44 +162,46 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
   switch (local.state) {
     case LocalMember::State::kUnreadable:
       return make_finding(Concat(report.data_dir, " cannot be read: ", local.error),
-                          {{"Ask as root, or as the member's user"}});
+                          {{"Run this command as root, or as the user that runs the member"}});
     case LocalMember::State::kEmpty:
-      return make_finding(Concat("there is no member's data in ", report.data_dir),
+      return make_finding(Concat("there is no member data in ", report.data_dir),
                           {{"Check the path, and that its disk is mounted"}, replace});
     case LocalMember::State::kDamaged:
-      return make_finding(
-          Concat(report.data_dir, " is damaged: ", local.error),
-          {replace, {"Else restore a backup (docs/guide/operate.md); try it first", "quorate snapshot verify FILE"}});
+      return make_finding(Concat(report.data_dir, " is damaged: ", local.error),
+                          {replace,
+                           {"Otherwise, restore a backup (docs/guide/operate.md). Verify the backup first",
+                            "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
-      return make_finding(Concat(report.data_dir, " was an older copy of the member's disk, and is set aside"),
-                          {{Concat(local.running ? "Leave it running" : "Start it",
-                                   ": it joins anew by itself as soon as the others have a majority")}});
+      return make_finding(
+          Concat(report.data_dir, " was rolled back to an older copy of the member's disk, so its data was set aside"),
+          {{Concat(local.running ? "Leave it running" : "Start it",
+                   ": it rejoins automatically as soon as the other members have a majority")}});
     case LocalMember::State::kIntact:
       break;
   }
   if (view && report.cluster && report.cluster != view->best_report().cluster) {
     return make_finding(
-        Concat(report.data_dir, " is of cluster ", Hex(report.cluster.value), ", those who answer of ",
-               Hex(view->best_report().cluster.value)),
-        {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member anew",
+        Concat(report.data_dir, " belongs to cluster ", Hex(report.cluster.value),
+               ", but the members that respond belong to cluster ", Hex(view->best_report().cluster.value)),
+        {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member again",
           Concat("quorate member add ", ShellQuote(report.name), " --peer HOST:PORT")}});
   }
   if (has_leader && report.id && view->best_report().FindMember(report.id) == nullptr) {
-    return make_finding(Concat(report.data_dir, " is of a member that was removed or replaced"),
-                        {{"Move it away; a new member starts with an empty directory"}});
+    return make_finding(Concat(report.data_dir, " belongs to a member that was removed or replaced"),
+                        {{"Move the directory away; a new member must start with an empty one"}});
   }
   if (local.running) return std::nullopt;
   if (!local.root_owned_file.empty()) {
     return make_finding(
-        Concat(report.name, " does not run, and ", local.root_owned_file,
-               " is root's: somebody has started it as root"),
-        {{"Give the files back, then start it",
+        Concat(report.name, " is not running, and ", local.root_owned_file,
+               " is owned by root: the member was once started as root"),
+        {{"Restore the ownership of the files, then start the member",
           Concat("chown -R --reference ", ShellQuote(report.data_dir), " ", ShellQuote(report.data_dir))}});
   }
-  return make_finding(
-      Concat(report.name, " does not run: no process uses ", report.data_dir),
-      {{"Start it as before; as a service", "systemctl start quorate"},
-       {"If it ends again, its last lines say why (docs/guide/troubleshoot.md)", "journalctl -u quorate -n 20"}});
+  return make_finding(Concat(report.name, " is not running: no process uses ", report.data_dir),
+                      {{"Start the member the usual way. If it is a systemd service, run", "systemctl start quorate"},
+                       {"If it exits again, the last lines of its log give the reason (docs/guide/troubleshoot.md)",
+                        "journalctl -u quorate -n 20"}});
 }
 
 void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
@@ -226,7 +232,7 @@ void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings*
          "",
          Concat("the newest backup in ", folder.path, " is ", health::FormatSeconds(folder.age_seconds), " old"),
          {health::BackupRemedy(folder.path),
-          {"See that this one can be restored", Concat("quorate snapshot verify ", ShellQuote(folder.newest))}}});
+          {"Check that this backup can be restored", Concat("quorate snapshot verify ", ShellQuote(folder.newest))}}});
   }
 }
 

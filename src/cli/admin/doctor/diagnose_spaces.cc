@@ -40,8 +40,8 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
     return health::Findings{{health::Severity::kNote,
                              health::Check::kSpaces,
                              "",
-                             "the spaces were not looked at: " + list.status().message(),
-                             {{"Ask a client port, as root", "quorate doctor --user root"}}}};
+                             "the spaces were not checked: " + list.status().message(),
+                             {{"Connect to a client port, as the user root", "quorate doctor --user root"}}}};
   }
   if (selected_space.empty()) return server::CheckSpaces(*list, facts.wall_ms);
   v1::ListSpacesResponse selected;

@@ -120,7 +120,7 @@ int RunDoctor(const DoctorArguments& arguments) {
   const std::vector<std::string>& checks = health::CheckNames();
   for (const std::string_view check : SplitList(arguments.ignore)) {
     if (std::find(checks.begin(), checks.end(), check) == checks.end()) {
-      return FailToRun("doctor", health::Concat("--ignore: there is no check \"", check, "\"; there are ",
+      return FailToRun("doctor", health::Concat("--ignore: there is no check \"", check, "\"; the checks are ",
                                                 health::FormatNames(checks)));
     }
     options.ignored_checks.emplace_back(check);

@@ -79,7 +79,7 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
   }
   std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kIntact;
-  local->error = "its log, the folder \"wal\", is gone";
+  local->error = "its log directory \"wal\" is missing";
   return State::kDamaged;
 }
 

@@ -75,7 +75,7 @@ class BackupCommand {
 
   Status Restore() {
     if (int(!arguments_.files.empty()) + int(arguments_.deleted) + int(!arguments_.data_dir.empty()) != 1) {
-      return Status::InvalidArgument("say from what: FILE, --deleted or --from-data-dir");
+      return Status::InvalidArgument("specify exactly one source: FILE, --deleted or --from-data-dir");
     }
     RETURN_IF_ERROR(MakeScratch());
     Result<RestoreSource> source = arguments_.deleted         ? FromDeleted()
@@ -117,13 +117,14 @@ class BackupCommand {
       Result<RestoreSource> source = saved.ok() ? FromSnapshot(file, {}) : saved;
       if (!source.ok() && (replica.role() == "follower" || replica.role() == "leader")) return source.status();
       if (!source.ok() || !source->state.header.meta.last) continue;
-      std::fprintf(stderr, "%s has it up to revision %lld.\n", replica.node().c_str(),
+      std::fprintf(stderr, "%s has the space up to revision %lld.\n", replica.node().c_str(),
                    static_cast<long long>(source->state.header.revision));
       if (!best || log_position(*source) > log_position(*best)) best = *std::move(source);
     }
     if (!best)
-      return Status::FailedPrecondition("no copy of it answers: restore a backup (quorate space restore --replace)");
-    std::fputs("May be missing: what the lost copies acknowledged after that.\n", stderr);
+      return Status::FailedPrecondition(
+          "no replica of the space responds with data: restore a backup (quorate space restore --replace)");
+    std::fputs("Writes that the lost replicas acknowledged after that revision may be missing.\n", stderr);
     if (arguments_.dry_run) return spaces_.Print(*space, "Nothing was changed.\n");
     const Result<v1::SpaceInfo> current = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(current.ok() ? CheckMajorityLost(*current) : current.status());
@@ -139,8 +140,8 @@ class BackupCommand {
     };
     if (2 * std::ranges::count_if(space.copies(), is_voting) <= space.copies_size() && !SaveTo(NewScratchPath()).ok())
       return {};
-    return Status::FailedPrecondition("no majority is lost: most copies of space " + arguments_.name +
-                                      " answer. Nothing was changed");
+    return Status::FailedPrecondition("the majority is not lost: most replicas of space " + arguments_.name +
+                                      " respond. Nothing was changed");
   }
 
   Status MakeScratch() const {
@@ -174,7 +175,7 @@ class BackupCommand {
     server::RestoreOptions options;
     options.file = path;
     if (parts->empty() && source_name.empty()) return MakeSource(server::FromFile(options), std::nullopt);
-    if (parts->empty()) return Status::InvalidArgument("--of: " + path + " is no file of several spaces");
+    if (parts->empty()) return Status::InvalidArgument("--of: " + path + " is not a snapshot of multiple spaces");
     std::vector<std::string> names;
     for (const server::SpaceFilePart& part : *parts) {
       if (part.name() == AlternateName() || (source_name.empty() && parts->size() == 1))
@@ -182,7 +183,7 @@ class BackupCommand {
       names.push_back(part.name());
     }
     std::ranges::sort(names);
-    return Status::NotFound(path + " has no space " + AlternateName() + ": --of names one of " +
+    return Status::NotFound(path + " has no space " + AlternateName() + ": set --of to one of " +
                             server::AbbreviateNames(names));
   }
 
@@ -214,7 +215,7 @@ class BackupCommand {
       RETURN_IF_ERROR(Download(spaces_.client(), selected, file));
       return FromSnapshot(file, {});
     }
-    return Status::NotFound("no node that answers keeps such a space: see quorate space deleted");
+    return Status::NotFound("no reachable node has a snapshot of that deleted space: see quorate space deleted");
   }
 
   Status RestoreAs(const std::string& name, RestoreSource source, SpacesClient& spaces, bool replace) const {
@@ -225,11 +226,11 @@ class BackupCommand {
     const Result<v1::SpaceInfo> existing = spaces.Describe(name);
     if (existing.ok()) {
       if (!replace)
-        return {StatusCode::kAlreadyExists, "space " + name + " exists: take another name, or --replace it"};
+        return {StatusCode::kAlreadyExists, "space " + name + " already exists: choose another name, or use --replace"};
       if (requested.has_listen() || requested.has_listen_zookeeper() || requested.has_listen_consul() ||
           requested.has_listen_dns()) {
         return Status::InvalidArgument(
-            "it gets the ports of the space that it replaces: quorate space update changes them");
+            "the restored space keeps the ports of the space that it replaces: change them with quorate space update");
       }
       source.settings = existing->settings();
       bump = server::kDefaultBump + std::max(existing->revision(), old_revision) - old_revision;
@@ -250,7 +251,7 @@ class BackupCommand {
     if (existing.ok() && !existing->leader().empty()) {
       const std::string replaced_name = spaces::ReplacedName(name, GroupId(existing->id()));
       if (!spaces.WaitForDeletion(replaced_name, existing->id()))
-        std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", replaced_name.c_str());
+        std::fprintf(stderr, "The replaced space is still being deleted, under the name %s.\n", replaced_name.c_str());
     }
     return spaces.Print(
         *space,

@@ -41,12 +41,13 @@ Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
                         ? 0
                         : stalled_polls + 1;
   }
-  return Status::FailedPrecondition("the move to " + move.to() + " does not get on: quorate space describe " +
-                                    move.name());
+  return Status::FailedPrecondition("the move to " + move.to() +
+                                    " is not making progress: see quorate space describe " + move.name());
 }
 
 Status RunMove(const v1::SpaceMove& move, SpacesClient& spaces) {
-  if (move.leader() == !move.from().empty()) return Status::InvalidArgument("say what moves: --from NODE, or --leader");
+  if (move.leader() == !move.from().empty())
+    return Status::InvalidArgument("specify what to move: either --from NODE or --leader");
   RETURN_IF_ERROR(BeginMove(move, spaces));
   RETURN_IF_ERROR(AwaitMove(move, spaces));
   return spaces.Print(move, MoveText(move));
@@ -91,7 +92,7 @@ Status RunBalance(SpacesClient& spaces) {
     for (int i = first; i < started.moves_size(); ++i)
       RETURN_IF_ERROR(skip_if_refused(started.moves(i), AwaitMove(started.moves(i), spaces)));
   }
-  if (skipped != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(skipped));
+  if (skipped != 0) return Status::FailedPrecondition("moves that failed or were skipped: " + std::to_string(skipped));
   return spaces.Print(started, "The nodes carry alike.\n");
 }
 

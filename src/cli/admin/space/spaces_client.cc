@@ -19,7 +19,7 @@ std::string SpacesPath(const char* method) {
 Status ExplainUnimplemented(const Status& status) {
   if (status.code() != StatusCode::kUnimplemented) return status;
   return Status::FailedPrecondition(
-      "this member does not know spaces, or this is not its client port: spaces take Quorate 0.5 or later on all "
+      "this member does not support spaces, or this is not its client port: spaces require Quorate 0.5 or later on all "
       "members");
 }
 
@@ -50,7 +50,8 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
   if (!member.ok()) return member.status();
   v1::ListSpacesRequest request;
   request.set_serializable(member->leader() == 0);
-  if (request.serializable()) std::fputs("The cluster has no leader: this is what one member knows.\n", stderr);
+  if (request.serializable())
+    std::fputs("The cluster has no leader: this is one member's view, and it may be stale.\n", stderr);
   v1::ListSpacesResponse response;
   RETURN_IF_ERROR(Read("List", request, &response));
   return response;

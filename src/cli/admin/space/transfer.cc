@@ -44,11 +44,12 @@ Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& n
       const auto is_up = [](const auto& node) { return node.state() == "up"; };
       if (list.ok() && std::ranges::count_if(list->nodes(), is_up) <= current->copies_size()) return current;
     } else if ((!current.ok() || current->id() != id) && IsSpaceGone(spaces, id)) {
-      return Status(StatusCode::kAborted, "the restore of space " + name +
-                                              " was given up: its node was lost, or it was deleted. Begin again");
+      return Status(StatusCode::kAborted,
+                    "the restore of space " + name +
+                        " was aborted: its node was lost, or the space was deleted. Run the command again");
     } else if (waited > kServingTimeout || Interrupted() != 0) {
-      return Status::FailedPrecondition("all of space " + name +
-                                        " has arrived, and it does not serve yet: see quorate space list");
+      return Status::FailedPrecondition("all data of space " + name +
+                                        " was transferred, but the space is not serving yet: see quorate space list");
     }
   }
 }
@@ -69,7 +70,7 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
   }
   const Result<std::vector<server::SpaceFilePart>> received = server::ReadSpaceFileParts(path + ".part");
   RETURN_IF_ERROR(received.status());
-  if (std::ssize(*received) != parts.parts_size()) return Status::DataLoss("what arrived is cut off");
+  if (std::ssize(*received) != parts.parts_size()) return Status::DataLoss("the downloaded snapshot is truncated");
   for (server::SpaceFilePart part : *received) {
     part.log_bytes = 0;
     RETURN_IF_ERROR(server::FromPart(path + ".part", part, {}).status());

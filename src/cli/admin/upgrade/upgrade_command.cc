@@ -64,15 +64,15 @@ std::string LevelRiseTime(const Rollout& rollout) {
 
 std::string NextStepText(const Rollout& rollout) {
   if (const Rollout::Member* unhealthy = rollout.FirstUnhealthy())
-    return "Not safe: stop no other member before " + QuoteForShell(unhealthy->name) + " is well.";
+    return "Not safe: do not stop another member until " + QuoteForShell(unhealthy->name) + " is healthy.";
   const Rollout::Member* outdated = rollout.FirstOutdated();
   const auto voters =
       std::count_if(rollout.members.begin(), rollout.members.end(), [](const auto& member) { return member.is_voter; });
   return (outdated == nullptr ? "Safe: all run the same version, and any one member may be stopped."
                               : "Safe: upgrade " + QuoteForShell(outdated->name) + " next.") +
-         (voters < 3 ? " With fewer than three voters, clients wait while one is away." : "") +
+         (voters < 3 ? " With fewer than three voters, clients must wait while one voter is down." : "") +
          (std::ranges::any_of(rollout.members, &Rollout::Member::needed_by_spaces)
-              ? " Spaces with fewer than three copies wait while one of their nodes is away."
+              ? " Spaces with fewer than three replicas are unavailable while one of their nodes is down."
               : "");
 }
 
@@ -122,15 +122,15 @@ Status RunForMember(const std::vector<std::string>& command, const Rollout::Memb
   if (!process.error().empty()) return Status::FailedPrecondition(process.error());
   const int exit = process.WaitForEnd();
   if (exit == 0) return Status::Ok();
-  return Status::FailedPrecondition("the command for " + QuoteForShell(member.name) + " ended with status " +
+  return Status::FailedPrecondition("the command for " + QuoteForShell(member.name) + " exited with status " +
                                     std::to_string(exit));
 }
 
 int RunUpgrade(const UpgradeArguments& arguments) {
   if (arguments.command->empty())
-    return FailToRun("upgrade run", "say behind -- the command that upgrades and restarts one member");
+    return FailToRun("upgrade run", "after --, give the command that upgrades and restarts one member");
   const auto stop = [](const Status& reason) {
-    return Fail("upgrade run", {reason.code(), reason.message() + "; no further member is touched"});
+    return Fail("upgrade run", {reason.code(), reason.message() + "; no more members will be upgraded"});
   };
   std::vector<std::string> upgraded;
   for (Result<Rollout> rollout = FetchRollout(arguments);;) {

@@ -69,7 +69,7 @@ Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>
     if (kind == "service" || kind == "check") {
       RETURN_IF_ERROR(AddDefinitions(file, *text, document.TextOf(nodes[at + 1]), kind, definitions));
     } else {
-      LogWarn(Printable((file + ": \"").append(key).append("\" is passed over: only services and checks are read")));
+      LogWarn(Printable((file + ": \"").append(key).append("\" is ignored: only services and checks are read")));
     }
   }
   return Status::Ok();
@@ -105,7 +105,7 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
       if (file == path || coord::consul::Lower(file).ends_with(".json")) {
         RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
       } else if (file.ends_with(".hcl")) {
-        LogWarn(Printable(file) + " is passed over: write its services and checks as JSON");
+        LogWarn(Printable(file) + " is skipped: write its services and checks as JSON");
       }
     }
   }
@@ -119,7 +119,7 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
   std::error_code error;
   if (!std::filesystem::exists(directory + "/node-id", error)) {
     return Status::InvalidArgument(directory +
-                                   " is no data directory of Consul, or cannot be read: it shows no node-id");
+                                   " is not a Consul data directory, or cannot be read: no node-id file was found");
   }
   if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
   const Result<std::set<std::string>> files = FilesIn(directory + "/checks");
@@ -138,7 +138,7 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
                      &body);
     Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
     if (!definition.ok()) {
-      LogWarn(Printable(file + " is passed over: " + definition.status().message()));
+      LogWarn(Printable(file + " is skipped: " + definition.status().message()));
       continue;
     }
     definition->checks.front().node = stored["Check"]["Node"].Text();

@@ -13,7 +13,7 @@ constexpr Milliseconds kEventWait{50};
 
 Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments) {
   if (arguments.cert.empty() != arguments.key.empty()) {
-    return Status::InvalidArgument("a certificate and its key are given together");
+    return Status::InvalidArgument("a client certificate and its key must be given together");
   }
   Result<std::shared_ptr<env::TlsContext>> tls = std::shared_ptr<env::TlsContext>();
   if (!arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify) {
@@ -45,7 +45,7 @@ Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
     }
     failures += (failures.empty() ? "" : "; ") + status.message();
   }
-  return Status::Unavailable("no server gives a session (" + failures + ")");
+  return Status::Unavailable("cannot open a session on any server (" + failures + ")");
 }
 
 Client::~Client() {
@@ -68,7 +68,8 @@ Status Client::Handshake(const std::string& login) {
   if (login.empty()) return Status::Ok();
   BeginRequest(Op::kAuth).Int(0).Buffer("digest").Buffer(login);
   const Result<Reply> reply = NextReply();
-  return reply.ok() && reply->code != Code::kOk ? connection_->Failure("it refuses the user") : reply.status();
+  return reply.ok() && reply->code != Code::kOk ? connection_->Failure("the server rejected the user's credentials")
+                                                : reply.status();
 }
 
 JuteWriter Client::BeginRequest(Op op) {

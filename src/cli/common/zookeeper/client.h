@@ -54,7 +54,7 @@ class Client {
   Result<std::vector<Event>> PollEvents();
 
   Revision last_zxid() const { return last_zxid_; }  // The highest zxid seen in a reply.
-  Status MalformedReplyError() const { return connection_->Failure("its answer cannot be read"); }
+  Status MalformedReplyError() const { return connection_->Failure("cannot parse the server's response"); }
 
  private:
   Status Handshake(const std::string& login);

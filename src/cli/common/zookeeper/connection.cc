@@ -83,7 +83,7 @@ Result<std::string> Connection::Receive() {
   RETURN_IF_ERROR(Fill(kLengthBytes));
   frontend::zookeeper::JuteReader head(std::string_view(input_).substr(consumed_));
   const std::size_t length = static_cast<std::uint32_t>(head.Int());
-  if (length > kReplyBytesMax) return Failure("it does not speak ZooKeeper's protocol");
+  if (length > kReplyBytesMax) return Failure("the server does not speak ZooKeeper's protocol");
   RETURN_IF_ERROR(Fill(kLengthBytes + length));
   consumed_ += kLengthBytes + length;
   return input_.substr(consumed_ - length, length);
@@ -118,7 +118,7 @@ bool Connection::Poll(int events, Milliseconds wait) const {
 }
 
 Status Connection::Await(TlsState wanted) const {
-  if (wanted == TlsState::kEnded) return Failure("it closed the connection");
+  if (wanted == TlsState::kEnded) return Failure("the server closed the connection");
   if (wanted == TlsState::kFailed) return Failure(tls_->failure());
   const bool ready = wanted == TlsState::kOk || Poll(wanted == TlsState::kWantRead ? POLLIN : POLLOUT, timeout_);
   return ready ? Status::Ok() : Failure("no answer in time");

@@ -124,7 +124,7 @@ int CheckLock(const LocksArguments& arguments) {
 
 int SetGuard(const LocksArguments& arguments, bool enable) {
   if (arguments.znode && !coord::IsValidPath(arguments.prefix)) {
-    return FailToRun(arguments.command, "\"" + Printable(arguments.prefix) + "\" is no path of a znode, like /a/b");
+    return FailToRun(arguments.command, "\"" + Printable(arguments.prefix) + "\" is not a znode path, like /a/b");
   }
   v1::GuardRequest request;
   request.set_name(arguments.name);
@@ -183,7 +183,7 @@ int CallOnTicket(const LocksArguments& arguments, std::string_view path, Printer
   std::uint64_t session = 0;
   if (*separator != '@' || *std::from_chars(separator + 1, handle.data() + handle.size(), session, 16).ptr != '\0' ||
       session == 0) {
-    return FailToRun(arguments.command, "\"" + handle + "\" is no ticket as `quorate locks acquire` prints it");
+    return FailToRun(arguments.command, "\"" + handle + "\" is not a ticket printed by `quorate locks acquire`");
   }
   v1::TicketRequest request;
   request.set_name(arguments.name);
@@ -220,7 +220,7 @@ struct LocksCommands {
       *action_out = [args, run] {
         const bool valid_utf8 =
             IsUtf8(args->name) && IsUtf8(args->owner) && IsUtf8(args->author) && IsUtf8(args->reason);
-        return valid_utf8 ? run(*args) : FailToRun(args->command, "names, owners and reasons are text in UTF-8");
+        return valid_utf8 ? run(*args) : FailToRun(args->command, "names, owners and reasons must be valid UTF-8");
       };
     });
     return command;

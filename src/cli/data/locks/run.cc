@@ -134,7 +134,7 @@ void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
     const State state = grant.state();
     if (std::exchange(reported_state, state) == state || state == State::kLost) continue;
     PrintRunNotice(grant.token().lock +
-                   (state == State::kHeld ? " is renewed again" : " is in doubt: no member renews it"));
+                   (state == State::kHeld ? " is renewed again" : " is in doubt: it cannot be renewed on any member"));
   } while (!waiter.Wait(supervisor.fd()));
 }
 
@@ -171,10 +171,11 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
 
   MonitorLock(*grant, supervisor, waiter);
   const std::optional<int> status = supervisor.Finish();
-  if (!status) PrintRunNotice(arguments.name + " is lost: the command was ended");
+  if (!status) PrintRunNotice(arguments.name + " is lost: the command was terminated");
   const Reply<quorate::Done> released = grant->Release();
   if (!released.ok())
-    PrintRunNotice((grant->lost().stop_requested() ? "" : "the lock is left to run out: ") + released.error().text);
+    PrintRunNotice((grant->lost().stop_requested() ? "" : "could not release the lock, so it will expire: ") +
+                   released.error().text);
   return status.value_or(kExitLockLost);
 }
 
@@ -188,7 +189,7 @@ int ReportLockFailure(const std::string& command, const Status& status) {
 
 int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments,
                  const std::vector<std::string>& command) {
-  if (command.empty()) return FailToRun(kLocksRunCommand, "wants a command: quorate locks run NAME -- COMMAND...");
+  if (command.empty()) return FailToRun(kLocksRunCommand, "requires a command: quorate locks run NAME -- COMMAND...");
   const Result<quorate::ClientOptions> options = MakeLibraryClientOptions(connection);
   if (!options.ok()) return FailToRun(kLocksRunCommand, options.status().message());
   EventWaiter waiter;

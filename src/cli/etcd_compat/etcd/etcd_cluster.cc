@@ -71,7 +71,8 @@ Result<std::vector<EtcdInitialMember>> ParseEtcdCluster(std::string_view text) {
     if (!peers.ok()) return Status::InvalidArgument("error setting up initial cluster: " + peers.status().message());
     for (const EtcdUrl& url : *peers) {
       if (url.is_socket()) {
-        return Status::InvalidArgument("--initial-cluster: members reach each other over TCP, not by " + url.text);
+        return Status::InvalidArgument("--initial-cluster: members connect to each other over TCP, and cannot use " +
+                                       url.text);
       }
       if (!seen.insert(url.text).second) {
         return Status::InvalidArgument("initial cluster " + std::string(text) + " has duplicate url");
@@ -112,7 +113,7 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, Etc
     const EtcdUrl& peer = initial_member.peers.front();
     if (peer.tls != config->peer_tls.enabled() && !has_data) {
       return Status::InvalidArgument("--initial-cluster: " + peer.text + " and --listen-peer-urls must have the same " +
-                                     "scheme: members speak TLS, all of them or none");
+                                     "scheme: either all members use TLS or none does");
     }
     if (initial_member.peers.size() > 1) {
       settings->warnings.push_back("member " + initial_member.name + " is reached at " + peer.text +

@@ -71,7 +71,7 @@ class YamlConfigParser {
     std::string line;
     for (std::size_t i = 0; i <= parser.problem_mark.line; ++i) std::getline(lines, line);
     const std::string indent = line.substr(0, line.find_first_not_of(" \t"));
-    if (indent.find('\t') != std::string::npos) message = "a tab, where YAML indents with blanks";
+    if (indent.find('\t') != std::string::npos) message = "the line is indented with a tab, but YAML requires spaces";
     return ErrorAt(parser.problem_mark, message);
   }
 
@@ -87,10 +87,10 @@ class YamlConfigParser {
 
   Status ParseMapping(const yaml_node_t& map, const YamlSection& section) {
     if (IsNull(map)) return Status::Ok();
-    if (map.type != YAML_MAPPING_NODE) return ErrorAt(map.start_mark, "lines of the form NAME: VALUE are missing");
+    if (map.type != YAML_MAPPING_NODE) return ErrorAt(map.start_mark, "expected lines of the form NAME: VALUE");
     for (const auto* pair = map.data.mapping.pairs.start; pair != map.data.mapping.pairs.top; ++pair) {
       const yaml_node_t& key = NodeAt(pair->key);
-      if (key.type != YAML_SCALAR_NODE) return ErrorAt(key.start_mark, "a name must be a word");
+      if (key.type != YAML_SCALAR_NODE) return ErrorAt(key.start_mark, "a setting's name must be a plain string");
       RETURN_IF_ERROR(ParseEntry(ScalarText(key), section, NodeAt(pair->value)));
     }
     return Status::Ok();
@@ -113,11 +113,11 @@ class YamlConfigParser {
     if (value.type == YAML_SEQUENCE_NODE) {
       for (const int* item = value.data.sequence.items.start; item != value.data.sequence.items.top; ++item) {
         const yaml_node_t& part = NodeAt(*item);
-        if (part.type != YAML_SCALAR_NODE) return ErrorAt(part.start_mark, key + " must be a list of words");
+        if (part.type != YAML_SCALAR_NODE) return ErrorAt(part.start_mark, key + " must be a list of strings");
         text += (text.empty() ? "" : ",") + ScalarText(part);
       }
     }
-    if (value.type == YAML_MAPPING_NODE) return ErrorAt(value.start_mark, key + " has one value, not several by name");
+    if (value.type == YAML_MAPPING_NODE) return ErrorAt(value.start_mark, key + " takes a single value, not a mapping");
     const Status status = text.empty() ? Status::Ok() : CheckEtcdValue(*option, text);
     if (!status.ok()) return ErrorAt(value.start_mark, key + ": " + status.message());
     if (!text.empty()) settings_.etcd_flags[name] = text;

@@ -17,7 +17,7 @@ std::string ServeHelp(std::string_view flag) {
       std::find_if(specs.begin(), specs.end(), [&](const auto& candidate) { return candidate.name == flag; });
   if (spec == specs.end()) return {};
   const std::string unit(spec->unit);
-  return std::string(spec->help) + (unit.empty() ? "" : "; a number alone: " + unit);
+  return std::string(spec->help) + (unit.empty() ? "" : "; default unit: " + unit);
 }
 
 std::string DescribeEtcdOption(const EtcdOption& option) {
@@ -32,10 +32,11 @@ std::string DescribeEtcdOption(const EtcdOption& option) {
 
 std::string EtcdUsage() {
   return "Usage:\n\n"
-         "  etcd [flags]\n    Run a member. This is Quorate, started as an etcd is.\n\n"
-         "  etcd --version\n    Say which version it is.\n\n"
+         "  etcd [flags]\n    Run a member. This is Quorate, started with etcd's flags.\n\n"
+         "  etcd --version\n    Print the version.\n\n"
          "  etcd -h | --help\n    List the flags.\n\n"
-         "  etcd --config-file FILE\n    Take the settings from a YAML file, and no others.\n";
+         "  etcd --config-file FILE\n    Read the settings from a YAML file, and ignore other flags and ETCD_ "
+         "variables.\n";
 }
 
 std::string EtcdHelp() {
@@ -60,17 +61,16 @@ std::string EtcdVersionText() {
 std::string EtcdFlagsPage() {
   std::string page =
       "# etcd's flags\n\n"
-      "Every flag that etcd 3.4, 3.5 and 3.6 know, and what it does when Quorate is started as `etcd` or `quorate "
-      "etcd`. "
-      "How that works is in [etcd.md](etcd.md).\n\n"
-      "\"The same\" means: as etcd has it, and as `quorate serve` has it under its own name. A flag without effect is "
-      "taken and named in the log when it is not at etcd's default. A refused flag ends the start with status 1, and "
-      "the message says what to do instead. What Quorate has and etcd has not is set by variables: `QUORATE_PROTOCOL`, "
-      "`QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, `QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, "
-      "`QUORATE_LOG_RETENTION`, "
-      "`QUORATE_SNAPSHOT_RATE` ([configure](configure.md)).\n";
+      "This page lists every flag of etcd 3.4, 3.5 and 3.6, and what it does when Quorate is started as `etcd` or "
+      "`quorate etcd`. [etcd.md](etcd.md) explains that mode.\n\n"
+      "\"The same\" means that the flag works as in etcd, and that `quorate serve` has an equivalent flag. A flag that "
+      "has no effect is accepted, and a warning is logged if its value is not etcd's default. A refused flag makes the "
+      "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
+      "that only Quorate has: `QUORATE_PROTOCOL`, `QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, "
+      "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE` "
+      "([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
-    page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | here |\n|---|---|---|\n";
+    page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | in Quorate |\n|---|---|---|\n";
     for (const EtcdOption& option : group.options) {
       const bool same = option.effect == EtcdEffect::kServeFlag;
       const std::string note(option.help.empty() ? "" : "; " + std::string(option.help));

@@ -76,7 +76,8 @@ int EtcdMain(int argc, char** argv) {
   if (!log_status.ok()) return RejectEtcdFlags(log_status.message());
   const std::vector<std::string> args(argv + 1, argv + argc);
   if (!args.empty() && (args[0] == "gateway" || args[0] == "grpc-proxy")) {
-    return RejectEtcdFlags("there is no `etcd " + args[0] + "` here: etcd's own works in front of Quorate's members");
+    return RejectEtcdFlags("`etcd " + args[0] +
+                           "` is not included: run it from etcd's own binary, which works with Quorate's members");
   }
   const Result<EtcdArguments> arguments = ReadEtcdArguments(args);
   if (!arguments.ok()) {

@@ -76,8 +76,8 @@ void ClampToLimits(EtcdSettings* settings) {
     const std::uint64_t clamped = std::clamp(number, limits.min, limits.max);
     if (clamped == number) continue;
     given->second = std::to_string(clamped);
-    settings->warnings.push_back("--" + given->first + " is " + given->second + ", the " +
-                                 (clamped < number ? "most" : "least") + " that is possible");
+    settings->warnings.push_back("--" + given->first + " was changed to " + given->second + ", the " +
+                                 (clamped < number ? "largest" : "smallest") + " supported value");
   }
 }
 
@@ -162,7 +162,8 @@ void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfi
   config->listen_peer = peer.address;
   config->listen_peer_explicit = true;
   if (ports.peer.size() > 1) {
-    settings->warnings.push_back("of --listen-peer-urls " + peer.text + " alone is open: a member has one such port");
+    settings->warnings.push_back("--listen-peer-urls: listening only on " + peer.text +
+                                 ", because a member has a single peer port");
   }
 }
 

@@ -17,41 +17,43 @@ constexpr std::string_view kAllVersions = "3.4 3.5 3.6";
 constexpr std::string_view kUntil35 = "3.4 3.5";
 constexpr std::string_view kSince35 = "3.5 3.6";
 
-constexpr std::string_view kNoBbolt = "the keyspace is not in a bbolt file";
+constexpr std::string_view kNoBbolt = "Quorate does not use bbolt";
 constexpr std::string_view kNoTracing = "there is no distributed tracing";
 constexpr std::string_view kNoProxy = "there is no v2 proxy";
-constexpr std::string_view kAlwaysChecksummed = "whatever is read from the disk is held to its checksum, always";
-constexpr std::string_view kPartOfDiscovery = "belongs to discovery, which is refused";
-constexpr std::string_view kSinglePeerCert = "links to other members show the certificate of --peer-cert-file";
+constexpr std::string_view kAlwaysChecksummed = "checksums are always verified when data is read from disk";
+constexpr std::string_view kPartOfDiscovery = "discovery is not supported";
+constexpr std::string_view kSinglePeerCert = "connections to other members use the certificate in --peer-cert-file";
 constexpr std::string_view kNoPeerSanCheck =
-    "a member's certificate is held to its CA, not to the address that it comes from";
-constexpr std::string_view kLeasesCheckpointed = "a lease always goes on where it was after a change of leader";
-constexpr std::string_view kIncrementalCompaction = "compaction is done in small steps that give way to requests";
-constexpr std::string_view kLatencyInMetrics = "how long requests take is in /metrics, not in the log";
-constexpr std::string_view kDeadLinksDetected = "members find out by themselves that a link is dead";
-constexpr std::string_view kDiscoveryAdvice = "write the members into --initial-cluster, the same list on each of them";
-constexpr std::string_view kLogKeptByBytes = "how much of the log is kept goes by bytes: QUORATE_LOG_KEEP";
+    "a peer's certificate is verified against the CA, but not against the peer's source address";
+constexpr std::string_view kLeasesCheckpointed = "leases always keep their remaining TTL after a leader change";
+constexpr std::string_view kIncrementalCompaction = "compaction runs in small steps that yield to requests";
+constexpr std::string_view kLatencyInMetrics = "request latency is reported in /metrics, not in the log";
+constexpr std::string_view kDeadLinksDetected = "members detect dead connections automatically";
+constexpr std::string_view kDiscoveryAdvice =
+    "list the members in --initial-cluster, with the same list on every member";
+constexpr std::string_view kLogKeptByBytes = "log retention is set in bytes, with QUORATE_LOG_KEEP";
 
 std::vector<EtcdOption> MemberOptions() {
   return {
       {"name", kAllVersions, kText, "default", kTranslated, "", "this member's name, and its key in --initial-cluster"},
       {"data-dir", kAllVersions, kText, "", kTranslated, "",
-       "where everything durable lives, by default NAME.etcd; a directory that an etcd wrote is refused untouched"},
-      {"wal-dir", kAllVersions, kText, "", kIgnored, "", "the log is in --data-dir with the rest"},
+       "data directory (default: NAME.etcd); a directory written by etcd is refused and left unchanged"},
+      {"wal-dir", kAllVersions, kText, "", kIgnored, "", "the log is always stored in --data-dir"},
       {"snapshot-count", kAllVersions, kCount, "100000", kIgnored, "", kLogKeptByBytes},
       {"heartbeat-interval", kAllVersions, kCount, "100", kServeFlag, "heartbeat-interval", "at least 10"},
       {"election-timeout", kAllVersions, kCount, "1000", kServeFlag, "election-timeout", ""},
       {"initial-election-tick-advance", kAllVersions, kSwitch, "true", kIgnored, "",
-       "the first election needs no such help"},
+       "the first election does not need it"},
       {"listen-peer-urls", kAllVersions, kUrls, "http://localhost:2380", kTranslated, "",
-       "where the other members connect; of several the one that --initial-advertise-peer-urls names, else the first"},
+       "URL to listen on for peers; if there are several, the one that --initial-advertise-peer-urls names, or else "
+       "the first"},
       {"listen-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "",
-       "where clients connect: gRPC, the JSON gateway, /health, /version, /metrics"},
+       "URLs to listen on for clients: gRPC, the JSON gateway, /health, /version, /metrics"},
       {"listen-client-http-urls", "3.4 3.5 3.6", kUrls, "", kTranslated, "",
-       "more of the same: every client port speaks both gRPC and HTTP"},
+       "additional client URLs; every client port serves both gRPC and HTTP"},
       {"listen-metrics-urls", kAllVersions, kUrls, "", kTranslated, "",
-       "ports with /metrics, /health, /livez and /readyz alone"},
-      {"max-snapshots", kAllVersions, kCount, "5", kIgnored, "", "there is one snapshot, and nothing to clean up"},
+       "URLs that serve only /metrics, /health, /livez and /readyz"},
+      {"max-snapshots", kAllVersions, kCount, "5", kIgnored, "", "only one snapshot is kept"},
       {"max-wals", kAllVersions, kCount, "5", kIgnored, "", kLogKeptByBytes},
       {"quota-backend-bytes", kAllVersions, kInteger, "0", kServeFlag, "quota-backend-bytes", ""},
       {"backend-bbolt-freelist-type", kSince35, kText, "map", kIgnored, "", kNoBbolt},
@@ -60,13 +62,13 @@ std::vector<EtcdOption> MemberOptions() {
       {"max-txn-ops", kAllVersions, kCount, "128", kServeFlag, "max-txn-ops", "at most 65536"},
       {"max-request-bytes", kAllVersions, kCount, "1572864", kServeFlag, "max-request-bytes", "from 1 KiB to 16 MiB"},
       {"max-concurrent-streams", kAllVersions, kCount, "4096", kServeFlag, "max-concurrent-streams",
-       "by default 4096, where etcd has no limit"},
+       "the default is 4096, while etcd has no limit"},
       {"enable-grpc-gateway", kAllVersions, kSwitch, "true", kServeFlag, "enable-grpc-gateway",
-       "true by default, also with --config-file"},
-      {"grpc-keepalive-min-time", kAllVersions, kTime, "5s", kIgnored, "", "etcd's default holds"},
-      {"grpc-keepalive-interval", kAllVersions, kTime, "2h", kIgnored, "", "idle connections cost next to nothing"},
-      {"grpc-keepalive-timeout", kAllVersions, kTime, "20s", kIgnored, "", "idle connections cost next to nothing"},
-      {"socket-reuse-port", kSince35, kSwitch, "false", kIgnored, "", "a port is opened by one server"},
+       "true by default, even with --config-file"},
+      {"grpc-keepalive-min-time", kAllVersions, kTime, "5s", kIgnored, "", "etcd's default always applies"},
+      {"grpc-keepalive-interval", kAllVersions, kTime, "2h", kIgnored, "", "idle connections use almost no resources"},
+      {"grpc-keepalive-timeout", kAllVersions, kTime, "20s", kIgnored, "", "idle connections use almost no resources"},
+      {"socket-reuse-port", kSince35, kSwitch, "false", kIgnored, "", "ports cannot be shared between servers"},
       {"socket-reuse-address", kSince35, kSwitch, "false", kIgnored, "", "it is always set"},
       {"raft-read-timeout", kSince35, kTime, "5s", kIgnored, "", kDeadLinksDetected},
       {"raft-write-timeout", kSince35, kTime, "5s", kIgnored, "", kDeadLinksDetected},
@@ -76,15 +78,15 @@ std::vector<EtcdOption> MemberOptions() {
 std::vector<EtcdOption> ClusterOptions() {
   return {
       {"initial-advertise-peer-urls", kAllVersions, kUrls, "http://localhost:2380", kTranslated, "",
-       "where the other members reach this one; of several the first"},
+       "peer URL to advertise to the other members; if there are several, the first"},
       {"initial-cluster", kAllVersions, kText, "", kTranslated, "",
-       "NAME=URL,NAME=URL of all members; by default this one alone. Ignored once there is data"},
+       "all members, as NAME=URL,NAME=URL (default: only this member); ignored once the member has data"},
       {"initial-cluster-state", kAllVersions, kChoice, "new", kTranslated, "",
-       "existing: this member joins, after member add", "new existing"},
+       "new to create a cluster, or existing to join one after member add", "new existing"},
       {"initial-cluster-token", kAllVersions, kText, "etcd-cluster", kTranslated, "",
-       "keeps clusters with the same addresses apart; ids follow from it as in etcd"},
+       "distinguishes clusters that have the same addresses; IDs are derived from it as in etcd"},
       {"advertise-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "",
-       "what the list of members says"},
+       "client URLs to publish in the member list"},
       {"discovery", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
       {"discovery-srv", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
       {"discovery-srv-name", kAllVersions, kText, "", kRefused, "", kDiscoveryAdvice},
@@ -104,15 +106,15 @@ std::vector<EtcdOption> ClusterOptions() {
       {"discovery-user", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"discovery-password", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"strict-reconfig-check", kAllVersions, kSwitch, "true", kIgnored, "",
-       "changes that would cost the quorum are refused"},
+       "membership changes that would lose the quorum are always refused"},
       {"pre-vote", kAllVersions, kSwitch, "true", kIgnored, "", "it is always on"},
-      {"max-learners", "3.6", kInteger, "1", kIgnored, "", "a cluster has one learner at a time"},
+      {"max-learners", "3.6", kInteger, "1", kIgnored, "", "a cluster can have only one learner at a time"},
       {"auto-compaction-mode", kAllVersions, kText, "periodic", kServeFlag, "auto-compaction-mode", ""},
       {"auto-compaction-retention", kAllVersions, kText, "0", kServeFlag, "auto-compaction-retention", ""},
-      {"next-cluster-version-compatible", "3.4", kSwitch, "false", kIgnored, "", "upgrades need no such step"},
+      {"next-cluster-version-compatible", "3.4", kSwitch, "false", kIgnored, "", "upgrades do not need it"},
       {"force-new-cluster", kAllVersions, kSwitch, "false", kRefused, "",
-       "start without it, save what the member has (`etcdctl snapshot save` needs no majority), and restore that as a "
-       "cluster of one: `quorate snapshot restore --help`"},
+       "start the member without this flag, save a snapshot (`etcdctl snapshot save` needs no majority), and restore "
+       "it as a one-member cluster: see `quorate snapshot restore --help`"},
   };
 }
 
@@ -125,8 +127,8 @@ std::vector<EtcdOption> SecurityOptions() {
       {"auto-tls", kAllVersions, kSwitch, "false", kServeFlag, "auto-tls", ""},
       {"client-crl-file", kAllVersions, kText, "", kServeFlag, "client-crl-file", ""},
       {"client-cert-allowed-hostname", kAllVersions, kText, "", kServeFlag, "client-cert-allowed-hostname", ""},
-      {"client-cert-file", kSince35, kText, "", kIgnored, "", "the server is no client of itself"},
-      {"client-key-file", kSince35, kText, "", kIgnored, "", "the server is no client of itself"},
+      {"client-cert-file", kSince35, kText, "", kIgnored, "", "the server makes no client connections to itself"},
+      {"client-key-file", kSince35, kText, "", kIgnored, "", "the server makes no client connections to itself"},
       {"peer-cert-file", kAllVersions, kText, "", kServeFlag, "peer-cert-file", ""},
       {"peer-key-file", kAllVersions, kText, "", kServeFlag, "peer-key-file", ""},
       {"peer-client-cert-auth", kAllVersions, kSwitch, "false", kServeFlag, "peer-client-cert-auth", ""},
@@ -139,10 +141,11 @@ std::vector<EtcdOption> SecurityOptions() {
       {"peer-client-key-file", kSince35, kText, "", kIgnored, "", kSinglePeerCert},
       {"peer-skip-client-san-verification", "3.6", kSwitch, "false", kIgnored, "", kNoPeerSanCheck},
       {"experimental-peer-skip-client-san-verification", kAllVersions, kSwitch, "false", kIgnored, "", kNoPeerSanCheck},
-      {"self-signed-cert-validity", kSince35, kCount, "1", kIgnored, "", "such a certificate is made at every start"},
+      {"self-signed-cert-validity", kSince35, kCount, "1", kIgnored, "",
+       "a new self-signed certificate is generated at every start"},
       {"cipher-suites", kAllVersions, kText, "", kServeFlag, "cipher-suites", ""},
       {"tls-min-version", kAllVersions, kText, "TLS1.2", kServeFlag, "tls-min-version", ""},
-      {"tls-max-version", kAllVersions, kText, "", kIgnored, "", "TLS 1.3 is always offered besides"},
+      {"tls-max-version", kAllVersions, kText, "", kIgnored, "", "TLS 1.3 is always enabled"},
       {"cors", kAllVersions, kText, "*", kServeFlag, "cors", ""},
       {"host-whitelist", kAllVersions, kText, "*", kServeFlag, "host-whitelist", ""},
       {"auth-token", kAllVersions, kText, "simple", kServeFlag, "auth-token", ""},
@@ -157,16 +160,15 @@ std::vector<EtcdOption> LoggingOptions() {
       {"log-level", kAllVersions, kText, "info", kServeFlag, "log-level", ""},
       {"log-outputs", kAllVersions, kText, "default", kServeFlag, "log-outputs", ""},
       {"log-output", "3.4", kText, "default", kServeFlag, "log-outputs", "the older name of --log-outputs"},
-      {"log-format", "3.6", kChoice, "json", kTranslated, "", "console: lines of text", "json console"},
-      {"log-package-levels", "3.4", kText, "", kIgnored, "", "the log has one level: --log-level"},
+      {"log-format", "3.6", kChoice, "json", kTranslated, "", "json, or console for plain text", "json console"},
+      {"log-package-levels", "3.4", kText, "", kIgnored, "", "--log-level sets the level for the whole log"},
       {"debug", "3.4", kSwitch, "false", kTranslated, "", "the same as --log-level=debug"},
-      {"enable-log-rotation", kSince35, kSwitch, "false", kIgnored, "",
-       "logrotate does that; SIGHUP opens the file anew"},
+      {"enable-log-rotation", kSince35, kSwitch, "false", kIgnored, "", "use logrotate; SIGHUP reopens the log file"},
       {"log-rotation-config-json", kSince35, kText,
        R"({"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false})", kIgnored, "",
-       "logrotate does that; SIGHUP opens the file anew"},
-      {"metrics", kAllVersions, kText, "basic", kIgnored, "", "/metrics always has everything"},
-      {"enable-pprof", kAllVersions, kSwitch, "false", kIgnored, "", "there are no profiles of Go's: use perf"},
+       "use logrotate; SIGHUP reopens the log file"},
+      {"metrics", kAllVersions, kText, "basic", kIgnored, "", "/metrics always includes all metrics"},
+      {"enable-pprof", kAllVersions, kSwitch, "false", kIgnored, "", "there are no Go profiles: use perf"},
       {"enable-distributed-tracing", "3.6", kSwitch, "false", kIgnored, "", kNoTracing},
       {"distributed-tracing-address", "3.6", kText, "localhost:4317", kIgnored, "", kNoTracing},
       {"distributed-tracing-service-name", "3.6", kText, "etcd", kIgnored, "", kNoTracing},
@@ -189,7 +191,7 @@ std::vector<EtcdOption> TuningOptions() {
       {"watch-progress-notify-interval", "3.6", kTime, "10m", kServeFlag, "watch-progress-notify-interval", ""},
       {"experimental-watch-progress-notify-interval", kAllVersions, kTime, "10m", kServeFlag,
        "watch-progress-notify-interval", ""},
-      {"feature-gates", "3.6", kText, "", kIgnored, "", "none of etcd's features is a matter of choice here"},
+      {"feature-gates", "3.6", kText, "", kIgnored, "", "Quorate has no feature gates"},
       {"corrupt-check-time", "3.6", kTime, "0s", kIgnored, "", kAlwaysChecksummed},
       {"compact-hash-check-time", "3.6", kTime, "1m", kIgnored, "", kAlwaysChecksummed},
       {"experimental-initial-corrupt-check", kAllVersions, kSwitch, "false", kIgnored, "", kAlwaysChecksummed},
@@ -210,34 +212,35 @@ std::vector<EtcdOption> TuningOptions() {
       {"experimental-stop-grpc-service-on-defrag", kSince35, kSwitch, "false", kIgnored, "", kNoBbolt},
       {"experimental-txn-mode-write-with-shared-buffer", kSince35, kSwitch, "true", kIgnored, "", kNoBbolt},
       {"experimental-backend-bbolt-freelist-type", "3.4", kText, "array", kIgnored, "", kNoBbolt},
-      {"memory-mlock", "3.6", kSwitch, "false", kIgnored, "", "what may be in memory is bounded: QUORATE_MEMORY"},
+      {"memory-mlock", "3.6", kSwitch, "false", kIgnored, "", "memory use is limited by QUORATE_MEMORY"},
       {"experimental-memory-mlock", kSince35, kSwitch, "false", kIgnored, "",
-       "what may be in memory is bounded: QUORATE_MEMORY"},
-      {"downgrade-check-time", "3.6", kTime, "5s", kIgnored, "", "members agree on their common level by themselves"},
+       "memory use is limited by QUORATE_MEMORY"},
+      {"downgrade-check-time", "3.6", kTime, "5s", kIgnored, "",
+       "members negotiate their common feature level automatically"},
       {"experimental-downgrade-check-time", kSince35, kTime, "5s", kIgnored, "",
-       "members agree on their common level by themselves"},
+       "members negotiate their common feature level automatically"},
       {"unsafe-no-fsync", kAllVersions, kSwitch, "false", kIgnored, "",
-       "every write is on the disk before it is acknowledged"},
+       "every write is synced to disk before it is acknowledged"},
   };
 }
 
 std::vector<EtcdOption> StartupAndV2Options() {
   return {
       {"enable-v2", kUntil35, kSwitch, "false", kRefused, "",
-       "there is no v2 API, as there is none in etcd 3.6: move its clients to v3 first. ETCD_ENABLE_V2 is ignored"},
+       "like etcd 3.6, Quorate has no v2 API: migrate v2 clients to v3 first. ETCD_ENABLE_V2 is ignored"},
       {"experimental-enable-v2v3", kUntil35, kText, "", kRefused, "",
-       "there is no v2 API, as there is none in etcd 3.6: move its clients to v3 first"},
+       "like etcd 3.6, Quorate has no v2 API: migrate v2 clients to v3 first"},
       {"v2-deprecation", kSince35, kText, "", kIgnored, "", "there is no v2 API"},
       {"proxy", kUntil35, kChoice, "off", kRefused, "",
-       "there is no v2 proxy, as there is none in etcd 3.6: give clients the members' addresses", "off readonly on"},
+       "like etcd 3.6, Quorate has no v2 proxy: give clients the members' addresses", "off readonly on"},
       {"proxy-failure-wait", kUntil35, kCount, "5000", kIgnored, "", kNoProxy},
       {"proxy-refresh-interval", kUntil35, kCount, "30000", kIgnored, "", kNoProxy},
       {"proxy-dial-timeout", kUntil35, kCount, "1000", kIgnored, "", kNoProxy},
       {"proxy-write-timeout", kUntil35, kCount, "5000", kIgnored, "", kNoProxy},
       {"proxy-read-timeout", kUntil35, kCount, "0", kIgnored, "", kNoProxy},
       {"config-file", kAllVersions, kText, "", kTranslated, "",
-       "etcd's YAML file; with it other flags and the environment are ignored, as in etcd"},
-      {"version", kAllVersions, kSwitch, "false", kTranslated, "", "prints the version"},
+       "etcd's YAML config file; if it is given, other flags and the environment are ignored, as in etcd"},
+      {"version", kAllVersions, kSwitch, "false", kTranslated, "", "print the version"},
   };
 }
 
@@ -267,11 +270,13 @@ Status CheckNumber(const std::string& text) {
 }  // namespace
 
 const std::vector<EtcdOptionGroup>& EtcdOptionGroups() {
-  static const std::vector<EtcdOptionGroup> groups{
-      {"Member", MemberOptions()},      {"Cluster", ClusterOptions()},
-      {"Security", SecurityOptions()},  {"Log and monitoring", LoggingOptions()},
-      {"Tuning", TuningOptions()},      {"Start, proxy and v2", StartupAndV2Options()},
-      {"Of etcd 0.4", IgnoredOptions()}};
+  static const std::vector<EtcdOptionGroup> groups{{"Member", MemberOptions()},
+                                                   {"Cluster", ClusterOptions()},
+                                                   {"Security", SecurityOptions()},
+                                                   {"Logging and monitoring", LoggingOptions()},
+                                                   {"Tuning", TuningOptions()},
+                                                   {"Startup, proxy and v2", StartupAndV2Options()},
+                                                   {"Legacy flags of etcd 0.4", IgnoredOptions()}};
   return groups;
 }
 

@@ -49,7 +49,8 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
     }
   }
   if (std::any_of(ports.peer.begin(), ports.peer.end(), [](const EtcdUrl& url) { return url.is_socket(); })) {
-    return Status::InvalidArgument("--listen-peer-urls: members reach each other over TCP, not by socket files");
+    return Status::InvalidArgument(
+        "--listen-peer-urls: members connect to each other over TCP, and cannot use Unix sockets");
   }
   if (!settings.from_file && settings.Has("listen-client-urls") && !settings.Has("advertise-client-urls")) {
     return Status::InvalidArgument("--advertise-client-urls is required when --listen-client-urls is set explicitly");

@@ -124,7 +124,8 @@ Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const st
   if (!settings.ok()) return settings;
   settings->from_file = !file.empty();
   if (settings->from_file) {
-    settings->warnings.push_back("configured by " + file + " alone: other flags and ETCD_ variables are ignored");
+    settings->warnings.push_back("using only the settings in " + file +
+                                 ": other flags and ETCD_ variables are ignored");
   }
   for (const std::string_view name : kQuorateOnlyFlags) {
     const std::string value = FindEnvValue(environment, EtcdEnvVariableName(name, "QUORATE_"));

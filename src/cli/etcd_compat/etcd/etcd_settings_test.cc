@@ -120,12 +120,13 @@ TEST_F(EtcdConfigFileTest, AcceptsBomAndCrlfButRejectsUtf16) {
 }
 
 TEST_F(EtcdConfigFileTest, ErrorsIncludeFileAndLineNumber) {
-  EXPECT_EQ(Read("name: a\n\tdata-dir: b\n").status().message(), path_ + ":2: a tab, where YAML indents with blanks");
+  EXPECT_EQ(Read("name: a\n\tdata-dir: b\n").status().message(),
+            path_ + ":2: the line is indented with a tab, but YAML requires spaces");
   EXPECT_EQ(Read("name: a\n# \xe9t\xe9\n").status().message(),
             path_ + ":2: invalid trailing UTF-8 octet: save it as UTF-8");
   EXPECT_EQ(Read("name: a\nmax-wals: x\n").status().message(), path_ + ":2: max-wals: parse error");
-  EXPECT_EQ(Read("- a\n").status().message(), path_ + ":1: lines of the form NAME: VALUE are missing");
-  EXPECT_EQ(Read("name:\n  a: b\n").status().message(), path_ + ":2: name has one value, not several by name");
+  EXPECT_EQ(Read("- a\n").status().message(), path_ + ":1: expected lines of the form NAME: VALUE");
+  EXPECT_EQ(Read("name:\n  a: b\n").status().message(), path_ + ":2: name takes a single value, not a mapping");
   EXPECT_EQ(ReadEtcdConfigFile("/nowhere/x").status().message(), "open /nowhere/x: No such file or directory");
 }
 

@@ -26,69 +26,71 @@ int PrintEtcdutlVersion(Invocation& /*call*/) {
 }
 
 int RefuseMigration(Invocation& /*call*/) {
-  return ReportError(
-      kExitBadFeature,
-      "there is no store of etcd's API 2 here: migrate it with the etcd 3.4 that it belongs to, and save a "
-      "snapshot of that");
+  return ReportError(kExitBadFeature,
+                     "Quorate has no v2 store: migrate the v2 data with etcd 3.4, then save a snapshot of that etcd");
 }
 
 Program EtcdctlProgram();
 
 const Flag kWriteOutFlag = {"write-out", FlagType::kText, "simple",
-                            "the form of answers: fields, json, protobuf, simple, table", 'w'};
+                            "set the output format: fields, json, protobuf, simple, table", 'w'};
 
 std::vector<Flag> GlobalFlags() {
-  return {{"cacert", FlagType::kText, "", "certificates of the CAs that members are known by"},
-          {"cert", FlagType::kText, "", "certificate to show to the members"},
-          {"command-timeout", FlagType::kTime, "5s", "how long a command may take"},
-          {"debug", FlagType::kSwitch, "false", "tell the settings on standard error"},
-          {"dial-timeout", FlagType::kTime, "2s", "how long connecting may take"},
-          {"discovery-srv", FlagType::kText, "", "not supported: name the members in --endpoints", 'd'},
-          {"discovery-srv-name", FlagType::kText, "", "not supported"},
-          {"endpoints", FlagType::kList, "127.0.0.1:2379", "members to ask: host:port, http:// or https://"},
-          {"hex", FlagType::kSwitch, "false", "keys and values in hexadecimal"},
-          {"insecure-discovery", FlagType::kSwitch, "true", "taken, without a meaning here"},
-          {"insecure-skip-tls-verify", FlagType::kSwitch, "false", "TLS with whoever answers"},
-          {"insecure-transport", FlagType::kSwitch, "true", "without TLS, unless certificates or https:// ask for it"},
-          {"keepalive-time", FlagType::kTime, "2s", "taken; how connections are watched is settled"},
-          {"keepalive-timeout", FlagType::kTime, "6s", "taken; how connections are watched is settled"},
-          {"key", FlagType::kText, "", "key of the certificate"},
-          {"password", FlagType::kText, "", "of --user, which is then a name alone"},
-          {"user", FlagType::kText, "", "NAME, whose password is then asked for, or NAME:PASSWORD"},
-          kWriteOutFlag};
+  return {
+      {"cacert", FlagType::kText, "", "verify the members with the CA certificates in this file"},
+      {"cert", FlagType::kText, "", "present this client certificate to the members"},
+      {"command-timeout", FlagType::kTime, "5s", "set the timeout for a command"},
+      {"debug", FlagType::kSwitch, "false", "print the settings on standard error"},
+      {"dial-timeout", FlagType::kTime, "2s", "set the timeout for connecting"},
+      {"discovery-srv", FlagType::kText, "", "not supported: list the members in --endpoints", 'd'},
+      {"discovery-srv-name", FlagType::kText, "", "not supported"},
+      {"endpoints", FlagType::kList, "127.0.0.1:2379", "connect to these members: host:port, http:// or https://"},
+      {"hex", FlagType::kSwitch, "false", "print keys and values in hexadecimal"},
+      {"insecure-discovery", FlagType::kSwitch, "true", "accepted, but has no effect"},
+      {"insecure-skip-tls-verify", FlagType::kSwitch, "false", "use TLS without verifying the server's certificate"},
+      {"insecure-transport", FlagType::kSwitch, "true",
+       "connect without TLS, unless certificates or https:// are given"},
+      {"keepalive-time", FlagType::kTime, "2s", "accepted, but has no effect: the keepalive settings are fixed"},
+      {"keepalive-timeout", FlagType::kTime, "6s", "accepted, but has no effect: the keepalive settings are fixed"},
+      {"key", FlagType::kText, "", "use this private key for the client certificate"},
+      {"password", FlagType::kText, "", "use this password for --user, which must then be a name only"},
+      {"user", FlagType::kText, "", "log in as NAME:PASSWORD, or as NAME with a password prompt"},
+      kWriteOutFlag};
 }
 
 std::vector<Flag> RangeFlags() {
-  return {{"from-key", FlagType::kSwitch, "false", "the key and every key behind it"},
-          {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"}};
+  return {{"from-key", FlagType::kSwitch, "false", "select the key and all later keys, in byte order"},
+          {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"}};
 }
 
 std::vector<Flag> CheckFlags(std::string_view prefix) {
-  return {{"auto-compact", FlagType::kSwitch, "false", "compact in the end"},
-          {"auto-defrag", FlagType::kSwitch, "false", "defragment in the end"},
-          {"load", FlagType::kText, "s", "how much: s, m, l or xl"},
-          {"prefix", FlagType::kText, prefix, "of the keys that are written, and deleted in the end"}};
+  return {{"auto-compact", FlagType::kSwitch, "false", "compact when done"},
+          {"auto-defrag", FlagType::kSwitch, "false", "defragment when done"},
+          {"load", FlagType::kText, "s", "set the workload: s, m, l or xl"},
+          {"prefix", FlagType::kText, prefix, "set the prefix of the test keys, which are deleted at the end"}};
 }
 
 std::vector<Flag> RestoreFlags() {
   return {
-      {"bump-revision", FlagType::kUint, "0", "by how much the revision is raised"},
-      {"data-dir", FlagType::kText, "", "the directory that is made"},
-      {"initial-advertise-peer-urls", FlagType::kText, "http://localhost:2380", "where the others reach this member"},
-      {"initial-cluster", FlagType::kText, "default=http://localhost:2380", "the members of the new cluster"},
-      {"initial-cluster-token", FlagType::kText, "etcd-cluster", "what makes the new cluster another than the old"},
-      {"initial-memory-map-size", FlagType::kUint, "0", "taken, without a meaning here"},
-      {"mark-compacted", FlagType::kSwitch, "false", "what was before counts as compacted; goes with --bump-revision"},
-      {"name", FlagType::kText, "default", "of this member"},
+      {"bump-revision", FlagType::kUint, "0", "add this amount to the revision"},
+      {"data-dir", FlagType::kText, "", "create this data directory"},
+      {"initial-advertise-peer-urls", FlagType::kText, "http://localhost:2380", "set the peer URLs of this member"},
+      {"initial-cluster", FlagType::kText, "default=http://localhost:2380", "set the members of the new cluster"},
+      {"initial-cluster-token", FlagType::kText, "etcd-cluster",
+       "set the token that distinguishes the new cluster from the old one"},
+      {"initial-memory-map-size", FlagType::kUint, "0", "accepted, but has no effect"},
+      {"mark-compacted", FlagType::kSwitch, "false",
+       "mark all earlier revisions as compacted; use with --bump-revision"},
+      {"name", FlagType::kText, "default", "set the name of this member"},
       {"skip-hash-check", FlagType::kSwitch, "false",
-       "taken: a file without a hash is restored, one with a wrong hash never"},
-      {"wal-dir", FlagType::kText, "", "taken: the log stands in the data directory"}};
+       "accepted, but has no effect: a file without a hash is always restored, and a file with a wrong hash never is"},
+      {"wal-dir", FlagType::kText, "", "accepted, but has no effect: the log is always stored in the data directory"}};
 }
 
 const std::vector<Flag> kClusterFlags = {
-    {"cluster", FlagType::kSwitch, "false", "all members, by their client addresses"}};
+    {"cluster", FlagType::kSwitch, "false", "use the client addresses of all members as endpoints"}};
 const std::vector<Flag> kInteractiveFlags = {
-    {"interactive", FlagType::kSwitch, "true", "ask for the password; false: read it from standard input"}};
+    {"interactive", FlagType::kSwitch, "true", "prompt for the password; if false, read it from standard input"}};
 
 std::vector<Command> KeyCommands() {
   return {
@@ -97,74 +99,76 @@ std::vector<Command> KeyCommands() {
       {"del", "[options] <key> [range_end]", "Delete a key or a range of keys", DeleteKeys, DelFlags()},
       {"txn",
        "[options]",
-       "Compare, then read and write in one step",
+       "Run an atomic transaction",
        RunTxn,
-       {{"interactive", FlagType::kSwitch, "false", "ask for each part", 'i'}}},
+       {{"interactive", FlagType::kSwitch, "false", "prompt for each part", 'i'}}},
       {"compaction",
        "[options] <revision>",
-       "Forget the history before a revision",
+       "Discard the key history before a revision",
        CompactKeys,
-       {{"physical", FlagType::kSwitch, "false", "wait until it is gone from the disk"}}},
+       {{"physical", FlagType::kSwitch, "false", "wait until the history is removed from disk"}}},
       {"watch",
        "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
        "Show changes as they happen",
        WatchKeys,
-       {{"interactive", FlagType::kSwitch, "false", "begin watches by lines of standard input", 'i'},
-        {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"},
-        {"prev-kv", FlagType::kSwitch, "false", "show what was there before, too"},
-        {"progress-notify", FlagType::kSwitch, "false", "now and then how far the watch is"},
-        {"rev", FlagType::kInt, "0", "begin with this revision; 0: from now on"}}},
-      {"lease", "<subcommand>", "Leases: keys that go when nobody renews them"},
-      {"lease grant", "<ttl>", "Make a lease", GrantLease},
-      {"lease revoke", "<leaseID>", "End a lease", RevokeLease},
+       {{"interactive", FlagType::kSwitch, "false", "read watches from standard input, one per line", 'i'},
+        {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"},
+        {"prev-kv", FlagType::kSwitch, "false", "also show the previous key and value"},
+        {"progress-notify", FlagType::kSwitch, "false", "request periodic progress notifications"},
+        {"rev", FlagType::kInt, "0", "start at this revision; 0 = from now on"}}},
+      {"lease", "<subcommand>", "Manage leases, which delete their keys unless they are renewed"},
+      {"lease grant", "<ttl>", "Create a lease", GrantLease},
+      {"lease revoke", "<leaseID>", "Revoke a lease and delete its keys", RevokeLease},
       {"lease timetolive",
        "<leaseID> [options]",
        "Show how long a lease has left",
        ShowLeaseTimeToLive,
-       {{"keys", FlagType::kSwitch, "false", "and its keys"}}},
+       {{"keys", FlagType::kSwitch, "false", "also list the keys attached to the lease"}}},
       {"lease keep-alive",
        "[options] <leaseID>",
-       "Renew a lease until it ends",
+       "Keep renewing a lease",
        KeepLeaseAlive,
-       {{"once", FlagType::kSwitch, "false", "one time only"}}},
+       {{"once", FlagType::kSwitch, "false", "renew once and exit"}}},
       {"lease list", "", "List the leases", ListLeases},
   };
 }
 
 std::vector<Command> ClusterCommands() {
   return {
-      {"member", "<subcommand>", "Members of the cluster"},
+      {"member", "<subcommand>", "Manage the members of the cluster"},
       {"member add",
        "<memberName> [options]",
-       "Take in a member",
+       "Add a member",
        AddMember,
-       {{"learner", FlagType::kSwitch, "false", "without a vote"},
-        {"peer-urls", FlagType::kText, "", "where the others reach it"}}},
+       {{"learner", FlagType::kSwitch, "false", "add a learner, which does not vote"},
+        {"peer-urls", FlagType::kText, "", "set the peer URLs of the member"}}},
       {"member remove", "<memberID>", "Remove a member", RemoveMember},
       {"member update",
        "<memberID> [options]",
-       "Change a member's addresses",
+       "Change the peer URLs of a member",
        UpdateMember,
-       {{"peer-urls", FlagType::kText, "", "where the others reach it"}}},
+       {{"peer-urls", FlagType::kText, "", "set the peer URLs of the member"}}},
       {"member list", "", "List the members", ListMembers},
-      {"member promote", "<memberID>", "Give a learner its vote", PromoteMember},
-      {"move-leader", "<transferee-member-id>", "Let another member lead", MoveLeader},
-      {"endpoint", "<subcommand>", "Ask each endpoint for itself", nullptr, kClusterFlags},
-      {"endpoint health", "", "Whether it answers, and has no alarm", ShowEndpointHealth},
-      {"endpoint status", "", "Version, size, leader, term and log", ShowEndpointStatus},
+      {"member promote", "<memberID>", "Promote a learner to a voting member", PromoteMember},
+      {"move-leader", "<transferee-member-id>", "Transfer leadership to another member", MoveLeader},
+      {"endpoint", "<subcommand>", "Query each endpoint individually", nullptr, kClusterFlags},
+      {"endpoint health", "", "Check that each endpoint responds and has no alarm", ShowEndpointHealth},
+      {"endpoint status", "", "Show the version, size, leader, term and log index of each endpoint",
+       ShowEndpointStatus},
       {"endpoint hashkv",
        "",
-       "The hash of its keys' history",
+       "Show a hash of the key history of each endpoint",
        ShowEndpointHashKv,
-       {{"rev", FlagType::kInt, "0", "up to this revision; 0: all"}}},
+       {{"rev", FlagType::kInt, "0", "hash up to this revision; 0 = all"}}},
       {"defrag",
        "",
        "Defragment the storage of the endpoints",
        Defragment,
-       {kClusterFlags[0], {"data-dir", FlagType::kText, "", "a directory that no server uses, instead"}}},
-      {"alarm", "<subcommand>", "Alarms"},
+       {kClusterFlags[0],
+        {"data-dir", FlagType::kText, "", "use this data directory of a stopped member instead of the endpoints"}}},
+      {"alarm", "<subcommand>", "List and disarm alarms"},
       {"alarm list", "", "List the alarms", ListAlarms},
-      {"alarm disarm", "", "Take all alarms back", DisarmAlarms},
+      {"alarm disarm", "", "Clear all alarms", DisarmAlarms},
   };
 }
 
@@ -172,91 +176,97 @@ std::vector<Command> OtherCommands() {
   return {
       {"make-mirror",
        "[options] <destination>",
-       "Copy the keys to another cluster, and go on",
+       "Copy keys to another cluster, and keep mirroring changes",
        MakeMirror,
-       {{"dest-cacert", FlagType::kText, "", "as --cacert, there"},
-        {"dest-cert", FlagType::kText, "", "as --cert, there"},
-        {"dest-insecure-transport", FlagType::kSwitch, "true", "as --insecure-transport, there"},
-        {"dest-key", FlagType::kText, "", "as --key, there"},
-        {"dest-password", FlagType::kText, "", "as --password, there"},
-        {"dest-prefix", FlagType::kText, "", "what the keys begin with there instead"},
-        {"dest-user", FlagType::kText, "", "as --user, there"},
-        {"no-dest-prefix", FlagType::kSwitch, "false", "without the prefix there"},
-        {"prefix", FlagType::kText, "", "only the keys that begin with it"}}},
+       {{"dest-cacert", FlagType::kText, "", "set --cacert for the destination"},
+        {"dest-cert", FlagType::kText, "", "set --cert for the destination"},
+        {"dest-insecure-transport", FlagType::kSwitch, "true",
+         "accepted, but has no effect: for TLS, use https:// or --dest-cacert"},
+        {"dest-key", FlagType::kText, "", "set --key for the destination"},
+        {"dest-password", FlagType::kText, "", "set --password for the destination"},
+        {"dest-prefix", FlagType::kText, "", "replace --prefix with this prefix in the destination"},
+        {"dest-user", FlagType::kText, "", "set --user for the destination"},
+        {"no-dest-prefix", FlagType::kSwitch, "false", "remove --prefix from the keys in the destination"},
+        {"prefix", FlagType::kText, "", "copy only the keys with this prefix"}}},
       {"lock",
        "<lockname> [exec-command arg1 arg2 ...]",
        "Hold a lock",
        LockCommand,
-       {{"ttl", FlagType::kInt, "10", "seconds after which a holder that is gone loses it"}}},
+       {{"ttl", FlagType::kInt, "10", "set the seconds until an unresponsive holder loses the lock"}}},
       {"elect",
        "<election-name> [proposal]",
-       "Stand for an election, or look on",
+       "Campaign in an election, or observe it",
        ElectCommand,
-       {{"listen", FlagType::kSwitch, "false", "look on", 'l'}}},
-      {"check", "<subcommand>", "Judge the cluster"},
-      {"check perf", "[options]", "Whether it is fast enough", CheckPerfCommand, CheckFlags("/etcdctl-check-perf/")},
-      {"check datascale", "[options]", "How much memory data takes", CheckDataScaleCommand,
+       {{"listen", FlagType::kSwitch, "false", "observe the election without campaigning", 'l'}}},
+      {"check", "<subcommand>", "Check the performance and memory use of the cluster"},
+      {"check perf", "[options]", "Check write throughput and latency", CheckPerfCommand,
+       CheckFlags("/etcdctl-check-perf/")},
+      {"check datascale", "[options]", "Write many keys and report the memory they use", CheckDataScaleCommand,
        CheckFlags("/etcdctl-check-datascale/")},
-      {"snapshot", "<subcommand>", "Snapshots of the state"},
-      {"snapshot save", "<filename>", "Save the state to a file", SaveSnapshot},
-      {"snapshot status", "<filename>", "Say what is in a file", ShowSnapshotStatus},
-      {"snapshot restore", "<filename> [options]", "Make a member's directory of a file", RestoreSnapshot,
+      {"snapshot", "<subcommand>", "Manage snapshots"},
+      {"snapshot save", "<filename>", "Save a snapshot to a file", SaveSnapshot},
+      {"snapshot status", "<filename>", "Summarize the contents of a snapshot file", ShowSnapshotStatus},
+      {"snapshot restore", "<filename> [options]", "Create a data directory from a snapshot file", RestoreSnapshot,
        RestoreFlags()},
       {"migrate",
        "",
-       "Refused: there is no store of API 2 here",
+       "Not supported: Quorate has no v2 store",
        RefuseMigration,
-       {{"data-dir", FlagType::kText, "", "taken"},
-        {"no-ttl", FlagType::kSwitch, "false", "taken"},
-        {"transformer", FlagType::kText, "", "taken"},
-        {"wal-dir", FlagType::kText, "", "taken"}}},
-      {"version", "", "Say which etcd this is", PrintEtcdctlVersion},
-      {"completion", "", "Completion scripts for shells"},
-      {"completion bash", "", "Print bash's", [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "bash"); }},
-      {"completion zsh", "", "Print zsh's", [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "zsh"); }},
-      {"completion fish", "", "Print fish's", [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "fish"); }},
-      {"completion powershell", "", "Refused: there is none",
+       {{"data-dir", FlagType::kText, "", "accepted, but has no effect"},
+        {"no-ttl", FlagType::kSwitch, "false", "accepted, but has no effect"},
+        {"transformer", FlagType::kText, "", "accepted, but has no effect"},
+        {"wal-dir", FlagType::kText, "", "accepted, but has no effect"}}},
+      {"version", "", "Print the version", PrintEtcdctlVersion},
+      {"completion", "", "Print a shell completion script"},
+      {"completion bash", "", "Print the completion script for bash",
+       [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "bash"); }},
+      {"completion zsh", "", "Print the completion script for zsh",
+       [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "zsh"); }},
+      {"completion fish", "", "Print the completion script for fish",
+       [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "fish"); }},
+      {"completion powershell", "", "Not supported: there is no script for PowerShell",
        [](Invocation&) { return PrintCompletion(EtcdctlProgram(), "powershell"); }},
   };
 }
 
 std::vector<Command> UserCommands() {
   return {
-      {"auth", "<enable or disable>", "Whether users and permissions are asked for"},
-      {"auth enable", "", "Ask for them", RunAuthEnable},
-      {"auth disable", "", "Let everybody do everything", RunAuthDisable},
-      {"auth status", "", "Say whether they are asked for", ShowAuthStatus},
-      {"user", "<subcommand>", "Users"},
+      {"auth", "<enable or disable>", "Enable, disable or check authentication"},
+      {"auth enable", "", "Enable authentication", RunAuthEnable},
+      {"auth disable", "", "Disable authentication, giving every client full access", RunAuthDisable},
+      {"auth status", "", "Show whether authentication is enabled", ShowAuthStatus},
+      {"user", "<subcommand>", "Manage users"},
       {"user add",
        "<user name or user:password> [options]",
-       "Make a user",
+       "Create a user",
        AddUser,
        {kInteractiveFlags[0],
-        {"new-user-password", FlagType::kText, "", "its password"},
-        {"no-password", FlagType::kSwitch, "false", "known by its certificate alone"}}},
+        {"new-user-password", FlagType::kText, "", "set the password of the new user"},
+        {"no-password", FlagType::kSwitch, "false", "create a user who authenticates only by client certificate"}}},
       {"user delete", "<user name>", "Delete a user", DeleteUser},
       {"user get",
        "<user name> [options]",
-       "Show a user's roles",
+       "Show the roles of a user",
        GetUser,
-       {{"detail", FlagType::kSwitch, "false", "and what they permit"}}},
+       {{"detail", FlagType::kSwitch, "false", "also show the permissions of each role"}}},
       {"user list", "", "List the users", ListUsers},
       {"user passwd", "<user name> [options]", "Change a password", SetPassword, kInteractiveFlags},
-      {"user grant-role", "<user name> <role name>", "Give a role to a user", GrantRole},
-      {"user revoke-role", "<user name> <role name>", "Take a role from a user", RevokeRole},
-      {"role", "<subcommand>", "Roles"},
-      {"role add", "<role name>", "Make a role", AddRole},
+      {"user grant-role", "<user name> <role name>", "Grant a role to a user", GrantRole},
+      {"user revoke-role", "<user name> <role name>", "Revoke a role from a user", RevokeRole},
+      {"role", "<subcommand>", "Manage roles"},
+      {"role add", "<role name>", "Create a role", AddRole},
       {"role delete", "<role name>", "Delete a role", DeleteRole},
-      {"role get", "<role name>", "Show what a role permits", GetRole},
+      {"role get", "<role name>", "Show the permissions of a role", GetRole},
       {"role list", "", "List the roles", ListRoles},
-      {"role grant-permission", "[options] <role name> <permission type> <key> [endkey]", "Permit keys",
-       GrantPermission, RangeFlags()},
-      {"role revoke-permission", "<role name> <key> [endkey]", "Permit keys no more", RevokePermission, RangeFlags()},
+      {"role grant-permission", "[options] <role name> <permission type> <key> [endkey]",
+       "Grant a role access to a key or range", GrantPermission, RangeFlags()},
+      {"role revoke-permission", "<role name> <key> [endkey]", "Revoke a permission from a role", RevokePermission,
+       RangeFlags()},
   };
 }
 
 Program EtcdctlProgram() {
-  Program program{"etcdctl", "A client of etcd's API 3.", false, GlobalFlags(), KeyCommands()};
+  Program program{"etcdctl", "Send requests to a cluster through etcd's v3 API.", false, GlobalFlags(), KeyCommands()};
   for (const std::vector<Command>& commands : {ClusterCommands(), OtherCommands(), UserCommands()}) {
     program.commands.insert(program.commands.end(), commands.begin(), commands.end());
   }
@@ -265,33 +275,33 @@ Program EtcdctlProgram() {
 
 Program EtcdutlProgram() {
   return {"etcdutl",
-          "What is done to files.",
+          "Work with snapshot files and data directories.",
           true,
           {kWriteOutFlag},
           {{"backup",
             "",
-            "Refused: save a snapshot instead",
+            "Not supported: save a snapshot instead",
             RefuseBackup,
-            {{"backup-dir", FlagType::kText, "", "taken"},
-             {"backup-wal-dir", FlagType::kText, "", "taken"},
-             {"data-dir", FlagType::kText, "", "taken"},
-             {"wal-dir", FlagType::kText, "", "taken"},
-             {"with-v3", FlagType::kSwitch, "true", "taken"}}},
+            {{"backup-dir", FlagType::kText, "", "accepted, but has no effect"},
+             {"backup-wal-dir", FlagType::kText, "", "accepted, but has no effect"},
+             {"data-dir", FlagType::kText, "", "accepted, but has no effect"},
+             {"wal-dir", FlagType::kText, "", "accepted, but has no effect"},
+             {"with-v3", FlagType::kSwitch, "true", "accepted, but has no effect"}}},
            {"defrag",
             "",
-            "Defragment a directory that no server uses",
+            "Defragment the data directory of a stopped member",
             DefragmentDirectory,
-            {{"data-dir", FlagType::kText, "", "the directory"}},
+            {{"data-dir", FlagType::kText, "", "use this data directory"}},
             {"data-dir"}},
-           {"snapshot", "", "Snapshots of the state"},
+           {"snapshot", "", "Manage snapshots"},
            {"snapshot restore",
             "<filename> --data-dir {output dir} [options]",
-            "Make a member's directory of a file",
+            "Create a data directory from a snapshot file",
             RestoreSnapshot,
             RestoreFlags(),
             {"data-dir"}},
-           {"snapshot status", "<filename>", "Say what is in a file", ShowSnapshotStatus},
-           {"version", "", "Say which etcd this is", PrintEtcdutlVersion}}};
+           {"snapshot status", "<filename>", "Summarize the contents of a snapshot file", ShowSnapshotStatus},
+           {"version", "", "Print the version", PrintEtcdutlVersion}}};
 }
 
 }  // namespace
@@ -302,8 +312,8 @@ int EtcdctlMain(int argc, char** argv) {
   const char* const variable = std::getenv("ETCDCTL_API");
   const std::string_view api = variable == nullptr ? "" : variable;
   if (api == "2") {
-    return etcdctl::ReportError(etcdctl::kExitError,
-                                "API 2 is not served: leave ETCDCTL_API out, or set it to 3, and use get, put and del");
+    return etcdctl::ReportError(
+        etcdctl::kExitError, "the v2 API is not supported: unset ETCDCTL_API or set it to 3, and use get, put and del");
   }
   if (!api.empty() && api != "3") {
     std::fprintf(stderr, "unsupported API version: %s\n", variable);

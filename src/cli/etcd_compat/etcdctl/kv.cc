@@ -89,30 +89,32 @@ constexpr const char* kPutUsageError = "put command needs 1 argument and input f
 }  // namespace
 
 std::vector<Flag> GetFlags() {
-  return {{"consistency", FlagType::kText, "l", "l: linearizable, s: serializable, from the asked member's state"},
-          {"count-only", FlagType::kSwitch, "false", "only how many keys, with --write-out=fields"},
-          {"from-key", FlagType::kSwitch, "false", "every key from this one on, in byte order"},
-          {"keys-only", FlagType::kSwitch, "false", "keys without their values"},
-          {"limit", FlagType::kInt, "0", "at most so many keys; 0: all"},
-          {"order", FlagType::kText, "", "ASCEND (as without it) or DESCEND"},
-          {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"},
-          {"print-value-only", FlagType::kSwitch, "false", "values without their keys, with --write-out=simple"},
-          {"rev", FlagType::kInt, "0", "as of this revision; 0: now"},
-          {"sort-by", FlagType::kText, "", "CREATE, KEY, MODIFY, VALUE or VERSION"}};
+  return {{"consistency", FlagType::kText, "l",
+           "set the consistency: l for linearizable, or s for serializable (the member's local state)"},
+          {"count-only", FlagType::kSwitch, "false", "print only the number of keys; requires --write-out=fields"},
+          {"from-key", FlagType::kSwitch, "false", "select the key and all later keys, in byte order"},
+          {"keys-only", FlagType::kSwitch, "false", "print only the keys"},
+          {"limit", FlagType::kInt, "0", "return at most this many keys; 0 = no limit"},
+          {"order", FlagType::kText, "", "set the sort order: ASCEND (default) or DESCEND"},
+          {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"},
+          {"print-value-only", FlagType::kSwitch, "false", "print only the values; requires --write-out=simple"},
+          {"rev", FlagType::kInt, "0", "read at this revision; 0 = latest"},
+          {"sort-by", FlagType::kText, "", "sort by CREATE, KEY, MODIFY, VALUE or VERSION"}};
 }
 
 std::vector<Flag> PutFlags() {
-  return {{"ignore-lease", FlagType::kSwitch, "false", "keep the lease that the key has"},
-          {"ignore-value", FlagType::kSwitch, "false", "keep the value that the key has"},
-          {"lease", FlagType::kText, "0", "the lease that the key lives by, in hexadecimal"},
-          {"prev-kv", FlagType::kSwitch, "false", "show what was there before"}};
+  return {{"ignore-lease", FlagType::kSwitch, "false", "keep the current lease"},
+          {"ignore-value", FlagType::kSwitch, "false", "keep the current value"},
+          {"lease", FlagType::kText, "0", "attach the key to the lease with this ID, in hexadecimal"},
+          {"prev-kv", FlagType::kSwitch, "false", "show the previous key and value"}};
 }
 
 std::vector<Flag> DelFlags() {
-  return {{"from-key", FlagType::kSwitch, "false", "every key from this one on, in byte order"},
-          {"prefix", FlagType::kSwitch, "false", "every key that begins with this one"},
-          {"prev-kv", FlagType::kSwitch, "false", "show what was deleted"},
-          {"range", FlagType::kSwitch, "false", "taken, and not needed: a second argument is the end of a range"}};
+  return {{"from-key", FlagType::kSwitch, "false", "select the key and all later keys, in byte order"},
+          {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"},
+          {"prev-kv", FlagType::kSwitch, "false", "show the deleted keys and values"},
+          {"range", FlagType::kSwitch, "false",
+           "accepted, but not needed: a second argument is always the end of a range"}};
 }
 
 int FailInvalidRequest(const Status& status) {

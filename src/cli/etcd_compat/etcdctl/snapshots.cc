@@ -142,7 +142,7 @@ int RestoreSnapshot(Invocation& call) {
     return ReportError(kExitError, "data-dir " + GoQuoted(serve.data_dir) + " not empty or could not be read");
   }
   if (!flags.GetString("wal-dir").empty()) {
-    std::fputs("--wal-dir is passed over: the log stands in the data directory\n", stderr);
+    std::fputs("--wal-dir is ignored: the log is always stored in the data directory\n", stderr);
   }
   std::error_code ignored;
   std::filesystem::remove(serve.data_dir, ignored);  // Empty if it exists. Restore creates it again.
@@ -160,20 +160,19 @@ int DefragmentDirectory(Invocation& call) {
   const std::string& directory = call.flags.GetString("data-dir");
   std::error_code error;
   if (std::filesystem::exists(directory + "/member", error)) {
-    return ReportError(kExitError, directory + " is an etcd's directory, which is never written to");
+    return ReportError(kExitError, directory + " is an etcd data directory, which Quorate never modifies");
   }
   if (!std::filesystem::exists(directory + "/wal", error)) {
-    return ReportError(kExitError, directory + " is no data directory");
+    return ReportError(kExitError, directory + " is not a data directory");
   }
-  std::fputs("nothing to do: the storage gives free space back by itself\n", stderr);
+  std::fputs("nothing to do: the storage engine frees disk space automatically\n", stderr);
   return 0;
 }
 
 int RefuseBackup(Invocation& /*call*/) {
-  return ReportError(
-      kExitBadFeature,
-      "a data directory is not copied: save a snapshot with `etcdctl snapshot save FILE`, and restore it with "
-      "`etcdutl snapshot restore FILE --data-dir DIR`");
+  return ReportError(kExitBadFeature,
+                     "copying a data directory is not supported: save a snapshot with `etcdctl snapshot save FILE`, "
+                     "and restore it with `etcdutl snapshot restore FILE --data-dir DIR`");
 }
 
 }  // namespace quorate::cli::etcdctl

@@ -129,7 +129,7 @@ std::string CobraUsageText(const Program& program, const Command* command) {
 
 std::vector<Flag> OwnFlags(const Program& program, const Command* command) {
   std::vector<Flag> flags = command == nullptr ? program.flags : command->flags;
-  flags.push_back({"help", FlagType::kSwitch, "false", "explain this command", 'h'});
+  flags.push_back({"help", FlagType::kSwitch, "false", "show the help for this command", 'h'});
   std::sort(flags.begin(), flags.end(), [](const Flag& a, const Flag& b) { return a.name < b.name; });
   return flags;
 }

@@ -33,7 +33,8 @@ Status Destination::Read() {
   Result<std::string> body = BodyOf(servers_.SendAndWait(std::move(server_request)));
   RETURN_IF_ERROR(body.status());
   const std::optional<state::Operations> operations = state::DecodeOperations({*std::move(body)});
-  if (!operations) return Status::InvalidArgument("its answer is not one of this version of Quorate");
+  if (!operations)
+    return Status::InvalidArgument("cannot decode the response: the server is not this version of Quorate");
   existing_.clear();
   for (const state::Operation& operation : *operations) {
 #define QUORATE_HOLD(Record) \
@@ -104,7 +105,7 @@ Status Destination::Verify(const Rows& desired) {
                 [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
   if (differences.empty()) return Status::Ok();
   return Status::FailedPrecondition(std::to_string(differences.size()) +
-                                    " records are not as they were sent: has it clients already?");
+                                    " records differ from what was sent: are clients already writing to it?");
 }
 
 Status Destination::RenewTtls() {

@@ -76,11 +76,12 @@ class ConsulImporter {
       return Status::FailedPrecondition("start the members with --consul datacenter=" + source_dc->name);
     if (source_dc->has_acls && !target_dc->has_acls) {
       return Status::FailedPrecondition(
-          "Consul has ACLs: start the members with --consul acl.enabled=true and its acl.default_policy");
+          "Consul has ACLs: start the members with --consul acl.enabled=true and the same acl.default_policy as "
+          "Consul");
     }
     if (const std::size_t existing = destination_.ClaimExistingRecords(); existing != 0 && !arguments_.replace) {
-      return Status::FailedPrecondition("the cluster has " + std::to_string(existing) +
-                                        " keys, sessions or entries of the catalogue already; --replace gives them up");
+      return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
+                                        " keys, sessions or catalog entries; use --replace to discard them");
     }
     source_.emplace(from_, source_dc->has_acls);
     return Status::Ok();
@@ -107,15 +108,16 @@ class ConsulImporter {
     std::signal(SIGTERM, SIG_DFL);  // Only Ctrl-C starts the switchover. SIGTERM just exits.
     PrintUnmanagedChecks();
     PrintNotice("Copied and checked " + FormatCounts() +
-                "; following. To switch: keep all clients from writing, press Ctrl-C.");
+                "; following changes. To switch over, stop all writes to Consul and press Ctrl-C.");
     for (int seen_interrupts = 0;;) {
       while (Interruptions() == seen_interrupts) SyncChanges();
       seen_interrupts = Interruptions();
       const Status switched = Switch();
       if (switched.ok()) return;
       write_pending_ = true;
-      PrintNotice("No switch: " + switched.message() + ". The copy is as of index " + std::to_string(written_index_) +
-                  ". Ctrl-C tries again, Ctrl-\\ leaves it so.");
+      PrintNotice("Cannot switch over: " + switched.message() + ". The copy is as of index " +
+                  std::to_string(written_index_) +
+                  ". Press Ctrl-C to try again, or Ctrl-\\ to exit and keep this copy.");
     }
   }
 
@@ -206,13 +208,15 @@ class ConsulImporter {
       if (!on_member && check.id == api::kSerfHealth) unwatched.push_back(check.node);
       if (on_member && LacksDefinition(check)) undefined.push_back(check.node + "/" + check.id);
     }
-    PrintNames("These nodes keep their health until `quorate agent` runs there, or they are deregistered", unwatched);
+    PrintNames(
+        "These nodes keep their current health status until `quorate agent` runs on them or they are deregistered",
+        unwatched);
     PrintNames("These checks keep their status until they are registered again (or see --from-dir)", undefined);
   }
 
   void PrintSummary() const {
     if (source_->leaderless())
-      PrintNotice("Consul has no leader. The copy is whole if the server that is left led last.");
+      PrintNotice("Consul has no leader. The copy is complete if the remaining server was the last leader.");
     PrintUnmanagedChecks();
     if (!arguments_.json)
       return PrintLine("The cluster holds Consul's " + FormatCounts() + " as of index " +

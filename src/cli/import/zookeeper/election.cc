@@ -27,18 +27,19 @@ Status CheckMajority(const std::vector<ServerFiles>& servers, const Voters& vote
   std::set<std::int64_t> given_ids;
   for (const ServerFiles& server : servers) {
     const auto refuse = [&](const std::string& reason) { return Status::FailedPrecondition(server.name + reason); };
-    const std::string is_of_server = " is of server " + std::to_string(server.id);
-    if (server.standalone) return refuse(" has no currentEpoch: it is not of a member of an ensemble");
+    const std::string is_of_server = " belongs to server " + std::to_string(server.id);
+    if (server.standalone) return refuse(" has no currentEpoch: it does not belong to a member of an ensemble");
     if (voters.ids.empty())
-      return refuse(is_of_server + " of an ensemble: name all that voted in it, as --voters 1,2,3");
+      return refuse(is_of_server + " of an ensemble: list all voters of the ensemble, like --voters 1,2,3");
     if (!voters.ids.contains(server.id)) return refuse(is_of_server + ", which does not vote: leave it out");
-    if (!given_ids.insert(server.id).second) return refuse(is_of_server + ", as another directory is");
+    if (!given_ids.insert(server.id).second)
+      return refuse(is_of_server + ", and so does another of the given directories");
   }
   const std::size_t needed = voters.grouped ? voters.ids.size() : voters.ids.size() / 2 + 1;
   if (given_ids.size() >= needed) return Status::Ok();
-  return Status::FailedPrecondition("the directories of " + std::to_string(given_ids.size()) + " of " +
-                                    std::to_string(voters.ids.size()) +
-                                    " voters may lack acknowledged writes: " + std::to_string(needed) + " are needed");
+  return Status::FailedPrecondition(
+      "the directories of " + std::to_string(given_ids.size()) + " of " + std::to_string(voters.ids.size()) +
+      " voters may lack acknowledged writes: " + std::to_string(needed) + " directories are needed");
 }
 
 }  // namespace
@@ -66,7 +67,7 @@ Result<Voters> ParseVoterList(const std::string& list) {
   for (std::string item; std::getline(stream, item, ',');) {
     std::int64_t id = -1;
     if (*std::from_chars(item.data(), item.data() + item.size(), id).ptr != '\0' || id < 0) {
-      return Status::InvalidArgument("--voters: \"" + item + "\" is no server's number");
+      return Status::InvalidArgument("--voters: \"" + item + "\" is not a server ID");
     }
     voters.ids.insert(id);
   }

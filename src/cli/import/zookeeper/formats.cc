@@ -85,7 +85,7 @@ Result<Image> ReadSnapshotFile(const std::filesystem::path& file) {
   RETURN_IF_ERROR(read.status());
   if (read->starts_with(kSnappyMagic)) *read = DecompressSnappy(*read);
   const std::string_view bytes = *read;
-  if (!bytes.starts_with(kSnapshotMagic)) return Status::DataLoss(file.string() + " is no snapshot of ZooKeeper");
+  if (!bytes.starts_with(kSnapshotMagic)) return Status::DataLoss(file.string() + " is not a ZooKeeper snapshot");
   JuteReader in(SkipHeader(bytes));
   Image image;
   image.ReadSnapshot(in);
@@ -98,7 +98,7 @@ Status ReadLogFile(const std::filesystem::path& file, const std::function<Status
   const Result<std::string> bytes = ReadWholeFile(file);
   RETURN_IF_ERROR(bytes.status());
   if (!bytes->starts_with(kLogMagic) && bytes->find_first_not_of('\0', kFileHeaderBytes) != std::string::npos) {
-    return Status::DataLoss(file.string() + " is no log of ZooKeeper");
+    return Status::DataLoss(file.string() + " is not a ZooKeeper transaction log");
   }
   for (std::string_view rest = SkipHeader(*bytes);;) {
     const std::size_t offset = bytes->size() - rest.size();

@@ -202,7 +202,7 @@ bool Image::ApplyMulti(const LoggedTxn& txn) {
 Status Image::Finalize() {
   const coord::Acl unknown = UnknownAcl();
   for (auto& [path, node] : znodes_) {
-    if (!coord::IsValidPath(path)) return Status::DataLoss("no znode may have the path " + path);
+    if (!coord::IsValidPath(path)) return Status::DataLoss("invalid znode path " + path);
     if (node.acl == unknown) return Status::DataLoss("neither snapshot nor log has the ACL of " + path);
     // Quota usage is not logged, so recompute it.
     if (path.starts_with("/zookeeper/quota/") && coord::BaseNameOf(path) == "zookeeper_stats") {

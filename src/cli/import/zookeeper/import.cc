@@ -68,7 +68,7 @@ class ZooKeeperImporter {
       seen_interrupts = Interruptions();
       const Status read = ReadFiles();
       if (read.ok()) return Status::Ok();
-      PrintNotice("No switch: " + read.message() + ". Ctrl-C tries again, Ctrl-\\ breaks off.");
+      PrintNotice("Cannot switch over: " + read.message() + ". Press Ctrl-C to try again, or Ctrl-\\ to abort.");
     }
   }
 
@@ -79,13 +79,15 @@ class ZooKeeperImporter {
     if (std::exchange(walk_complete_, mirror_.walk_complete()) || !walk_complete_) return writer_.status();
     RETURN_IF_ERROR(writer_.Verify());
     if (mirror_.unreadable_count() != 0) {
-      PrintNotice("Subtrees that it may not read (--from-user) come at the switch: " +
+      PrintNotice("Subtrees that the import may not read (see --from-user) and will copy at the switchover: " +
                   std::to_string(mirror_.unreadable_count()));
     }
     PrintNotice(
         "Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
-        (mirror_.has_recursive_watch() ? "following." : "no recursive watch there, so changes come at the switch.") +
-        " To switch: stop all old servers, bring their directories up to date here, press Ctrl-C.");
+        (mirror_.has_recursive_watch()
+             ? "following changes."
+             : "the source has no recursive watches, so changes are copied at the switchover.") +
+        " To switch over, stop all old servers, update the local copies of their directories, and press Ctrl-C.");
     return Status::Ok();
   }
 
@@ -99,7 +101,7 @@ class ZooKeeperImporter {
     const ServerFiles& winner = election->winner;
     if (std::max(winner.last_zxid, winner.current_epoch << kCounterBits) < mirror_.last_zxid()) {
       return Status::FailedPrecondition("the directories end at " + FormatZxid(winner.last_zxid) +
-                                        ", and the ensemble had reached " + FormatZxid(mirror_.last_zxid()) +
+                                        ", but the ensemble had reached " + FormatZxid(mirror_.last_zxid()) +
                                         ": copy them again");
     }
     Result<Image> image = winner.Load();

@@ -39,7 +39,8 @@ Status ReadNumberFile(const fs::path& file, std::int64_t* number) {
   const Result<std::string> text = ReadWholeFile(file);
   RETURN_IF_ERROR(text.status());
   std::istringstream in(*text);
-  return in >> *number && *number >= 0 ? Status::Ok() : Status::DataLoss(file.string() + " holds no number");
+  return in >> *number && *number >= 0 ? Status::Ok()
+                                       : Status::DataLoss(file.string() + " does not contain a valid number");
 }
 
 // The kernel refuses a read lease on a file that is open for writing. The test works only for the file's owner and
@@ -76,7 +77,7 @@ bool IsNextZxid(Revision previous, Revision zxid) {
 
 Status ReplayLogs(const ServerFiles& files, Revision applied, Image* image) {
   const auto gap_error = [&] {
-    return Status::DataLoss(files.name + ": no log has what followed " + FormatZxid(applied));
+    return Status::DataLoss(files.name + ": no log contains the transactions after " + FormatZxid(applied));
   };
   auto log = files.logs.upper_bound(applied);
   if (log != files.logs.begin()) --log;
@@ -136,7 +137,7 @@ Result<Image> ServerFiles::Load() const {
     }
     skipped_errors += image.status().message() + "; ";
   }
-  return Status::DataLoss(skipped_errors + "no snapshot is left");
+  return Status::DataLoss(skipped_errors + "there is no usable snapshot");
 }
 
 }  // namespace quorate::cli::zookeeper

@@ -112,7 +112,8 @@ Status TreeWriter::Verify() {
   v1::ImportZnodesResponse response;
   status_ = Send({}, &response);
   if (status_.ok() && response.digest() != digest) {
-    status_ = Status::DataLoss("the cluster's tree differs from what was sent: is another import running? Begin again");
+    status_ = Status::DataLoss(
+        "the cluster's tree differs from what was sent: is another import running? Start the import again");
   }
   return status_;
 }
@@ -145,7 +146,8 @@ Status TreeWriter::CommitImport(const Image& image, Revision zxid) {
   const Status status = Send(request, &response);
   if (status.ok()) return Status::Ok();
   if (status.code() != StatusCode::kFailedPrecondition) {
-    return {status.code(), status.message() + "; the import may have ended: see whether the new port opens"};
+    return {status.code(),
+            status.message() + "; the import may have completed: check whether the cluster opens its ZooKeeper port"};
   }
   // A retry of a successful commit is also refused. The cluster's revision shows whether the commit took effect.
   etcdserverpb::RangeRequest probe;
