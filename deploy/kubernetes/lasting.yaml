@@ -1,4 +1,4 @@
-# What outlasts `kubectl delete -k`, beside the members' volumes. docs/guide/kubernetes.md is the manual.
+# Resources that survive `kubectl delete -k`, in addition to the members' volumes. docs/guide/kubernetes.md is the manual.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -9,23 +9,23 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader: nothing is written"
-          description: "Start the members that are down, or repair the network. If a majority is lost permanently, run quorate recover --data-dir DIR. `quorate doctor` says how the cluster is."
+          description: "Start the members that are down, or repair the network. If a majority is lost permanently, run quorate recover --data-dir DIR. `quorate doctor` shows the state of the cluster."
       - alert: QuorateMemberCutOff
         expr: |-
           quorate_has_leader{job=~".*quorate.*"} == 0 and on (job) (max by (job) (quorate_has_leader{job=~".*quorate.*"}) or 0 * max by (job) (up{job=~".*quorate.*"})) == 1
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach the leader"
-          description: "Mend the network or the certificates between the members. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.instance }} cannot reach the leader"
+          description: "Repair the network or the certificates between the members. `quorate doctor` shows the state of the cluster."
       - alert: QuorateNotScraped
         expr: |-
           absent(up{job=~".*quorate.*"})
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus knows no member of Quorate"
-          description: "All are gone, or their job has another name than these rules select. `quorate doctor` says how the cluster is."
+          summary: "Prometheus has no Quorate member as a target"
+          description: "All targets are gone, or their job name does not match the selector of these rules. `quorate doctor` shows the state of the cluster."
       - alert: QuorateMemberDown
         expr: |-
           up{job=~".*quorate.*"} == 0 or (max by (job) (quorate_voters_reached{job=~".*quorate.*"}) < max by (job) (quorate_voters{job=~".*quorate.*"}) unless on (job) up{job=~".*quorate.*"} == 0)
@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a member of {{ $labels.job }} is down {{ $labels.instance }}"
-          description: "Start it. If its machine or disk is gone: quorate member replace NAME. `quorate doctor` says how the cluster is."
+          description: "Start it. If its machine or disk is gone: quorate member replace NAME. `quorate doctor` shows the state of the cluster."
       - alert: QuorateEvenVoters
         expr: |-
           max by (job) (quorate_voters{job=~".*quorate.*"}) % 2 == 0
@@ -41,7 +41,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has an even number of voters"
-          description: "Add one, or remove one. `quorate doctor` says how the cluster is."
+          description: "Add one, or remove one. `quorate doctor` shows the state of the cluster."
       - alert: QuorateAlarm
         expr: |-
           max by (job, type) (quorate_alarm{job=~".*quorate.*"}) == 1
@@ -49,7 +49,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes: {{ $labels.type }}"
-          description: "Remove the cause, then: quorate alarm disarm. `quorate doctor` says how the cluster is."
+          description: "Remove the cause, then: quorate alarm disarm. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiverged
         expr: |-
           quorate_replicas_quarantined{job=~".*quorate.*"} + quorate_replicas_differing{job=~".*quorate.*"} > 0
@@ -57,15 +57,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a replica whose state differs from another"
-          description: "quorate doctor names the space and the next step. `quorate doctor` says how the cluster is."
+          description: "quorate doctor names the space and the next step. `quorate doctor` shows the state of the cluster."
       - alert: QuorateSpaceDown
         expr: |-
           max by (job) (quorate_spaces_without_majority{job=~".*quorate.*"} and quorate_has_leader{job=~".*quorate.*"} == 1) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has spaces without a majority of their copies"
-          description: "quorate doctor names them. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.job }} has spaces without a majority of their replicas"
+          description: "quorate doctor names them. `quorate doctor` shows the state of the cluster."
       - alert: QuorateSpaceAlarm
         expr: |-
           max by (job) (quorate_spaces_alarmed{job=~".*quorate.*"}) > 0
@@ -73,7 +73,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has spaces that refuse writes"
-          description: "quorate doctor names them. `quorate doctor` says how the cluster is."
+          description: "quorate doctor names them. `quorate doctor` shows the state of the cluster."
       - alert: QuorateVersionsMixed
         expr: |-
           max by (job) (quorate_versions_mixed_seconds{job=~".*quorate.*"}) > 86400
@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has run several versions for a day"
-          description: "Upgrade the rest; before each: quorate upgrade check. `quorate doctor` says how the cluster is."
+          description: "Upgrade the remaining members; before each one, run quorate upgrade check. `quorate doctor` shows the state of the cluster."
       - alert: QuorateBackupOld
         expr: |-
           max by (job) (quorate_backup_age_seconds{job=~".*quorate.*"}) > 26 * 3600
@@ -89,31 +89,31 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "no backup of {{ $labels.job }} was saved for 26 hours"
-          description: "Keep this running: quorate snapshot save --to FOLDER --every 1h --keep 24. `quorate doctor` says how the cluster is."
+          description: "Keep this running: quorate snapshot save --to FOLDER --every 1h --keep 24. `quorate doctor` shows the state of the cluster."
       - alert: QuorateCertificateEndsSoon
         expr: |-
           quorate_certificate_remaining_seconds{job=~".*quorate.*"} >= 0 < 21 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.flag }} of {{ $labels.instance }} ends within 21 days, or cannot be read"
-          description: "Put renewed files in the old ones' place; no restart is needed. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.flag }} of {{ $labels.instance }} expires within 21 days, or cannot be read"
+          description: "Replace the files with renewed ones; no restart is needed. `quorate doctor` shows the state of the cluster."
       - alert: QuorateCertificateEnded
         expr: |-
           quorate_certificate_remaining_seconds{job=~".*quorate.*"} < 0
         for: 0m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.flag }} of {{ $labels.instance }} has ended"
-          description: "Put renewed files in the old ones' place; no restart is needed. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.flag }} of {{ $labels.instance }} has expired"
+          description: "Replace the files with renewed ones; no restart is needed. `quorate doctor` shows the state of the cluster."
       - alert: QuorateConnectionsNearLimit
         expr: |-
           quorate_etcd_connections{job=~".*quorate.*"} / quorate_connections_max{job=~".*quorate.*"} >= 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} will soon take no more clients"
-          description: "Raise its limit of open files, or spread the clients. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.instance }} is near its connection limit"
+          description: "Raise its limit of open files, or spread the clients. `quorate doctor` shows the state of the cluster."
       - alert: QuorateMemberBehind
         expr: |-
           quorate_lag_seconds{job=~".*quorate.*"} >= 10
@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is behind"
-          description: "It needs a faster disk or link, more --memory, or less load. `quorate doctor` says how the cluster is."
+          description: "It needs a faster disk or network, more --memory, or less load. `quorate doctor` shows the state of the cluster."
       - alert: QuorateLeaderUnsteady
         expr: |-
           max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m])) > 8
@@ -129,23 +129,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the leader of {{ $labels.job }} keeps changing"
-          description: "Look for stalls of disk, network or processor, or raise --election-timeout. `quorate doctor` says how the cluster is."
+          description: "Look for stalls of disk, network or processor, or raise --election-timeout. `quorate doctor` shows the state of the cluster."
       - alert: QuorateClocksApart
         expr: |-
           max by (job) (quorate_clock_behind_seconds{job=~".*quorate.*"}) >= 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the clocks of {{ $labels.job }} are apart"
-          description: "On each machine: timedatectl set-ntp true. `quorate doctor` says how the cluster is."
+          summary: "the clocks of {{ $labels.job }} are out of sync"
+          description: "On each machine: timedatectl set-ntp true. `quorate doctor` shows the state of the cluster."
       - alert: QuorateThreadAtLimit
         expr: |-
           rate(quorate_reactor_busy_seconds_total{job=~".*quorate.*"}[5m]) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "thread {{ $labels.reactor }} of {{ $labels.instance }} is at its limit"
-          description: "See Cores in docs/guide/operate.md. `quorate doctor` says how the cluster is."
+          summary: "thread {{ $labels.reactor }} of {{ $labels.instance }} is at its CPU limit"
+          description: "See Cores in docs/guide/operate.md. `quorate doctor` shows the state of the cluster."
       - alert: QuorateTransactionInDoubt
         expr: |-
           max by (job) (quorate_transactions_oldest_in_doubt_seconds{job=~".*quorate.*"}) > 60
@@ -153,23 +153,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a database holds the locks of an old transaction of {{ $labels.job }}"
-          description: "See docs/guide/transactions.md, and: quorate dtx ls. `quorate doctor` says how the cluster is."
+          description: "See docs/guide/transactions.md, and: quorate dtx ls. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDriversFailing
         expr: |-
           quorate_transactions_drivers_failing{job=~".*quorate.*"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot end abandoned transactions"
-          description: "Install quorate-drivers beside quorate, and read the member's log. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.instance }} cannot resolve abandoned transactions"
+          description: "Install quorate-drivers beside quorate, and read the member's log. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDatabaseProblem
         expr: |-
           max by (job) (quorate_transactions_database_problems{job=~".*quorate.*"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "recovery of {{ $labels.job }} cannot end the branches in a database"
-          description: "Fix the database, or correct the file of --databases. `quorate doctor` says how the cluster is."
+          summary: "recovery of {{ $labels.job }} cannot resolve the branches in a database"
+          description: "Fix the database, or correct the --databases file. `quorate doctor` shows the state of the cluster."
       - alert: QuorateNeverCompacted
         expr: |-
           max by (job) (quorate_revision{job=~".*quorate.*"} >= 100000 and quorate_compact_revision{job=~".*quorate.*"} <= 0 and quorate_auto_compaction{job=~".*quorate.*"} == 0 and quorate_keyspace_bytes{job=~".*quorate.*"} > quorate_keyspace_in_use_bytes{job=~".*quorate.*"})
@@ -177,7 +177,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} keeps every revision"
-          description: "Start every member with --auto-compaction-retention 1h. `quorate doctor` says how the cluster is."
+          description: "Start every member with --auto-compaction-retention 1h. `quorate doctor` shows the state of the cluster."
       - alert: QuorateQuotaNear
         expr: |-
           max by (job) (quorate_keyspace_bytes{job=~".*quorate.*"} / etcd_server_quota_backend_bytes{job=~".*quorate.*"}) >= 0.8
@@ -185,15 +185,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} is near its quota"
-          description: "Compact, delete keys, or raise --quota-backend-bytes. `quorate doctor` says how the cluster is."
+          description: "Compact, delete keys, or raise --quota-backend-bytes. `quorate doctor` shows the state of the cluster."
       - alert: QuorateLittleRoom
         expr: |-
           quorate_disk_free_bytes{job=~".*quorate.*"} < 512 * 2^20 + 2 * quorate_keyspace_bytes{job=~".*quorate.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has little room"
-          description: "Delete other files on that disk or enlarge it; no restart is needed. `quorate doctor` says how the cluster is."
+          summary: "{{ $labels.instance }} is low on disk space"
+          description: "Delete other files on that disk or enlarge it; no restart is needed. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskFull
         expr: |-
           quorate_disk_full{job=~".*quorate.*"} == 1
@@ -201,7 +201,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full"
-          description: "Delete other files on that disk or enlarge it; no restart is needed. `quorate doctor` says how the cluster is."
+          description: "Delete other files on that disk or enlarge it; no restart is needed. `quorate doctor` shows the state of the cluster."
       - alert: QuorateSlowDisk
         expr: |-
           rate(etcd_disk_wal_fsync_duration_seconds_sum{job=~".*quorate.*"}[5m]) / rate(etcd_disk_wal_fsync_duration_seconds_count{job=~".*quorate.*"}[5m]) >= 0.05
@@ -209,7 +209,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is slow"
-          description: "Give it a faster disk of its own. `quorate doctor` says how the cluster is."
+          description: "Give it a faster disk of its own. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskHangs
         expr: |-
           quorate_disk_sync_waiting_seconds{job=~".*quorate.*"} >= 5
@@ -217,7 +217,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.instance }} hangs"
-          description: "See what its kernel says. If the disk is failing: quorate member replace NAME. `quorate doctor` says how the cluster is."
+          description: "Check the kernel log on its machine. If the disk is failing: quorate member replace NAME. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskErrors
         expr: |-
           increase(quorate_keyspace_failures_total{job=~".*quorate.*"}[5m]) > 0
@@ -225,4 +225,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "reads or writes fail on the disk of {{ $labels.instance }}"
-          description: "Its log says which. `quorate doctor` says how the cluster is."
+          description: "The member's log has the details. `quorate doctor` shows the state of the cluster."

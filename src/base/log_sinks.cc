@@ -88,7 +88,7 @@ class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
     for (int shift = 0; shift < 64; shift += 8) fields += static_cast<char>(message.payload.size() >> shift & 0xff);
     fields.append(message.payload.data(), message.payload.size()).append("\n");
     if (::send(fd_, fields.data(), fields.size(), MSG_NOSIGNAL) < 0) {
-      throw spdlog::spdlog_ex("systemd's journal takes no line", errno);
+      throw spdlog::spdlog_ex("cannot write to the systemd journal", errno);
     }
   }
   void flush_() override {}
@@ -119,7 +119,8 @@ Result<spdlog::sink_ptr> OpenLogFile(const std::string& path) {
 Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  if (socket.size() >= sizeof address.sun_path) return Status::InvalidArgument("no socket has such a path: " + socket);
+  if (socket.size() >= sizeof address.sun_path)
+    return Status::InvalidArgument("the socket path is too long: " + socket);
   std::memcpy(address.sun_path, socket.data(), socket.size());
   const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return CannotOpen(socket);

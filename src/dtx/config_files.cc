@@ -55,7 +55,7 @@ class TomlReader {
     if (const auto* text = node.as_string()) return text->get();
     if (const auto* number = node.as_integer()) return std::to_string(number->get());
     if (const auto* boolean = node.as_boolean()) return boolean->get() ? "true" : "false";
-    Fail(node, description + " is a text: put it in quotes");
+    Fail(node, description + " must be a string: put it in quotes");
     return {};
   }
   // Returns the characters of a floating-point number as the file has them. The parser's double has lost digits.
@@ -73,7 +73,7 @@ class TomlReader {
       if (std::find(keys.begin(), keys.end(), key.str()) != keys.end()) continue;
       std::string existing;
       for (const std::string_view known_key : keys) existing += (existing.empty() ? "" : ", ") + std::string(known_key);
-      Fail(value, "\"" + std::string(key.str()) + "\" is not known here; there are " + existing);
+      Fail(value, "\"" + std::string(key.str()) + "\" is not a known key; the keys are " + existing);
     }
   }
 
@@ -134,14 +134,14 @@ DatabaseConfig ReadDatabase(TomlReader& reader, std::string name, const toml::ta
   config.key_file = reader.GetString(table, "key-file");
   const auto port = table["port"].value<std::int64_t>();
   if (table.contains("port") && (!port || *port < 1 || *port > 65'535))
-    reader.Fail(*table.get("port"), "port is 1 to 65535");
+    reader.Fail(*table.get("port"), "port must be 1 to 65535");
   config.hosts = ReadHosts(reader, table, static_cast<std::uint16_t>(port.value_or(0)));
   if (!txn::IsDatabaseName(config.name))
     reader.Fail(table, "a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
   if (config.kind != "postgresql" && config.kind != "mariadb")
-    reader.Fail(table, config.name + " wants kind = \"postgresql\" or kind = \"mariadb\"");
+    reader.Fail(table, config.name + " needs kind = \"postgresql\" or kind = \"mariadb\"");
   if (config.hosts.empty())
-    reader.Fail(table, config.name + " wants host = \"...\": a name, an address, or the path of its socket");
+    reader.Fail(table, config.name + " needs host = \"...\": a name, an address, or the path of its socket");
   config.password = ReadPassword(reader, table);
   return config;
 }
@@ -149,7 +149,7 @@ DatabaseConfig ReadDatabase(TomlReader& reader, std::string name, const toml::ta
 void ReadCompare(TomlReader& reader, const toml::table& table, etcdserverpb::Compare* compare) {
   reader.CheckKnownKeys(table, {"space", "key", "value", "version", "mod-revision", "exists"});
   compare->set_key(reader.GetString(table, "key"));
-  if (compare->key().empty()) reader.Fail(table, "a compare wants a key");
+  if (compare->key().empty()) reader.Fail(table, "a compare needs a key");
   compare->set_result(etcdserverpb::Compare::EQUAL);
   if (table.size() != (table.contains("space") ? 3 : 2))
     reader.Fail(table, "a compare has a key and one of value, version, mod-revision, exists");
@@ -173,7 +173,7 @@ void ReadCompare(TomlReader& reader, const toml::table& table, etcdserverpb::Com
 
 std::string ReadWrittenKey(TomlReader& reader, const toml::table& table, const std::string& step) {
   std::string key = reader.GetString(table, "key");
-  if (key.empty()) reader.Fail(table, "a " + step + " wants a key");
+  if (key.empty()) reader.Fail(table, "a " + step + " needs a key");
   if (key.starts_with(txn::kLedgerPrefix))
     reader.Fail(table, "keys below " + std::string(txn::kLedgerPrefix) + " hold the outcomes of transactions");
   return key;
@@ -206,14 +206,14 @@ Parameter ReadParameter(TomlReader& reader, const toml::node& node, SqlDialect d
 void ReadStatement(TomlReader& reader, const toml::table& table, const std::vector<DatabaseConfig>& databases,
                    Steps* steps) {
   reader.CheckKnownKeys(table, {"database", "sql", "parameters", "rows"});
-  if (databases.empty()) reader.Fail(table, "a statement wants --databases, the file that names the databases");
+  if (databases.empty()) reader.Fail(table, "a statement needs --databases, the file that names the databases");
   const std::string name = reader.GetString(table, "database");
   const auto database = std::ranges::find(databases, name, &DatabaseConfig::name);
   if (database == databases.end())
     return reader.Fail(table, "there is no database \"" + name + "\" in the file of databases");
   const SqlDialect dialect = database->kind == "mariadb" ? SqlDialect::kMariaDb : SqlDialect::kPostgres;
   Statement statement{reader.GetString(table, "sql")};
-  if (statement.sql.empty()) reader.Fail(table, "a statement wants sql = \"...\"");
+  if (statement.sql.empty()) reader.Fail(table, "a statement needs sql = \"...\"");
   if (dialect == SqlDialect::kPostgres && statement.sql.find('\0') != std::string::npos)
     reader.Fail(table, "the statement contains a zero byte, and PostgreSQL would ignore the text after it");
   if (EndsTransaction(statement.sql, dialect))
@@ -222,7 +222,7 @@ void ReadStatement(TomlReader& reader, const toml::table& table, const std::vect
     if (const toml::array* const list = parameters->as_array()) {
       for (const toml::node& entry : *list) statement.parameters.push_back(ReadParameter(reader, entry, dialect));
     } else {
-      reader.Fail(*parameters, "parameters is a list: [\"lamp\", 2]");
+      reader.Fail(*parameters, "parameters must be a list: [\"lamp\", 2]");
     }
   }
   if (const toml::node* const rows = table.get("rows")) {
@@ -242,7 +242,7 @@ void ReadGet(TomlReader& reader, const toml::table& table, v1::Part* part) {
   reader.CheckKnownKeys(table, {"space", "key", "prefix"});
   const std::string key = reader.GetString(table, "key");
   const std::string prefix = reader.GetString(table, "prefix");
-  if (key.empty() == prefix.empty()) reader.Fail(table, "a get wants a key or a prefix");
+  if (key.empty() == prefix.empty()) reader.Fail(table, "a get needs a key or a prefix");
   etcdserverpb::RangeRequest& range = *part->add_success()->mutable_request_range();
   range.set_key(key + prefix);
   if (!prefix.empty()) range.set_range_end(PrefixEnd(prefix));
@@ -272,7 +272,7 @@ v1::Part* FindOrAddPart(TomlReader& reader, const toml::table& step, const std::
   const std::string name = step.contains("space") ? reader.GetString(step, "space") : default_space;
   // An empty name usually comes from an unset variable, so it must not select the default space.
   if (step.contains("space") && (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c > '~'; })))
-    reader.Fail(*step.get("space"), "that is no name of a space");
+    reader.Fail(*step.get("space"), "this is not a valid space name");
   if (const auto existing = FindSpace(*steps, name); existing != steps->spaces.end()) return &existing->part;
   v1::Part& part = steps->spaces.emplace_back().part;
   part.set_space(name);
@@ -283,7 +283,8 @@ void ReadSpace(TomlReader& reader, const toml::table& table, Steps* steps) {
   reader.CheckKnownKeys(table, {"name", "user", "password-file", "fence"});
   const auto space = FindSpace(*steps, reader.GetString(table, "name"));
   if (space == steps->spaces.end() || space->part.space().empty())
-    return reader.Fail(table, "[[space]] wants the name of a space that a step names; beside databases not default");
+    return reader.Fail(table,
+                       "[[space]] needs the name of a space that a step uses; with databases, it cannot be default");
   if (!space->user.empty() || !space->part.fence().empty()) reader.Fail(table, "this space has a [[space]] already");
   if (table.contains("user") != table.contains("password-file"))
     reader.Fail(table, "user and password-file go together");
@@ -359,7 +360,7 @@ Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfi
   reader->CheckKnownKeys(reader->table(), {"compare", "get", "put", "delete", "statement", "space"});
   for (const std::string_view kind : kKeySteps) {
     for (const toml::table* const table : StepsOfKind(*reader, kind)) {
-      if (kind == "get" && !databases.empty()) reader->Fail(*table, "a get is for spaces alone, without --databases");
+      if (kind == "get" && !databases.empty()) reader->Fail(*table, "a get cannot be used with --databases");
       ReadKeyStep(*reader, kind, *table, FindOrAddPart(*reader, *table, implicit_space, &steps));
     }
   }

@@ -30,7 +30,7 @@ Result<StartHistory> ReadStartHistory(Disk& disk) {
     StartHistory starts = GetStartHistory(&r);
     if (checksum.Get32() == Crc32c(body) && r.Done()) return starts;
   }
-  LogWarn("the file \"" + kStartsFileName + "\" in the data directory is damaged, and made anew");
+  LogWarn("the file \"" + kStartsFileName + "\" in the data directory is damaged and will be recreated");
   return StartHistory();
 }
 

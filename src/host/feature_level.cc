@@ -41,10 +41,10 @@ bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
 bool FeatureLevelRaiser::HasDelayElapsed(std::uint32_t level) {
   if (std::exchange(pending_level_, level) != level) {
     due_ns_ = clock_.MonotonicNs() + delay_ns_;
-    LogInfo("every member knows feature level " + std::to_string(level) + ": the cluster stays at " +
+    LogInfo("every member supports feature level " + std::to_string(level) + ": the cluster stays at " +
             std::to_string(backend_.machine().feature_level()) + " until " +
             FormatTime(clock_.WallNs() + static_cast<std::int64_t>(delay_ns_)) +
-            ", so that members can go back to their former build. To use what is new now: quorate upgrade finish");
+            ", so that members can still be downgraded. To enable the new features now: quorate upgrade finish");
   }
   return clock_.MonotonicNs() >= due_ns_;
 }
@@ -79,7 +79,7 @@ void FeatureLevelRaiser::Tick() {
   if (raising_ || backend_.cluster().leader != self_) return;
   raising_ = true;
   if (common_level > current_level)
-    LogInfo("every member knows feature level " + std::to_string(common_level) + ": raising the cluster to it");
+    LogInfo("every member supports feature level " + std::to_string(common_level) + ": raising the cluster to it");
   backend_.Propose({}, coord::Command{{}, coord::RaiseFeatureLevel{common_level, initial_members_}},
                    [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>&) {
                      if (!alive.expired()) raising_ = false;

@@ -210,7 +210,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                      return;
                    }
                    auto* outcome = dynamic_cast<coord::CommandOutcome*>(result.outcome.get());
-                   CHECK(outcome != nullptr) << "a command was executed without an outcome";
+                   CHECK(outcome != nullptr) << "a command was applied without an outcome";
                    // A faulty leader may have logged another command under this proposal's id.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
                    // Callers treat a command that came too late (cluster_time.h) like any lost proposal.

@@ -144,7 +144,7 @@ class GroupHostImpl final : public GroupHost {
     backend_->Propose(context, coord::Command{{}, coord::CompactRequest{revision}},
                       [revision, quiet = options_.is_space_group()](const auto& outcome) {
                         if (!quiet && outcome.ok() && outcome->status.ok())
-                          LogInfo("forgot the revisions before " + std::to_string(revision));
+                          LogInfo("compacted the revisions before " + std::to_string(revision));
                       });
   }
 

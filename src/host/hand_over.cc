@@ -15,10 +15,10 @@ void HandOver(replica::Group& group, env::Executor& executor, const env::Clock& 
     executor.Post(std::move(done));
     return;
   }
-  if (!quiet) LogInfo("handing leadership over to member " + std::to_string(to->value));
+  if (!quiet) LogInfo("transferring leadership to member " + std::to_string(to->value));
   group.TransferLeadership(*to, clock.MonotonicNs() + timeout_ns, [quiet, done = std::move(done)](replica::Fate fate) {
     if (fate != replica::Fate::kApplied && !quiet)
-      LogWarn("no other member took leadership over in time; the rest will elect");
+      LogWarn("the leadership transfer did not finish in time; the other members will hold an election");
     done();
   });
 }

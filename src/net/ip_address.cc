@@ -78,7 +78,7 @@ Result<std::vector<IpNetwork>> ParseNetworks(std::string_view list) {
     const std::optional<IpNetwork> network = ParseNetwork(part);
     if (!network) {
       return Status::InvalidArgument("\"" + std::string(part) +
-                                     "\" is no network: write it like 10.0.0.0/8, fd00::/8 or 127.0.0.1");
+                                     "\" is not a network: write it like 10.0.0.0/8, fd00::/8 or 127.0.0.1");
     }
     networks.push_back(*network);
   }

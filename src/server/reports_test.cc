@@ -135,7 +135,8 @@ TEST_F(ReportsTest, OnlyALargeApplyBacklogIsLoggedAsBehind) {
     return std::string(std::istreambuf_iterator<char>(file), {});
   };
   EXPECT_THAT(log_with_backlog(1'000), Not(HasSubstr("behind")));
-  EXPECT_THAT(log_with_backlog(1'000'000), HasSubstr("this member is behind since 5 s: 1000000 decided entries wait"));
+  EXPECT_THAT(log_with_backlog(1'000'000),
+              HasSubstr("this member has been behind for 5 s: 1000000 committed entries are waiting"));
   EXPECT_THAT(log_with_backlog(0), HasSubstr("this member has caught up"));
   EXPECT_TRUE(SetUpLog({}).ok());
   std::remove(path.c_str());

@@ -89,31 +89,39 @@ Result<std::vector<Scenario>> ChooseScenarios(const std::string& chosen,
 
 void Declare(CLI::App& app, Flags& flags) {
   app.add_option("--protocol", flags.protocol, "raft, paxos or zab")->capture_default_str();
-  app.add_option("--scenario", flags.scenario, "a file of TOML, a name of --list-scenarios, or all: each seed the next")
+  app.add_option("--scenario", flags.scenario,
+                 "a TOML file, a name from --list-scenarios, or all to use the next scenario for each seed")
       ->capture_default_str();
   auto* seed = app.add_option("--seed", flags.seed, "the one seed to run")->capture_default_str();
   auto* seeds = app.add_option("--seeds", flags.seeds, "a range of seeds, as 1..200")->excludes(seed);
-  app.add_option("--skip", flags.skip, "strikes to leave out by number, as 3,5..9: a failed run says which");
-  app.add_option("--jobs", flags.jobs, "seeds at a time")->check(CLI::Range(1, 256))->capture_default_str();
-  app.add_flag("--twice", flags.runs.twice, "run each seed twice and compare the hashes of all that happened");
-  app.add_flag("--json", flags.runs.json, "one JSON object a line");
-  app.add_flag("--brief", flags.runs.brief, "no lines for good seeds");
-  app.add_option("--except", flags.except, "a file of known failures (as tests/sim/open_seeds.txt) that are not run")
+  app.add_option("--skip", flags.skip, "numbers of the injected faults to skip, like 3,5..9; a failed run prints them");
+  app.add_option("--jobs", flags.jobs, "number of seeds to run in parallel")
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
+  app.add_flag("--twice", flags.runs.twice, "run each seed twice and compare the hashes of the two runs");
+  app.add_flag("--json", flags.runs.json, "print one JSON object per line");
+  app.add_flag("--brief", flags.runs.brief, "print no lines for seeds that pass");
+  app.add_option("--except", flags.except,
+                 "skip the known failures listed in this file (like tests/sim/open_seeds.txt)")
       ->check(CLI::ExistingFile);
-  app.add_flag("--until-stopped", flags.runs.until_stopped, "seeds from --seed on, until Ctrl-C")->excludes(seeds);
+  app.add_flag("--until-stopped", flags.runs.until_stopped, "run seeds from --seed onwards until Ctrl-C")
+      ->excludes(seeds);
   app.add_flag("--probes-required", flags.runs.probes_required, "fail when a rare branch was not reached");
   app.add_option("--report", flags.runs.report, "write the summary and the failures to this file, too");
   app.add_option("--shrink", flags.runs.shrink_runs_max, "runs to spend on shortening a failure; 0 = none")
       ->capture_default_str();
-  app.add_flag("--canary", flags.canary, "falsify one answer: the run must fail, or the checkers are asleep");
-  app.add_option("--bug", flags.bug, "switch a seeded bug on (needs a build of the `bugs` preset)");
-  app.add_option("--commit", flags.commit, "how transactions across spaces commit; alone it means their scenario")
+  app.add_flag("--canary", flags.canary, "falsify one response to test the checkers; the run must fail");
+  app.add_option("--bug", flags.bug, "enable a seeded bug (needs a build of the `bugs` preset)");
+  app.add_option("--commit", flags.commit,
+                 "commit protocol for cross-space transactions; makes transactions the default scenario")
       ->check(CLI::IsMember({"one-round", "classic"}));
   app.add_option("--trace", flags.trace, "write the run as one HTML page to this file (one seed only)");
-  app.add_flag("--list-bugs", flags.list_bugs, "the seeded bugs, where they come from and what catches them");
-  app.add_flag("--list-scenarios", flags.list_scenarios, "the scenarios that are built in");
-  app.add_option("--find-bugs", flags.find_bugs, "the first seed that catches each bug (all, a name, or a protocol's)");
-  app.add_option("--repeat", flags.repeat, "with --find-bugs: searches from so many places, and their medians")
+  app.add_flag("--list-bugs", flags.list_bugs, "list the seeded bugs, their sources and the checkers that catch them");
+  app.add_flag("--list-scenarios", flags.list_scenarios, "list the built-in scenarios");
+  app.add_option("--find-bugs", flags.find_bugs,
+                 "find the first seed that catches each bug (all, a bug's name, or a protocol)");
+  app.add_option("--repeat", flags.repeat,
+                 "with --find-bugs: search from this many starting seeds and print the medians")
       ->check(CLI::Range(1, 99));
 }
 
@@ -166,8 +174,8 @@ int SimMain(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "explore") return explore::ExploreMain(argc - 1, argv + 1);
   Flags flags;
   CLI::App app{
-      "Runs a whole cluster on simulated time, network and disks, breaks it in every way, and checks it.\n"
-      "The same seed does the same again.",
+      "Run a whole cluster with simulated time, network and disks, inject faults, and check the results.\n"
+      "The same seed always produces the same run.",
       "sim"};
   Declare(app, flags);
   try {

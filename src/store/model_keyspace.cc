@@ -30,7 +30,8 @@ Status ModelKeyspace::Load(const EngineView& view) {
 void ModelKeyspace::CheckReadable(Revision at) const {
   const Revision newest = timeline().revision + (timeline().transaction.events.empty() ? 0 : 1);
   CHECK(state_.compact_revision <= at && at <= newest)
-      << "read at revision " << at << ", readable are " << state_.compact_revision << " to " << newest;
+      << "read at revision " << at << ", but the readable revisions are " << state_.compact_revision << " to "
+      << newest;
 }
 
 std::optional<KeyValue> ModelKeyspace::Get(std::string_view key, Revision at, ReadSet* reads) const {

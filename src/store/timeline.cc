@@ -199,7 +199,8 @@ Revision TimelineImpl::History(Model model, Revision from, Revision to, std::siz
   const KeyspaceState& keyspace = keyspaces_[model]->state();
   const Revision compacted = keyspace.compact_revision;
   CHECK(compacted <= from && to <= state_.revision)
-      << "history from " << from << " to " << to << ", there is " << compacted << " to " << state_.revision;
+      << "history from " << from << " to " << to << ", but the available revisions are " << compacted << " to "
+      << state_.revision;
   if (from > to) return from - 1;
   std::size_t events = 0;
   Revision covered = to;

@@ -57,7 +57,7 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
-          startupProbe:  # a day: a restart helps no pod that waits to be taken in, or opens much data
+          startupProbe:  # one day: a restart does not help a pod that waits to join or opens a large keyspace
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 2
             failureThreshold: 43200
@@ -70,7 +70,7 @@ spec:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 3
             timeoutSeconds: 3
-          resources:  # no limit of cpu: a leader that is throttled looks dead
+          resources:  # no CPU limit: a leader that is throttled looks dead
             requests: {cpu: 250m, memory: 1Gi}
             limits: {memory: 1536Mi}
           securityContext:

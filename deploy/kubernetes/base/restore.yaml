@@ -1,4 +1,4 @@
-# Never runs by itself: it is there for `kubectl create job --from`, and refuses while the StatefulSet has pods.
+# Never runs on a schedule: it is a template for `kubectl create job --from`, and refuses to run while the StatefulSet has pods.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -30,7 +30,7 @@ spec:
               envFrom:
                 - configMapRef: {name: quorate-settings}
               env:
-                - {name: BACKUP, value: /backups}  # the newest there; or one file
+                - {name: BACKUP, value: /backups}  # a directory, whose newest backup is used, or one file
                 - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
                 - {name: QUORATE_NAME, value: quorate-0}
                 - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}

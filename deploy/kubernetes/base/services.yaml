@@ -17,7 +17,7 @@ metadata:
   labels: {app.kubernetes.io/name: quorate}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true  # nobody is ready before most have found each other
+  publishNotReadyAddresses: true  # no pod is ready until a majority have found each other
   selector: {app.kubernetes.io/name: quorate}
   ports:
     - {name: client, port: 2379, targetPort: client}

@@ -1,4 +1,4 @@
-# A CA for this cluster alone: whoever has a certificate of it is let in.
+# A CA for this cluster alone: any certificate that it signs is accepted.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -15,7 +15,7 @@ spec:
   isCA: true
   commonName: quorate-ca
   duration: 87600h
-  privateKey: {algorithm: ECDSA, rotationPolicy: Never}  # what it has signed stays good when it is renewed
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}  # issued certificates stay valid when the CA is renewed
   issuerRef: {name: quorate-self-signed}
 ---
 apiVersion: cert-manager.io/v1

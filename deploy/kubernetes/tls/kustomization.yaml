@@ -1,7 +1,7 @@
 # TLS for clients and between members, with certificates on both sides. Needs cert-manager.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-namespace: quorate  # it also stands in the names of certificates.yaml
+namespace: quorate  # also appears in the DNS names in certificates.yaml
 resources:
   - ../base
   - certificates.yaml

@@ -11,9 +11,9 @@ namespace quorate::server::etcd_file {
 Result<DatabaseLock> DatabaseLock::Acquire(const std::string& path) {
   DatabaseLock lock(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (lock.fd_ >= 0 && flock(lock.fd_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    return Status::FailedPrecondition(
-        "an etcd runs on " + path +
-        ": stop it first, or copy it while it serves: quorate import etcd ITS-ENDPOINT --to OURS (host:port each)");
+    return Status::FailedPrecondition("etcd is running on " + path +
+                                      ": stop it first, or import from the running etcd: quorate import etcd "
+                                      "ITS-ENDPOINT --to OURS (host:port each)");
   }
   return lock;
 }

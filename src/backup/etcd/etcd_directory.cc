@@ -35,12 +35,12 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
   const std::string snapshots = path + "/member/snap/";
   const std::string log = log_directory.empty() ? path + "/member/wal" : log_directory;
   if (!Exists(path + "/member")) {
-    return Status::NotFound(path + " is no data directory of an etcd: there is no " + path + "/member");
+    return Status::NotFound(path + " is not an etcd data directory: there is no " + path + "/member");
   }
   if (!Exists(log)) {
     return Status::NotFound(
         "there is no log " + log +
-        (log_directory.empty() ? ": if that etcd had a --wal-dir, name it with --etcd-wal-dir" : ""));
+        (log_directory.empty() ? ": if etcd ran with --wal-dir, pass that directory with --etcd-wal-dir" : ""));
   }
   Result<DatabaseLock> lock = DatabaseLock::Acquire(snapshots + "db");
   if (!lock.ok()) return lock.status();
@@ -55,8 +55,8 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
   if (directory->database_.empty()) return Status::NotFound("there is no database " + snapshots + "db");
   if (directory->applied_ < begin) {
     return Status::DataLoss(directory->database_ + " ends at entry " + std::to_string(directory->applied_) +
-                            ", and the log in " + log + " begins behind entry " + std::to_string(begin) +
-                            ": what is between them is missing");
+                            ", and the log in " + log + " begins after entry " + std::to_string(begin) +
+                            ": the entries in between are missing");
   }
   return directory;
 }

@@ -37,7 +37,7 @@ std::vector<WalFile> ListWalFiles(const fs::path& directory) {
 
 Result<std::unique_ptr<EtcdLog>> EtcdLog::Open(const std::string& directory) {
   const std::vector<WalFile> files = ListWalFiles(directory);
-  if (files.empty()) return Status::NotFound(directory + " has no log of an etcd");
+  if (files.empty()) return Status::NotFound(directory + " contains no etcd WAL files");
   auto log = std::make_unique<EtcdLog>();
   for (std::size_t i = 0; i < files.size(); ++i) {
     if (i > 0 && files[i].number != files[i - 1].number + 1) {
@@ -47,7 +47,8 @@ Result<std::unique_ptr<EtcdLog>> EtcdLog::Open(const std::string& directory) {
   }
   std::uint32_t crc = 0;
   for (std::size_t i = 0; i < files.size(); ++i) RETURN_IF_ERROR(log->ReadFile(i, &crc));
-  if (!log->has_metadata_) return Status::DataLoss(files.front().path + ": it does not say of which cluster it is");
+  if (!log->has_metadata_)
+    return Status::DataLoss(files.front().path + ": the log has no metadata record with the cluster id");
   return log;
 }
 
@@ -67,9 +68,10 @@ Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
   switch (record.type()) {
     case kMetadataRecord: {
       walpb::Metadata metadata;
-      if (!metadata.ParseFromString(record.data())) return files_[file]->CorruptionError("the cluster's id");
+      if (!metadata.ParseFromString(record.data()))
+        return files_[file]->CorruptionError("the metadata record cannot be parsed");
       if (has_metadata_ && metadata.cluster_id() != metadata_.cluster_id()) {
-        return files_[file]->CorruptionError("it is of another cluster than the file before it");
+        return files_[file]->CorruptionError("the cluster id differs from that of the previous file");
       }
       has_metadata_ = true;
       metadata_ = std::move(metadata);
@@ -77,12 +79,13 @@ Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
     }
     case kEntryRecord: {
       walpb::Entry entry;
-      if (!entry.ParseFromString(record.data())) return files_[file]->CorruptionError("this is no entry");
+      if (!entry.ParseFromString(record.data())) return files_[file]->CorruptionError("the entry cannot be parsed");
       return AddEntry(entry, file);
     }
     case kSnapshotRecord: {
       walpb::Snapshot snapshot;
-      if (!snapshot.ParseFromString(record.data())) return files_[file]->CorruptionError("this names no snapshot");
+      if (!snapshot.ParseFromString(record.data()))
+        return files_[file]->CorruptionError("the snapshot record cannot be parsed");
       AddSnapshot(snapshot);
       return Status::Ok();
     }
@@ -96,7 +99,7 @@ Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
 
 // An entry with an existing index comes from a new leader, and replaces the tail of the log from that index on.
 Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
-  if (entry.index() == 0) return files_[file]->CorruptionError("an entry without a number");
+  if (entry.index() == 0) return files_[file]->CorruptionError("an entry has no index");
   const std::uint64_t previous_index = entry.index() - 1;
   if (previous_index < begin_ || !has_entries_) {  // etcd purges its oldest files.
     begin_term_ = previous_index == begin_ ? begin_term_ : 0;
@@ -139,7 +142,7 @@ Status EtcdLog::Read(std::uint64_t index, const Visit& visit) {
     if (!record.ok()) return record.status();
     walpb::Entry entry;
     if (!entry.ParseFromString(record->data()) || entry.index() != begin_ + i + 1) {
-      return file.CorruptionError("the entry is another than a moment ago");
+      return file.CorruptionError("the entry changed while the log was being read");
     }
     const bool is_request = entry.type() == walpb::Entry::NORMAL;
     RETURN_IF_ERROR(visit(entry.index(), is_request ? std::string_view(entry.data()) : std::string_view()));

@@ -72,19 +72,21 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   std::size_t length = 0;
   const Result<std::string_view> frame = ReadFrame(&length);
   if (!frame.ok()) return frame.status();
-  if (frame->empty()) return torn_ ? OnTornRecord("a record goes on behind the file's end") : Result<bool>(false);
+  if (frame->empty()) return torn_ ? OnTornRecord("a record extends past the end of the file") : Result<bool>(false);
   if (!record->ParseFromArray(frame->data(), static_cast<int>(length))) {
-    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off") : CorruptionError("this is no record");
+    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off")
+                                  : CorruptionError("the record cannot be parsed");
   }
   if (record->type() == kCrcRecord) {  // Holds the running checksum of all earlier records.
-    if (*crc != 0 && record->crc() != *crc) return CorruptionError("what was before it is not what was written");
+    if (*crc != 0 && record->crc() != *crc)
+      return CorruptionError("the checksum of the preceding records does not match");
     *crc = record->crc();
     return true;
   }
   const std::uint32_t actual_crc = ExtendCrc32c(*crc, record->data());
   if (record->crc() != actual_crc) {
     return HasEmptySector(*frame) ? OnTornRecord("a record is cut off")
-                                  : CorruptionError("the record's checksum is another");
+                                  : CorruptionError("the record's checksum does not match");
   }
   *crc = actual_crc;
   return true;
@@ -97,7 +99,7 @@ Result<walpb::Record> LogFileReader::ReadAt(std::uint64_t offset) {
   if (!frame.ok()) return frame.status();
   walpb::Record record;
   if (frame->empty() || !record.ParseFromArray(frame->data(), static_cast<int>(length))) {
-    return CorruptionError("the record is another than a moment ago");
+    return CorruptionError("the record changed while the log was being read");
   }
   return record;
 }

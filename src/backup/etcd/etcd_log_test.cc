@@ -216,7 +216,7 @@ TEST(EtcdDirectoryTest, ReceivedSnapshotIsUsedWhenDatabaseIsOlderThanLog) {
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->database(), later + "/member/snap/db");
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->end(), (LogEnd{3, 60})) << "the log lost what the database has";
   const std::string missing_snapshot = MakeMember({{"db", 1}});
-  EXPECT_NE(EtcdDirectory::Open(missing_snapshot, missing_snapshot).status().message().find("begins behind entry 50"),
+  EXPECT_NE(EtcdDirectory::Open(missing_snapshot, missing_snapshot).status().message().find("begins after entry 50"),
             std::string::npos);
 }
 

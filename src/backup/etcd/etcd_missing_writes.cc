@@ -39,12 +39,12 @@ std::string DescribeMissingWrites(const std::string& path, LogIndex applied) {
   const Result<std::uint64_t> writes = CountWrites((member / "wal").string(), applied.value);
   if (!writes.ok()) {
     return path +
-           " is a member's own database, not a saved snapshot: if that etcd was killed, its last writes stand only in "
-           "its log and are missing here. To have them, name its whole data directory in place of the file";
+           " is a member's own database, not a saved snapshot: if that etcd was killed, its last writes are only in "
+           "its log and are missing here. To include them, pass its whole data directory instead of the file";
   }
   if (*writes == 0) return {};
   return path + " lacks the last " + std::to_string(*writes) +
-         " writes of that etcd, which stand only in its log. To have them, name its data directory in place of the "
+         " writes of that etcd, which are only in its log. To include them, pass its data directory instead of the "
          "file: quorate snapshot restore " +
          member.parent_path().string();
 }

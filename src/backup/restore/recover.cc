@@ -36,7 +36,7 @@ constexpr std::int64_t kMinuteNs = 60'000'000'000;
 Status CloneKeyspace(const std::string& from, const std::string& to) {
   std::error_code error;
   fs::create_directory(to, error);
-  if (error) return Status::Internal("cannot make " + to + ": " + error.message());
+  if (error) return Status::Internal("cannot create " + to + ": " + error.message());
   for (fs::recursive_directory_iterator at(from, error), end; !error && at != end; at.increment(error)) {
     const fs::path target = to / at->path().lexically_relative(from);
     if (at->path().extension() == ".sst" && ::link(at->path().c_str(), target.c_str()) == 0) continue;
@@ -69,8 +69,9 @@ class GroupRecovery {
     old.header.meta.ballot = range_.snapshot.ballot;
     RETURN_IF_ERROR(Replay(&old.header));
     if (!machine().applied() || machine().applied() < range_.snapshot.last) {
-      return Status::DataLoss(directory_ +
-                              " has no state that its log goes on from: recover another member, or restore a backup");
+      return Status::DataLoss(
+          directory_ +
+          " has no keyspace or snapshot that its log can be applied to: recover another member, or restore a backup");
     }
     report->protocol = log_->identity().protocol;
     report->old_cluster = old.header.cluster = log_->identity().cluster;
@@ -208,7 +209,7 @@ Status BecomeOwnerOf(const std::string& path) {
   struct stat owner {};
   if (::geteuid() != 0 || ::stat(path.c_str(), &owner) != 0 || owner.st_uid == 0) return Status::Ok();
   if (::setgid(owner.st_gid) == 0 && ::setuid(owner.st_uid) == 0) return Status::Ok();
-  return Status::FailedPrecondition(path + " is another user's: run this command as that one");
+  return Status::FailedPrecondition(path + " belongs to another user: run this command as that user");
 }
 
 // Builds the recovered directory, up to the commit point. FinishRecovery() then moves it into place.
@@ -219,8 +220,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
     (member.id == cluster->self ? report->self : report->peers.emplace_back()) = member;
   }
   if (!report->self.id)
-    return Status::FailedPrecondition(options.data_dir +
-                                      " does not say whose it is: start its member once with this build");
+    return Status::FailedPrecondition(
+        options.data_dir + " does not record which member it belongs to: start its member once with this build");
   std::sort(report->peers.begin(), report->peers.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   const ScratchDirectory scratch(options.data_dir + "/recovery.scratch");
   RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
@@ -235,8 +236,9 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
     for (const std::string& name : report->reachable_peers)
       peer_list.append(peer_list.empty() ? " with " : " and ").append(name);
     return Status::FailedPrecondition(
-        "no majority is lost: " + report->self.name + " is one" + (peer_list.empty() ? " by itself" : peer_list) +
-        ". Start it, and nothing is missing. Nothing was changed; --force gives the cluster up all the same");
+        "no majority is lost: " + report->self.name + " has a majority" +
+        (peer_list.empty() ? " on its own" : peer_list) +
+        ". Start it, and no data is lost. Nothing was changed; use --force to abandon the old cluster anyway");
   }
   RestoreOptions restore;
   restore.bump = options.bump;
@@ -257,7 +259,7 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
 Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name,
                                            const std::string& scratch) {
   if (std::error_code error; !fs::is_directory(directory + "/wal", error)) {
-    return Status::NotFound(directory + " is no member's data directory: it has no folder \"wal\"");
+    return Status::NotFound(directory + " is not a member's data directory: it has no folder \"wal\"");
   }
   env::AsioExecutor executor;
   const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
@@ -267,10 +269,10 @@ Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const s
   RecoverReport unused;
   RETURN_IF_ERROR(recovery.LoadState(&unused).status());
   const coord::Space* row = recovery.machine().spaces().FindByName(name);
-  if (row == nullptr) return Status::NotFound(directory + " knows no space " + name);
+  if (row == nullptr) return Status::NotFound(directory + " has no space named " + name);
   Result<SourceState> state = recovery.LoadSpace(row->group);
   if (state.status().code() == StatusCode::kDataLoss)
-    return Status::NotFound(directory + " has no whole copy of space " + name);
+    return Status::NotFound(directory + " has no complete replica of space " + name);
   return SourceSpace{*row, [state] { return state; }};
 }
 
@@ -279,8 +281,9 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   std::string marker_path = options.data_dir + "/cluster";
   if (!fs::exists(marker_path, error)) marker_path = options.data_dir + "/" + kRecoveryFolder;
   if (!fs::exists(marker_path, error)) {
-    return Status::NotFound(options.data_dir + (error ? ": " + error.message()
-                                                      : " is no member's data directory: it has no file \"cluster\""));
+    return Status::NotFound(options.data_dir + (error
+                                                    ? ": " + error.message()
+                                                    : " is not a member's data directory: it has no file \"cluster\""));
   }
   RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
   env::AsioExecutor executor;
@@ -290,7 +293,8 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   const Result<std::optional<std::string>> earlier_recovery = FinishRecovery(**disk);
   if (!earlier_recovery.ok()) return earlier_recovery.status();
   if (*earlier_recovery)
-    return Status::FailedPrecondition("an earlier recovery was interrupted, and is complete now: start the member");
+    return Status::FailedPrecondition(
+        "an earlier recovery was interrupted and has now been completed: start the member");
   RecoverReport report;
   RETURN_IF_ERROR(PrepareRecovery(**disk, options, &report));
   const Result<std::optional<std::string>> folder = FinishRecovery(**disk);

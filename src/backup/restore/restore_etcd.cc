@@ -175,7 +175,7 @@ Result<Directories> OpenDirectories(const RestoreOptions& options) {
     directories.push_back(*std::move(directory));
     if (directories.back()->log().cluster() != directories.front()->log().cluster()) {
       return Status::FailedPrecondition(directories.front()->path() + " and " + directories.back()->path() +
-                                        " are of different clusters");
+                                        " belong to different clusters");
     }
   }
   return directories;
@@ -199,16 +199,16 @@ Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::stri
   EtcdDirectory& chosen = **longest;
   if (directories->size() > 1) {
     for (const auto& directory : *directories) log_progress(DescribeLogEnd(*directory));
-    log_progress(chosen.path() + " is taken: its log would win an election");
+    log_progress(chosen.path() + " is used, because its log is the most up to date");
   }
   const bool has_majority = IncludesMajority(*directories, chosen);
   if (!has_majority && chosen.voters() > 0) {
     log_progress("warning: this etcd has " + std::to_string(chosen.voters()) +
                  " members; the last writes may be missing from " + std::to_string(directories->size()) +
-                 " of their directories. Name more than half of them if you can");
+                 " of their directories. Pass the directories of a majority if you can");
   }
   if (!chosen.log().torn_location().empty())
-    log_progress(chosen.log().torn_location() + ": a crash cut the log's last record; it does not count");
+    log_progress(chosen.log().torn_location() + ": the log's last record was cut off by a crash and is ignored");
 
   Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(chosen.database());
   if (!state.ok()) return state.status();
@@ -223,7 +223,7 @@ Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::stri
   old->header.cluster = ClusterId(cluster);
   old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, chosen.end().index));
   log_progress(chosen.database() + " ends at entry " + std::to_string(chosen.applied()) + "; " +
-               std::to_string(replay.applied_count()) + " requests of the log behind it were executed");
+               std::to_string(replay.applied_count()) + " later requests were applied from the log");
   return old;
 }
 

@@ -117,10 +117,12 @@ class ChainSearch {
   // Runs the checks that apply to every certificate in a chain. `name` is used in error messages.
   CertificateRefusal VerifyCertificate(X509* certificate, const std::string& name) const {
     const std::uint32_t flags = X509_get_extension_flags(certificate);
-    if ((flags & EXFLAG_INVALID) != 0) return {X509_V_ERR_UNSPECIFIED, name + " has damaged extensions: issue it anew"};
+    if ((flags & EXFLAG_INVALID) != 0) return {X509_V_ERR_UNSPECIFIED, name + " has damaged extensions: reissue it"};
     if ((flags & EXFLAG_CRITICAL) != 0) {
       return {X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION,
-              name + " has a critical extension that is not known here: issue it without, or not critical"};
+              name +
+                  " has a critical extension that is not known here: reissue it without the extension, or make the "
+                  "extension non-critical"};
     }
     const ASN1_TIME* const begin = X509_get0_notBefore(certificate);
     const ASN1_TIME* const end = X509_get0_notAfter(certificate);
@@ -163,9 +165,9 @@ class ChainSearch {
                                                    std::to_string(intermediates)};
     }
     if (!IsStrong(below.back(), issuer)) {
-      return {X509_V_ERR_CA_MD_TOO_WEAK, name + signed_clause +
-                                             " in a way that can be forged (SHA-1, MD5 or a key below 1024 bits): "
-                                             "issue it anew, with SHA-256"};
+      return {X509_V_ERR_CA_MD_TOO_WEAK,
+              name + signed_clause +
+                  " in a way that can be forged (SHA-1, MD5 or a key below 1024 bits): reissue it with SHA-256"};
     }
     return VerifyNameConstraints(issuer, name, below);
   }
@@ -219,9 +221,10 @@ class ChainSearch {
     const std::string trusted =
         rules_.ca_file.empty() ? "the system's list of CAs, as no file of CAs was given," : rules_.ca_file;
     return {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
-            IsSelfSigned(last) ? name + " is signed by itself, and " + trusted + " does not have it: add it there"
-                               : name + " is signed by " + QuotedIssuer(last) + ", and " + trusted +
-                                     " has no such CA: add it there, or the CAs in between to the certificate's file"};
+            IsSelfSigned(last)
+                ? name + " is signed by itself, and " + trusted + " does not have it: add it there"
+                : name + " is signed by " + QuotedIssuer(last) + ", and " + trusted +
+                      " has no such CA: add it there, or add the intermediate CAs to the certificate's file"};
   }
 
   CertificateRefusal IssuerKeyMismatch(const X509* certificate, bool issuer_is_trusted) const {

@@ -20,14 +20,14 @@ Result<std::uint32_t> ParseTtl(std::string_view text) {
   const Result<std::uint64_t> duration_ns = ParseDuration(text, kNsPerSecond);
   RETURN_IF_ERROR(duration_ns.status());
   if (*duration_ns % kNsPerSecond != 0 || *duration_ns / kNsPerSecond > INT32_MAX) {
-    return Status::InvalidArgument("a TTL is in whole seconds, and below 68 years");
+    return Status::InvalidArgument("a TTL must be in whole seconds and below 68 years");
   }
   return static_cast<std::uint32_t>(*duration_ns / kNsPerSecond);
 }
 
 Result<std::string> ParseDomain(std::string_view text) {
   if (!EncodeName(text) || text.size() > kDomainBytesMax) {
-    return Status::InvalidArgument("\"" + std::string(text) + "\" is no domain of at most 100 bytes");
+    return Status::InvalidArgument("\"" + std::string(text) + "\" is not a domain of at most 100 bytes");
   }
   if (text.ends_with('.')) text.remove_suffix(1);
   return net::LowerCase(text);
@@ -36,7 +36,7 @@ Result<std::string> ParseDomain(std::string_view text) {
 Result<std::uint64_t> ParseBytesUpTo(std::string_view text, std::uint64_t max_bytes) {
   Result<std::uint64_t> bytes = ParseBytes(text);
   if (!bytes.ok() || (*bytes >= kPlainUdpBytes && *bytes <= max_bytes)) return bytes;
-  return Status::InvalidArgument("it is between 512 and " + std::to_string(max_bytes) + " bytes");
+  return Status::InvalidArgument("must be between 512 and " + std::to_string(max_bytes) + " bytes");
 }
 
 Status ApplySetting(const std::string& key, const std::string& value, Settings& settings) {
@@ -56,7 +56,8 @@ Status ApplySetting(const std::string& key, const std::string& value, Settings& 
   if (key == "rate") return set(settings.rate_bytes, ParseBytesUpTo(value, kRateBytesMax));
   if (key == "trusted") return set(settings.trusted, net::ParseNetworks(value));
   if (key == "token_file") return set(settings.token, env::ReadTokenFile(value));
-  if (key == "recursors") return Status::InvalidArgument("other names are not resolved here: put a resolver in front");
+  if (key == "recursors")
+    return Status::InvalidArgument("recursive queries are not supported: put a resolver in front of Quorate");
   const std::string suggestion(ClosestMatch(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
                                                   "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
   return Status::InvalidArgument("there is no such setting" +

@@ -91,7 +91,7 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
   const std::optional<std::string> answer = accepts_word ? handler(input) : std::nullopt;
   if (answer) output_ += *answer;
   if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());
-  Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
+  Close(answer ? "" : "it sent an invalid ZooKeeper packet, or one larger than jute.maxbuffer");
   return true;
 }
 
@@ -194,7 +194,7 @@ void Connection::ServeQueuedReads() {
   while (!queue_.empty() && queue_.front().sequence == 0) {
     const bool write_follows = queued_reads_ < queue_.size();
     if (write_follows && output().size() > service_.options_.response_bytes_max)
-      return Close("it asks for more than it reads");
+      return Close("it sends requests faster than it reads the responses");
     QueuedRequest read = Dequeue();
     if (write_follows) {
       ServeRead(read.request, read.body, /*may_be_long=*/true);

@@ -53,7 +53,7 @@ void Connection::HandleConnect(std::string_view frame) {
   session_ = SessionId(static_cast<std::uint64_t>(in.Long()));
   handshake.password = in.Buffer().value_or("").substr(0, kPasswordBytes + 1);
   if (!in.rest().empty()) handshake.read_only = in.Bool();
-  if (!in.ok()) return Close("its first frame is no connect request");
+  if (!in.ok()) return Close("its first packet is not a connect request");
   read_only_ = service_.mode_ == Service::Mode::kReadOnly;
   if (service_.mode_ == Service::Mode::kDown || (read_only_ && !handshake.read_only.value_or(false))) return Close();
   state_ = State::kOpen;
@@ -107,7 +107,7 @@ void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord:
   if (coord::ReasonOf(status) == coord::Reason::kNotCapable) {
     return Close("the cluster's feature level is too low for znodes: see quorate upgrade check");
   }
-  if (!status.ok()) return Close("it got no session: " + status.message());
+  if (!status.ok()) return Close("its session could not be opened: " + status.message());
   sequence_ = std::get<coord::ZnodeSessionAttached>(outcome->body).sequence;
   if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // Already moved or ended.
   attached_ = true;

@@ -62,7 +62,7 @@ std::shared_ptr<Connection> Service::Accept(const std::string& peer, std::functi
   const bool full = LimitReached(connections_.size(), options_.connections_max);
   if (full || LimitReached(connections_per_address_[address], options_.connections_per_address_max)) {
     ++traffic_.connections_refused;
-    LogClose(peer, full ? "too many connections (maxCnxns)" : "too many from its address (maxClientCnxns)");
+    LogClose(peer, full ? "too many connections (maxCnxns)" : "too many connections from its address (maxClientCnxns)");
     return nullptr;
   }
   ++connections_per_address_[address];
@@ -147,7 +147,7 @@ void Service::MaintainWaitingReads() {
   for (auto it = connections_.begin(); it != connections_.end() && read_scheduler_.waits_for_memory();) {
     Connection& connection = *it++->second;
     if (connection.output().empty() || ticks_ < connection.output_progress_tick() + kUnreadOutputTicks) continue;
-    connection.Close("it does not read its answers, and other clients wait for the memory");
+    connection.Close("it does not read its responses, and other clients are waiting for the memory");
     connection.Drop();
   }
 }
@@ -201,14 +201,14 @@ void Service::DropLargest(Measure measure, const char* reason) {
 void Service::EnforceMemoryLimits() {
   while (buffered_bytes_ > options_.buffered_bytes_max) {
     DropLargest([](const Connection& candidate) { return candidate.buffered_bytes(); },
-                "too much waits for clients, and most of it for this one");
+                "client buffers exceed the memory limit, and this connection uses the most");
   }
   while (watches_.data.bytes() + watches_.children.bytes() > options_.watch_bytes_max) {
     DropLargest(
         [this](const Connection& candidate) {
           return watches_.data.WatchesOf(candidate.id()).bytes + watches_.children.WatchesOf(candidate.id()).bytes;
         },
-        "watches take too much memory, and this one's most");
+        "watches exceed the memory limit, and this connection's watches use the most");
   }
 }
 

@@ -59,7 +59,7 @@ void PeerTable::Sync() {
   MemberList dialled;
   for (const auto& [id, member] : peers) dialled.push_back(member);
   const Status updated = sinks_.transport(dialled, machine_.removed_members());
-  if (!updated.ok()) LogError("cannot follow the member table: " + updated.message());
+  if (!updated.ok()) LogError("cannot update the peer connections from the member table: " + updated.message());
   // A removed member keeps the last file that still lists it.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
   const Status written = sinks_.file(dialled);  // A leaving member's vote may be needed after a restart too.

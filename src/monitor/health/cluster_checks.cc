@@ -22,8 +22,8 @@ std::int64_t MaxOverMembers(const ClusterHealth& cluster, std::int64_t HealthRep
 }
 
 Remedy CompactRemedy(const HealthReport& report) {
-  return {Concat("Forget old revisions (", FormatBytes(report.size_bytes - report.in_use_bytes),
-                 "); watchers that are behind then read anew"),
+  return {Concat("Compact old revisions (", FormatBytes(report.size_bytes - report.in_use_bytes),
+                 "); watchers that are behind must then read their keys again"),
           Concat("quorate compact ", report.revision)};
 }
 
@@ -35,30 +35,30 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
   }
   const auto near_quota = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
   const std::string usage =
-      Concat("the keyspace has ", FormatBytes(best.size_bytes), quota > 0 ? Concat(" of ", FormatBytes(quota)) : "");
+      Concat("the keyspace uses ", FormatBytes(best.size_bytes), quota > 0 ? Concat(" of ", FormatBytes(quota)) : "");
   std::vector<Remedy> fixes;
   if (near_quota(best.in_use_bytes)) {
-    fixes.push_back(
-        {"Raise --quota-backend-bytes on every member; or delete keys and ask again", "quorate del --prefix PREFIX"});
+    fixes.push_back({"Raise --quota-backend-bytes on every member; or delete keys and run the doctor again",
+                     "quorate del --prefix PREFIX"});
   } else if (best.compact_revision < best.revision && best.size_bytes > best.in_use_bytes) {
     fixes.push_back(CompactRemedy(best));
   }
   if (best.alarm_no_space) {
-    fixes.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
-    out->push_back(
-        {Severity::kCritical, Check::kAlarm, "", Concat("the alarm NOSPACE refuses writes: ", usage), fixes});
+    fixes.push_back({"When space has been freed, disarm the alarm", "quorate alarm disarm"});
+    out->push_back({Severity::kCritical, Check::kAlarm, "",
+                    Concat("writes are refused because of the NOSPACE alarm: ", usage), fixes});
   } else if (near_quota(best.size_bytes)) {
     out->push_back({Severity::kWarning, Check::kQuota, "",
-                    Concat("the quota is near, at which writes are refused: ", usage), fixes});
+                    Concat("the quota is almost used up, and writes are refused when it is reached: ", usage), fixes});
   }
   if (best.alarm_corrupt) {
     out->push_back({Severity::kCritical,
                     Check::kAlarm,
                     "",
-                    "the alarm CORRUPT refuses requests",
+                    "requests are refused because of the CORRUPT alarm",
                     {{"Compare the hashes of all members", "quorate status"},
                      ReplaceRemedy("If one differs", ""),
-                     {"Then end the alarm", "quorate alarm disarm"}}});
+                     {"Then disarm the alarm", "quorate alarm disarm"}}});
   }
   const auto history = best.size_bytes - best.in_use_bytes;  // Znodes and locks use revisions but leave no history.
   const bool large_history =
@@ -68,20 +68,21 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
         {Severity::kWarning,
          Check::kCompaction,
          "",
-         Concat("nothing was ever compacted: all ", best.revision, " revisions are kept, and count for the quota"),
+         Concat("nothing was ever compacted: all ", best.revision, " revisions are kept and count towards the quota"),
          {CompactRemedy(best), {"Start every member with --auto-compaction-retention 1h"}}});
   }
 }
 
 void CheckTransactions(const HealthReport& best, Findings* out) {
   if (best.in_doubt_seconds <= kInDoubtSeconds) return;
-  out->push_back({Severity::kWarning,
-                  Check::kTransactions,
-                  "",
-                  Concat("a database still holds the locks of a transaction that was begun ",
-                         FormatSeconds(best.in_doubt_seconds), " ago"),
-                  {{"The status page names the database; docs/guide/transactions.md says what a person may end",
-                    "quorate dtx ls"}}});
+  out->push_back(
+      {Severity::kWarning,
+       Check::kTransactions,
+       "",
+       Concat("a database still holds the locks of a transaction that began ", FormatSeconds(best.in_doubt_seconds),
+              " ago"),
+       {{"The status page names the database; docs/guide/transactions.md explains what an operator may resolve",
+         "quorate dtx ls"}}});
 }
 
 void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
@@ -91,7 +92,7 @@ void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
         {Severity::kWarning,
          Check::kTransactions,
          member.name,
-         Concat(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
+         Concat(member.name, " has --databases, but cannot resolve abandoned transactions: ", member.recovery_problem),
          {{"Install quorate-drivers beside quorate, and read the log lines that begin with \"databases:\""}}});
   }
   // Only the members that hold a replica of a space know that space's problems.
@@ -103,8 +104,8 @@ void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
                     Check::kTransactions,
                     "",
                     Concat("recovery has a problem with the database ", problem),
-                    {{"Fix the database, or correct the file of --databases and restart the members; until then, "
-                      "prepared branches may keep their locks"}}});
+                    {{"Fix the database, or correct the --databases file and restart the members; until then, prepared "
+                      "branches may keep their locks"}}});
   }
 }
 
@@ -118,7 +119,7 @@ void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* o
                   Check::kBackup,
                   "",
                   saved_ms == 0
-                      ? Concat("no backup was saved in the ", FormatSeconds(age), " that the members remember")
+                      ? Concat("no backup was saved in the ", FormatSeconds(age), " that the members have been running")
                       : Concat("the last backup was saved ", FormatSeconds(age), " ago"),
                   {BackupRemedy("")}});
 }
@@ -142,7 +143,7 @@ void CheckClocks(const ClusterHealth& cluster, Findings* out) {
                   Concat("clocks are ", FormatSeconds((max_skew_ms + 500) / 1000),
                          " apart: ", FormatNames({ahead.begin(), ahead.end()}), " ahead of ",
                          FormatNames({behind.begin(), behind.end()}),
-                         ". Leases do not mind; certificates, JWTs and restores to a moment do"),
+                         ". This does not affect leases, but it affects certificates, JWTs and point-in-time restores"),
                   {{"On each machine", "timedatectl set-ntp true"}}});
 }
 
@@ -156,7 +157,7 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
     if (report != nullptr) {
       names_by_version[report->version].push_back(report->name);
     } else if (peer.reachable && best.mixed_versions_seconds > 0) {
-      names_by_version["an older one"].push_back(cluster.NameOf(peer.id));
+      names_by_version["an older version"].push_back(cluster.NameOf(peer.id));
     }
   }
   if (names_by_version.size() > 1) {
@@ -168,15 +169,15 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
                     Check::kVersions,
                     "",
                     Concat("versions have been mixed for ", FormatSeconds(seconds), ": ", list),
-                    {{"Upgrade the rest, one at a time; before each", "quorate upgrade check"}}});
+                    {{"Upgrade the remaining members one at a time; before each one, run", "quorate upgrade check"}}});
   } else if (raise_pending) {
-    out->push_back(
-        {Severity::kNote,
-         Check::kVersions,
-         "",
-         Concat("every member knows more than feature level ", best.feature_level, ", which the cluster still keeps"),
-         {{"To see until when you can go back", "quorate upgrade check"},
-          {"To go on now, for good", "quorate upgrade finish"}}});
+    out->push_back({Severity::kNote,
+                    Check::kVersions,
+                    "",
+                    Concat("every member supports a higher feature level than ", best.feature_level,
+                           ", but the cluster has not raised its level yet"),
+                    {{"To see how long a downgrade remains possible", "quorate upgrade check"},
+                     {"To raise the level now, which cannot be undone", "quorate upgrade finish"}}});
   }
 }
 
@@ -185,13 +186,13 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
   const std::int64_t voters = best.VoterCount();
   // If there is a learner, the number of voters is probably about to change.
   if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
-    out->push_back(
-        {Severity::kWarning,
-         Check::kEvenVoters,
-         "",
-         Concat(voters, " voters bear no more losses than ", voters - 1, ", and a split into halves stops both"),
-         {{"While all are well, add one", "quorate member add NAME --peer HOST:PORT"},
-          {"Or remove one", "quorate member remove NAME"}}});
+    out->push_back({Severity::kWarning,
+                    Check::kEvenVoters,
+                    "",
+                    Concat(voters, " voters tolerate no more failures than ", voters - 1,
+                           ", and an even network split stops both halves"),
+                    {{"While all members are healthy, add one", "quorate member add NAME --peer HOST:PORT"},
+                     {"Or remove one", "quorate member remove NAME"}}});
   }
   if (cluster.IsLocalCluster()) return;
   std::map<std::string, std::vector<std::string>> names_by_machine;
@@ -205,7 +206,7 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kSameMachine,
                     "",
-                    Concat(FormatNames(names), " run on one machine: without it there is no majority"),
+                    Concat(FormatNames(names), " run on one machine: if it fails, the cluster loses its majority"),
                     {{"Move them to machines of their own, one at a time",
                       Concat("quorate member replace ", ShellQuote(names.back()), " --peer HOST:PORT")}}});
   }

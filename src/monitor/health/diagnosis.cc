@@ -69,18 +69,18 @@ Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds)
 }
 
 Remedy ReplaceRemedy(const std::string& condition, const std::string& name) {
-  return {Concat(condition, ", give its place to a new member and start that with an empty directory"),
+  return {Concat(condition, ", replace the member and start the new one with an empty data directory"),
           Concat("quorate member replace ", ShellQuote(name, "NAME"))};
 }
 
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir) {
   return {Concat(condition,
-                 " and begin a new cluster from what it has; the newest writes may be missing (docs/guide/drills.md)"),
+                 " and start a new cluster from its data; the newest writes may be missing (docs/guide/drills.md)"),
           Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
 }
 
 Remedy BackupRemedy(const std::string& folder) {
-  return {"Keep this running on another machine than the members' (docs/guide/operate.md)",
+  return {"Keep this running on a machine that hosts no member (docs/guide/operate.md)",
           Concat("quorate snapshot save --to ", ShellQuote(folder, "FOLDER"), " --every 1h --keep 24")};
 }
 

@@ -23,7 +23,7 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const std::string free_space =
       Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
   const Remedy free_up_space{
-      "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
+      "Enlarge that disk or delete other files on it, but never files in the data directory; no restart is needed",
       Concat("df -h ", ShellQuote(member.data_dir))};
   if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
     Finding finding{Severity::kCritical,
@@ -35,14 +35,15 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
     if (disk.free_bytes > needed_bytes) finding.message += ", so its user's quota or the inodes are used up";
     if (member.leader && member.leader == member.id && member.VoterCount() > 2) {
       finding.fixes.push_back(
-          {"It leads, so all writes fail. Meanwhile let one lead that has room", "quorate move-leader NAME"});
+          {"It is the leader, so all writes fail. Meanwhile, transfer leadership to a member with free disk space",
+           "quorate move-leader NAME"});
     }
     out->push_back(std::move(finding));
   } else if (size_known && disk.free_bytes < needed_bytes) {
     out->push_back({Severity::kWarning,
                     Check::kDiskSpace,
                     member.name,
-                    Concat(member.name, " has little room: ", free_space, ", log and snapshots may need ",
+                    Concat(member.name, " is low on disk space: ", free_space, ", and the log and snapshots may need ",
                            FormatBytes(needed_bytes)),
                     {free_up_space}});
   }
@@ -55,30 +56,32 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
                     member.name,
                     Concat("the disk of ", member.name, " hangs: a sync has not returned for ",
                            FormatSeconds(member.sync_in_flight_ms / 1000)),
-                    {{"See what its kernel says", "dmesg --level err,warn"},
+                    {{"Check the kernel log on its machine", "dmesg --level err,warn"},
                      ReplaceRemedy("If the disk is failing", member.name)}});
   } else if (member.syncs >= kSyncSamplesMin && member.sync_mean_us >= kSlowSyncUs) {
-    out->push_back(
-        {Severity::kWarning,
-         Check::kSlowDisk,
-         member.name,
-         Concat("the disk of ", member.name, " is slow: in the last minute a sync took ", member.sync_mean_us / 1000,
-                " ms on average, and every write waits for one"),
-         {{"Give it a disk of its own that syncs in under 10 ms; see what else uses this one", "iostat -x 1"}}});
+    out->push_back({Severity::kWarning,
+                    Check::kSlowDisk,
+                    member.name,
+                    Concat("the disk of ", member.name, " is slow: in the last minute a sync took ",
+                           member.sync_mean_us / 1000, " ms on average, and every write waits for one"),
+                    {{"Give the member a dedicated disk that syncs in under 10 ms. To see the load on the current disk",
+                      "iostat -x 1"}}});
   }
   if (member.installing) {
-    out->push_back({Severity::kWarning,
-                    Check::kBehind,
-                    member.name,
-                    Concat(member.name, " is being filled with the leader's snapshot, and answers no reads until then"),
-                    {{"Wait, and stop no other member meanwhile; --snapshot-rate of the leader bounds the speed"}}});
+    out->push_back(
+        {Severity::kWarning,
+         Check::kBehind,
+         member.name,
+         Concat(member.name, " is loading a snapshot from the leader, and serves no reads until it has finished"),
+         {{"Wait, and do not stop another member meanwhile; the leader's --snapshot-rate limits the speed"}}});
   } else if (member.lag_seconds >= kBehindSeconds) {
     out->push_back(
         {Severity::kWarning,
          Check::kBehind,
          member.name,
          Concat(member.name, " is ", member.lag_entries, " entries and ", FormatSeconds(member.lag_seconds), " behind"),
-         {{"If that does not shrink it needs a faster disk or link, more --memory, or less load; compare",
+         {{"If the lag does not shrink, the member needs a faster disk or network, more --memory, or less load. To "
+           "compare the members",
            "quorate status"}}});
   }
 }
@@ -87,7 +90,7 @@ void CheckCertificate(const HealthReport& member, const Certificate& certificate
   const std::string subject = Concat("the certificate in ", certificate.flag, " of ", member.name,
                                      certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
   const Remedy renew{
-      "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
+      "Replace the files with renewed ones; they are reloaded without a restart. To see the names and the issuer",
       Concat("openssl x509 -noout -text -in ", ShellQuote(certificate.file, "FILE"))};
   const std::int64_t seconds_left = certificate.not_after - member.wall_ms / 1000;
   if (!certificate.problem.empty()) {
@@ -95,18 +98,18 @@ void CheckCertificate(const HealthReport& member, const Certificate& certificate
                     Check::kCertificate,
                     member.name,
                     Concat(subject, " cannot be used: ", certificate.problem),
-                    {{"Mend the files: a member that runs keeps the old ones, but does not start again"}}});
+                    {{"Fix the files: a running member keeps using the old certificate, but cannot be restarted"}}});
   } else if (seconds_left <= 0) {
     out->push_back({Severity::kCritical,
                     Check::kCertificate,
                     member.name,
-                    Concat(subject, " ended ", FormatSeconds(-seconds_left), " ago: every new connection fails"),
+                    Concat(subject, " expired ", FormatSeconds(-seconds_left), " ago: every new connection fails"),
                     {renew}});
   } else if (seconds_left < kRenewSeconds) {
     out->push_back({Severity::kWarning,
                     Check::kCertificate,
                     member.name,
-                    Concat(subject, " ends in ", FormatSeconds(seconds_left)),
+                    Concat(subject, " expires in ", FormatSeconds(seconds_left)),
                     {renew}});
   }
 }
@@ -117,15 +120,15 @@ void CheckDescriptors(const HealthReport& member, Findings* out) {
   Finding finding{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
                   Check::kDescriptors,
                   member.name,
-                  Concat(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
-                         " clients; it has ", member.connections),
+                  Concat(member.name, " may open ", member.open_files_max, " files and accepts up to ",
+                         member.connections_max, " client connections; it has ", member.connections),
                   {}};
   if (member.open_files_max < member.connections_max + kOpenFilesMin) {
     finding.fixes.push_back(
-        {"Start it again with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
+        {"Restart it with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
   } else {
     finding.fixes.push_back(
-        {"Spread clients over all members, and see whether one leaves connections open", "ss -tn state established"});
+        {"Spread clients over all members, and check whether a client leaks connections", "ss -tn state established"});
   }
   out->push_back(std::move(finding));
 }
@@ -138,8 +141,8 @@ void CheckPorts(const HealthReport& member, Findings* out) {
                   member.name,
                   Concat(member.name, " cannot open ", ports,
                          " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
-                  {{"See on its machine what has the port", "ss -lntup"},
-                   {"Or give the space another", "quorate space update --help"}}});
+                  {{"Check on its machine which process uses the port", "ss -lntup"},
+                   {"Or give the space another port", "quorate space update --help"}}});
 }
 
 }  // namespace
@@ -154,8 +157,8 @@ void CheckMember(const HealthReport& member, Findings* out) {
   out->push_back({Severity::kNote,
                   Check::kReplaced,
                   member.name,
-                  Concat(member.name, " once came back with data that was out of date, and has joined anew"),
-                  {{"What it had then is kept on its machine, and is not needed",
+                  Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
+                  {{"The outdated data is still on its machine and can be deleted",
                     Concat("rm -r ", ShellQuote(member.data_dir), "/", ShellQuote(member.archive_folder))}}});
 }
 

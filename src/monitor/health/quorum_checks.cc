@@ -32,44 +32,45 @@ std::string FormatUrlAndProblem(const MemberStatus& peer) {
 }
 
 Remedy RenewRemedy() {
-  return {"Mend the members' certificates (docs/guide/troubleshoot.md); new files are taken up without a restart"};
+  return {"Fix the members' certificates (docs/guide/troubleshoot.md); new files are loaded without a restart"};
 }
 
 Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& peer) {
   const std::string name = cluster.NameOf(peer.id);
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
   if (peer.rolled_back) {
-    return {
-        Severity::kWarning,
-        Check::kReplaced,
-        name,
-        Concat(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
-        {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
+    return {Severity::kWarning,
+            Check::kReplaced,
+            name,
+            Concat(name,
+                   " came back with an older copy of its disk or an empty one, and cannot take part under its old id"),
+            {{"Leave it running: it rejoins automatically as a new member as soon as the others have a majority "
+              "without it"}}};
   }
   if (peer.name.empty()) {
-    return {
-        Severity::kWarning,
-        Check::kReplaced,
-        name,
-        Concat("member ", name, " was added or took another's place, and has not started", FormatUrlAndProblem(peer)),
-        {{"Start it there with an empty directory and --join"},
-         {"If it is not wanted", Concat("quorate member remove ", name)}}};
+    return {Severity::kWarning,
+            Check::kReplaced,
+            name,
+            Concat("member ", name, " was added or replaced another member, and has not started",
+                   FormatUrlAndProblem(peer)),
+            {{"Start it there with an empty directory and --join"},
+             {"If it is not wanted", Concat("quorate member remove ", name)}}};
   }
   Finding finding{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
-  if (peer.silent_ms >= 0) finding.message += Concat(", last heard ", FormatSeconds(peer.silent_ms / 1000), " ago");
+  if (peer.silent_ms >= 0) finding.message += Concat(", last seen ", FormatSeconds(peer.silent_ms / 1000), " ago");
   finding.message += FormatUrlAndProblem(peer);
   if (has_leader && peer.is_voter &&
       cluster.best_report().ReachableVoterCount() == cluster.best_report().VoterCount() / 2 + 1) {
-    finding.message += "; one more loss stops the cluster";
+    finding.message += "; one more failure stops the cluster";
   }
   if (IsTlsProblem(peer.problem) || HasExpiredPeerCertificate(cluster.best_report())) {
     finding.fixes = {RenewRemedy()};
     return finding;
   }
   finding.fixes = {
-      {"Start it. If it does not start, read its log and ask on its machine", "quorate doctor --data-dir DIR"}};
+      {"Start it. If it does not start, read its log and run this on its machine", "quorate doctor --data-dir DIR"}};
   if (peer.problem == kSilentPeerProblem)
-    finding.fixes = {{"Its process or machine stands still, or the network drops everything: look there"}};
+    finding.fixes = {{"Check whether its process or machine is frozen, or the network drops all packets"}};
   if (has_leader) finding.fixes.push_back(ReplaceRemedy("If its machine or disk is gone", name));
   return finding;
 }
@@ -85,23 +86,25 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
       if (other > &member || other->CanReach(member.id)) unreachable.push_back(other->name + FormatUrlAndProblem(peer));
     }
     if (!unreachable.empty())
-      broken_links +=
-          Concat(broken_links.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(unreachable));
+      broken_links += Concat(broken_links.empty() ? "" : "; ", member.name, " cannot reach ", FormatNames(unreachable));
   }
   if (broken_links.empty()) return;
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
-  Finding finding{has_leader ? Severity::kWarning : Severity::kCritical,
-                  Check::kSplit,
-                  "",
-                  Concat(has_leader ? "members run and are cut off from each other: "
-                                    : "the members are split, and nothing is written: ",
-                         broken_links),
-                  {HasTlsFailure(cluster)
-                       ? RenewRemedy()
-                       : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
+  Finding finding{
+      has_leader ? Severity::kWarning : Severity::kCritical,
+      Check::kSplit,
+      "",
+      Concat(has_leader ? "members are running but cut off from each other: "
+                        : "the members are split, and nothing is written: ",
+             broken_links),
+      {HasTlsFailure(cluster)
+           ? RenewRemedy()
+           : Remedy{
+                 "Repair the network between their peer ports, in both directions: check routes, firewalls and DNS"}}};
   if (!has_leader)
     finding.fixes.push_back(
-        {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/guide/drills.md)"});
+        {"The cluster then resumes automatically. Do not recover or replace any member: nothing is lost "
+         "(docs/guide/drills.md)"});
   out->push_back(std::move(finding));
 }
 
@@ -124,14 +127,15 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
     if (!peer.rolled_back) names.push_back(cluster.NameOf(peer.id));
   }
   if (std::ssize(names) >= needed - up) {
-    finding.fixes.push_back({Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "",
-                                    FormatNames(names), ": the cluster then goes on by itself, and nothing is lost")});
     finding.fixes.push_back(
-        {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
-         "sides"});
+        {Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "", FormatNames(names),
+                ": the cluster then resumes automatically, and nothing is lost")});
+    finding.fixes.push_back(
+        {"A network partition looks the same from here: check on their machines whether they are running, and never "
+         "recover on both sides"});
   }
   finding.fixes.push_back(RecoverRemedy(
-      Concat("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
+      Concat("Only if they are permanently lost: stop ", best.name, up > 1 ? ", which is the most up to date," : ""),
       best.data_dir));
   return finding;
 }
@@ -147,12 +151,13 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
       out->push_back(MissingMemberFinding(cluster, peer));
       if (peer.is_voter) down_voters.push_back(peer);
     } else if (!peer.is_voter) {
-      out->push_back({Severity::kNote,
-                      Check::kBehind,
-                      name,
-                      Concat(name, " learns and has no vote"),
-                      {{"A new member gets one when it has caught up; one that was added with --learner by",
-                        Concat("quorate member promote ", ShellQuote(name))}}});
+      out->push_back(
+          {Severity::kNote,
+           Check::kBehind,
+           name,
+           Concat(name, " is a learner and has no vote"),
+           {{"A new member becomes a voter when it has caught up. If it was added with --learner, promote it",
+             Concat("quorate member promote ", ShellQuote(name))}}});
     }
   }
   for (const HealthReport& member : cluster.reports()) {
@@ -160,7 +165,7 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kReplaced,
                     member.name,
-                    Concat(member.name, " still runs, but was removed or replaced"),
+                    Concat(member.name, " is still running, but was removed or replaced"),
                     {{"Stop it, and take it out of the clients' endpoints"}}});
   }
   if (!best.leader && 2 * std::ssize(down_voters) >= best.VoterCount())
@@ -172,8 +177,9 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
       {Severity::kCritical,
        Check::kQuorum,
        "",
-       Concat("no leader for ", FormatSeconds(best.leaderless_seconds), ", though a majority is up and linked"),
-       {{"Ask again in a moment. If it lasts, disks or links are too slow for --election-timeout: raise it on all"}}});
+       Concat("no leader for ", FormatSeconds(best.leaderless_seconds), ", though a majority is up and connected"),
+       {{"Check again in a moment. If this persists, the disks or the network are too slow for --election-timeout: "
+         "raise it on all members"}}});
 }
 
 }  // namespace quorate::server::health

@@ -146,16 +146,16 @@ double RecoveryReport::OldestPreparedAgeSeconds() {
 
 void RecoveryReport::AddMetrics(Exposition* out) {
   const txn::RecoveryReport& report = Refresh();
-  out->Gauge("quorate_transactions_recovery", "1 while somebody ends what programs have left in databases",
+  out->Gauge("quorate_transactions_recovery", "1 while a recovery process is running to resolve abandoned transactions",
              report.reporter.empty() ? 0 : 1);
   out->Gauge("quorate_transactions_oldest_in_doubt_seconds",
-             "since the oldest transaction was made of which a database still holds a branch; 0: there is none",
+             "age of the oldest transaction that still has a prepared branch in a database; 0 if there is none",
              OldestPreparedAgeSeconds());
   out->Gauge("quorate_transactions_drivers_failing", "1 while --databases is set and quorate-drivers does not work",
              RecoveryProblem().empty() ? 0 : 1);
   out->Gauge(
       "quorate_transactions_database_problems",
-      "databases that recovery cannot reach, cannot end a branch in, or does not know, or that wait for recovery",
+      "databases that recovery cannot reach, cannot resolve a branch in, or does not know, or that wait for recovery",
       static_cast<double>(DatabaseProblems().size()));
   if (report.reporter.empty() || report.databases.empty()) return;
   const auto add_per_database = [&](std::string_view name, std::string_view help, const auto& value) {
@@ -164,15 +164,16 @@ void RecoveryReport::AddMetrics(Exposition* out) {
       out->Sample(name, "database=\"" + line.name + "\"", static_cast<double>(value(line)));
     }
   };
-  add_per_database("quorate_transactions_prepared", "branches that a database holds",
+  add_per_database("quorate_transactions_prepared", "prepared branches in the database",
                    [](const txn::DatabaseSummary& line) { return line.prepared; });
   add_per_database("quorate_transactions_for_people",
-                   "of those: what only a person can end, since something was restored",
+                   "prepared branches that an operator must resolve, because the store or the database was restored",
                    [](const txn::DatabaseSummary& line) { return line.needs_operator; });
   add_per_database("quorate_transactions_missing",
-                   "transactions that a person has decided, and of which the database held no branch: it may not agree",
+                   "transactions that an operator decided and that had no branch in the database; its data may not "
+                   "match the decision",
                    [](const txn::DatabaseSummary& line) { return line.missing; });
-  add_per_database("quorate_transactions_trouble", "1 while a database does not answer, or does not let go of a branch",
+  add_per_database("quorate_transactions_trouble", "1 while a database does not answer, or refuses to resolve a branch",
                    [](const txn::DatabaseSummary& line) { return line.problem.empty() ? 0 : 1; });
 }
 

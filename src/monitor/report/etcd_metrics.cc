@@ -61,21 +61,21 @@ void AddServer(const MetricsSources& sources, Exposition* out) {
   numbers.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 is yes.", status.leadership.leader ? 1 : 0);
   numbers.Gauge("etcd_server_is_leader", "Whether this member leads: 1 is yes.", leads ? 1 : 0);
   const std::vector<ReplicaId>& learners = sources.group.membership().learners;
-  numbers.Gauge("etcd_server_is_learner", "Whether this member only learns: 1 is yes.",
+  numbers.Gauge("etcd_server_is_learner", "Whether this member is a learner: 1 is yes.",
                 std::count(learners.begin(), learners.end(), sources.self));
-  out->Head("etcd_server_id", "Which member this is.", "gauge");
+  out->Head("etcd_server_id", "The id of this member, in the label server_id.", "gauge");
   out->Sample("etcd_server_id", LabelOf("server_id", sources.self), 1);
-  numbers.Counter("etcd_server_leader_changes_seen_total", "Leaders that this member has seen come.",
+  numbers.Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
                   sources.leaders());
-  numbers.Gauge("etcd_server_proposals_committed_total", "Decided proposals.", status.commit.value);
-  numbers.Gauge("etcd_server_proposals_applied_total", "Executed proposals.", status.applied.value);
+  numbers.Gauge("etcd_server_proposals_committed_total", "Committed proposals.", status.commit.value);
+  numbers.Gauge("etcd_server_proposals_applied_total", "Applied proposals.", status.applied.value);
   numbers.Gauge("etcd_server_proposals_pending", "Proposals without an answer yet.", status.proposals_pending);
   numbers.Counter("etcd_server_proposals_failed_total", "Proposals that failed.", status.proposals_failed);
   const frontend::etcd::HealthAnswers& health = sources.frontend.health_answers();
-  numbers.Counter("etcd_server_health_success", "Times that /health said yes.", health.healthy);
-  numbers.Counter("etcd_server_health_failures", "Times that /health said no.", health.unhealthy);
+  numbers.Counter("etcd_server_health_success", "Successful /health checks.", health.healthy);
+  numbers.Counter("etcd_server_health_failures", "Failed /health checks.", health.unhealthy);
   if (sources.quota_bytes > 0) {
-    numbers.Gauge("etcd_server_quota_backend_bytes", "What the keyspace may have.", sources.quota_bytes);
+    numbers.Gauge("etcd_server_quota_backend_bytes", "The quota of the keyspace, in bytes.", sources.quota_bytes);
   }
 }
 
@@ -84,12 +84,12 @@ void AddVersions(Exposition* out) {
   const frontend::etcd::Options speaks;
   const auto version = [out](const std::string& whose, const std::string& value) {
     const std::string name = "etcd_" + whose + "_version";
-    out->Head(name, "Which version it speaks as: 1 is this one.", "gauge");
+    out->Head(name, "The etcd version reported to clients, in the label. Always 1.", "gauge");
     out->Sample(name, whose + "_version=\"" + value + "\"", 1);
   };
   version("server", speaks.server_version);
   version("cluster", speaks.cluster_version.substr(0, speaks.cluster_version.rfind('.')));
-  out->Head("quorate_build_info", "Which build this is: 1 is this one.", "gauge");
+  out->Head("quorate_build_info", "The version and commit of this build, in the labels. Always 1.", "gauge");
   out->Sample("quorate_build_info",
               "version=\"" + std::string(Version()) + "\",commit=\"" + std::string(Commit()) + "\"", 1);
 }
@@ -102,11 +102,12 @@ void AddKeyspace(const MetricsSources& sources, Exposition* out) {
   numbers.Gauge("etcd_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
   numbers.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
   numbers.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", kSize, machine.size_bytes());
-  numbers.Gauge("etcd_debugging_mvcc_keys_total", "Keys that are there.", stats.keyspace.live_keys);
+  numbers.Gauge("etcd_debugging_mvcc_keys_total", "Number of live keys.", stats.keyspace.live_keys);
   numbers.Counter("etcd_mvcc_put_total", "Keys written.", stats.keyspace.puts);
   numbers.Counter("etcd_mvcc_delete_total", "Keys deleted.", stats.keyspace.deletes);
   numbers.Gauge("etcd_debugging_mvcc_current_revision", "The keyspace's revision.", machine.revision());
-  numbers.Gauge("etcd_debugging_mvcc_compact_revision", "Revisions below are gone.", machine.compact_revision());
+  numbers.Gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.",
+                machine.compact_revision());
   numbers.Gauge("etcd_debugging_mvcc_watcher_total", "Watches.", machine.watches().size());
 }
 
@@ -123,7 +124,7 @@ void AddPeers(const MetricsSources& sources, Exposition* out) {
   for (const auto& [id, peer] : peers) {
     out->Sample("etcd_network_peer_sent_failures_total", LabelOf("To", id), static_cast<double>(peer.failures));
   }
-  out->Head("etcd_network_peer_round_trip_time_seconds", "How long the way to the member and back takes.", "histogram");
+  out->Head("etcd_network_peer_round_trip_time_seconds", "Round-trip time to the member.", "histogram");
   for (const auto& [id, times] : sources.peer_times.times()) {
     out->Samples("etcd_network_peer_round_trip_time_seconds", LabelOf("To", id), times);
   }
@@ -179,7 +180,7 @@ void AddCalls(const ThreadCounters& reactors, Exposition* out) {
                   static_cast<double>(method.ended[code]));
     }
   }
-  out->Head("grpc_server_handling_seconds", "How long the calls took that have ended.", "histogram");
+  out->Head("grpc_server_handling_seconds", "Duration of completed calls.", "histogram");
   std::map<std::string, std::vector<TimeHistogram>> times;
   for (const ThreadCounters::Thread& thread : reactors.threads()) {
     for (const auto& [path, method] : thread.metrics.methods) times[path].push_back(method.times);
@@ -196,9 +197,9 @@ void AddProcess(Exposition* out) {
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
   numbers.Gauge("process_open_fds", "Open file descriptors.", open);
-  numbers.Gauge("process_max_fds", "How many there may be.", limit.rlim_cur);
+  numbers.Gauge("process_max_fds", "Maximum number of open file descriptors.", limit.rlim_cur);
   numbers.Gauge("os_fd_used", "Open file descriptors.", open);
-  numbers.Gauge("os_fd_limit", "How many there may be.", limit.rlim_cur);
+  numbers.Gauge("os_fd_limit", "Maximum number of open file descriptors.", limit.rlim_cur);
 }
 
 }  // namespace

@@ -8,37 +8,38 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
   const auto gauge = [out](const char* name, const char* help, auto value) {
     out->Gauge(name, help, static_cast<double>(value));
   };
-  gauge("quorate_uptime_seconds", "since this member began to serve", report.uptime_seconds);
+  gauge("quorate_uptime_seconds", "time since this member began to serve", report.uptime_seconds);
   gauge("quorate_voters", "members that vote", report.VoterCount());
-  gauge("quorate_voters_reached", "voters that this member hears, itself included", report.ReachableVoterCount());
-  gauge("quorate_lag_seconds", "since this member heard of the oldest decided entry that it has not executed",
+  gauge("quorate_voters_reached", "voters that this member can reach, including itself", report.ReachableVoterCount());
+  gauge("quorate_lag_seconds", "time since this member learned of the oldest committed entry that it has not applied",
         report.lag_seconds);
-  gauge("quorate_versions_mixed_seconds", "for so long another member has had another version",
+  gauge("quorate_versions_mixed_seconds", "how long another member has been running a different version",
         report.mixed_versions_seconds);
-  gauge("quorate_auto_compaction", "1 when old revisions are forgotten by themselves", report.auto_compaction);
-  gauge("quorate_connections_max", "client connections that this member takes", report.connections_max);
-  gauge("quorate_disk_full", "1 while writes are refused for want of room on the disk", report.disk_full);
-  gauge("quorate_disk_sync_waiting_seconds", "so long the sync that is under way has taken",
+  gauge("quorate_auto_compaction", "1 if automatic compaction is enabled", report.auto_compaction);
+  gauge("quorate_connections_max", "maximum number of client connections", report.connections_max);
+  gauge("quorate_disk_full", "1 while writes are refused because the disk is full", report.disk_full);
+  gauge("quorate_disk_sync_waiting_seconds", "how long the current disk sync has been running",
         report.sync_in_flight_ms / 1e3);
   gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
         report.integrity.quarantined);
   gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",
         report.integrity.differing);
   if (report.disk.size_bytes > 0) {
-    gauge("quorate_disk_free_bytes", "on the data directory's file system", report.disk.free_bytes);
-    gauge("quorate_disk_size_bytes", "of the data directory's file system", report.disk.size_bytes);
+    gauge("quorate_disk_free_bytes", "free space on the data directory's file system", report.disk.free_bytes);
+    gauge("quorate_disk_size_bytes", "size of the data directory's file system", report.disk.size_bytes);
   }
   gauge("quorate_backup_age_seconds",
-        "since a client took a whole snapshot from any member; if none was seen, since the start",
+        "time since a client saved a complete snapshot from any member; the uptime if no backup is known",
         report.backup_ms == 0 ? report.uptime_seconds : (report.wall_ms - report.backup_ms) / 1000);
   std::int64_t behind_ms = 0;
   for (const health::MemberStatus& peer : report.members) behind_ms = std::max(behind_ms, peer.clock_ahead_ms);
-  gauge("quorate_clock_behind_seconds", "by so much at least another member's clock is ahead", behind_ms / 1e3);
+  gauge("quorate_clock_behind_seconds", "lower bound on how far another member's clock is ahead of this member's",
+        behind_ms / 1e3);
   out->Head("quorate_alarm", "1 while the alarm is raised", "gauge");
   out->Sample("quorate_alarm", "type=\"NOSPACE\"", report.alarm_no_space ? 1 : 0);
   out->Sample("quorate_alarm", "type=\"CORRUPT\"", report.alarm_corrupt ? 1 : 0);
   if (report.certificates.empty()) return;
-  out->Head("quorate_certificate_remaining_seconds", "until the certificate ends; 0 if its file cannot be used",
+  out->Head("quorate_certificate_remaining_seconds", "time until the certificate expires; 0 if its file cannot be used",
             "gauge");
   for (const health::Certificate& certificate : report.certificates) {
     const std::int64_t seconds_left = certificate.problem.empty() ? certificate.not_after - report.wall_ms / 1000 : 0;

@@ -21,24 +21,24 @@ void AddGroup(const replica::GroupStatus& status, Exposition* out) {
   out->Gauge("quorate_has_leader", "1 when this member knows a leader", status.leadership.leader ? 1 : 0);
   out->Gauge("quorate_ballot", "the leadership generation: Raft's term",
              static_cast<double>(status.leadership.ballot.number));
-  out->Gauge("quorate_commit_index", "decided up to this position", static_cast<double>(status.commit.value));
-  out->Gauge("quorate_applied_index", "executed up to this position", static_cast<double>(status.applied.value));
+  out->Gauge("quorate_commit_index", "index of the last committed log entry", static_cast<double>(status.commit.value));
+  out->Gauge("quorate_applied_index", "index of the last applied log entry", static_cast<double>(status.applied.value));
   out->Gauge("quorate_proposals_pending", "proposals of this member's clients without an answer yet",
              static_cast<double>(status.proposals_pending));
   out->Counter("quorate_proposals_failed_total", "proposals answered with an error or an unknown outcome",
                static_cast<double>(status.proposals_failed));
-  out->Gauge("quorate_apply_queue_bytes", "decided and not yet executed",
+  out->Gauge("quorate_apply_queue_bytes", "bytes of entries that are committed but not yet applied",
              static_cast<double>(status.apply_queue_bytes));
   out->Gauge("quorate_log_first_index", "the oldest entry that can still be sent to a member that is behind",
              static_cast<double>(status.log_first.value));
-  out->Counter("quorate_snapshot_sent_bytes_total", "of snapshots sent to other members",
+  out->Counter("quorate_snapshot_sent_bytes_total", "bytes of snapshots sent to other members",
                static_cast<double>(status.snapshot_bytes_sent));
   out->Counter("quorate_snapshot_sending_seconds_total",
-               "of transfers of snapshots to other members, each since the member began to take it",
+               "time spent sending snapshots, each counted from when the other member began to receive it",
                static_cast<double>(status.snapshot_sending_ns) / 1e9);
-  out->Counter("quorate_snapshot_received_bytes_total", "of snapshots that other members sent",
+  out->Counter("quorate_snapshot_received_bytes_total", "bytes of snapshots received from other members",
                static_cast<double>(status.snapshot_bytes_received));
-  out->Counter("quorate_snapshots_installed_total", "snapshots that took the place of the state",
+  out->Counter("quorate_snapshots_installed_total", "snapshots that replaced this member's state",
                static_cast<double>(status.snapshots_installed));
 }
 
@@ -46,16 +46,16 @@ void AddPeers(const env::TcpTransportCounters& counters, std::uint64_t dropped, 
   const auto counter = [out](const char* name, const char* help, std::uint64_t value) {
     out->Counter(name, help, static_cast<double>(value));
   };
-  out->Gauge("quorate_peer_links", "members that are linked now", static_cast<double>(counters.links_open));
+  out->Gauge("quorate_peer_links", "members that are currently connected", static_cast<double>(counters.links_open));
   counter("quorate_peer_messages_sent_total", "messages to other members", counters.frames_sent);
   counter("quorate_peer_messages_received_total", "messages from other members", counters.frames_received);
   counter("quorate_peer_sent_bytes_total", "bytes to other members", counters.bytes_sent);
   counter("quorate_peer_received_bytes_total", "bytes from other members", counters.bytes_received);
-  counter("quorate_peer_links_lost_total", "links to members that were up and ended", counters.links_lost);
-  counter("quorate_peer_bad_messages_total", "connections closed for what came after the handshake",
+  counter("quorate_peer_links_lost_total", "established connections to members that were lost", counters.links_lost);
+  counter("quorate_peer_bad_messages_total", "peer connections closed because of invalid data after the handshake",
           counters.bad_frames);
   counter("quorate_peer_messages_dropped_total",
-          "messages of linked members that are malformed, or of another version, group or configuration", dropped);
+          "peer messages dropped as malformed, or as belonging to another version, group or configuration", dropped);
   counter("quorate_peer_refused_by_peers_total", "connections that another member refused", counters.rejected_by_peers);
   std::vector<std::pair<std::string_view, double>> refused;
   for (std::size_t reason = 1; reason < counters.rejected.size(); ++reason) {
@@ -69,37 +69,38 @@ void AddPeers(const env::TcpTransportCounters& counters, std::uint64_t dropped, 
 // `quorate upgrade` reads these.
 void AddUpgrade(const MetricsSources& sources, Exposition* out) {
   out->Gauge("quorate_upgrade_level", "the cluster's feature level", sources.machine.feature_level());
-  out->Gauge("quorate_upgrade_level_known", "the highest feature level that this member goes to",
+  out->Gauge("quorate_upgrade_level_known", "the highest feature level that this member allows",
              sources.feature_level.max_level());
   out->Gauge("quorate_upgrade_incarnation", "rises with each start of this member",
              static_cast<double>(sources.log.incarnation().value));
   if (const auto ns = sources.feature_level.TimeUntilRaiseNs()) {
-    out->Gauge("quorate_upgrade_rises_in_seconds", "until this member would raise the feature level",
+    out->Gauge("quorate_upgrade_rises_in_seconds", "time until this member would raise the feature level",
                static_cast<double>(*ns) / 1e9);
   }
 }
 
 void AddLog(const wal::LogStats& stats, Exposition* out) {
-  out->Counter("quorate_log_batches_total", "batches made durable", static_cast<double>(stats.batches));
-  out->Counter("quorate_log_syncs_total", "syncs they took", static_cast<double>(stats.syncs));
+  out->Counter("quorate_log_batches_total", "batches written durably to disk", static_cast<double>(stats.batches));
+  out->Counter("quorate_log_syncs_total", "disk syncs of the log", static_cast<double>(stats.syncs));
   out->Counter("quorate_log_written_bytes_total", "bytes written to the log", static_cast<double>(stats.bytes));
   out->Gauge("quorate_log_segments", "log files on disk", static_cast<double>(stats.segments));
 }
 
 void AddMachine(coord::Machine& machine, Exposition* out) {
   const coord::Auth& auth = machine.auth();
-  out->Gauge("quorate_auth_enabled", "1 when users and permissions are asked for", auth.enabled() ? 1 : 0);
+  out->Gauge("quorate_auth_enabled", "1 if authentication is enabled", auth.enabled() ? 1 : 0);
   out->Gauge("quorate_auth_revision", "rises with every change of users and roles",
              static_cast<double>(auth.revision()));
-  out->Gauge("quorate_auth_tokens", "simple tokens that are good", static_cast<double>(auth.tokens().size()));
+  out->Gauge("quorate_auth_tokens", "valid simple tokens", static_cast<double>(auth.tokens().size()));
   out->Gauge("quorate_revision", "the keyspace's revision", static_cast<double>(machine.revision()));
-  out->Gauge("quorate_compact_revision", "revisions below are gone", static_cast<double>(machine.compact_revision()));
+  out->Gauge("quorate_compact_revision", "the revision of the last compaction",
+             static_cast<double>(machine.compact_revision()));
   out->Gauge("quorate_keyspace_bytes", "keys and values with their retained history",
              static_cast<double>(machine.size_bytes()));
   out->Gauge("quorate_keyspace_in_use_bytes", "live keys and values", static_cast<double>(machine.size_in_use_bytes()));
   out->Gauge("quorate_lock_holders", "tickets that hold a lock", static_cast<double>(machine.locks().holders()));
-  out->Gauge("quorate_lock_waiters", "tickets that wait for one", static_cast<double>(machine.locks().waiters()));
-  out->Gauge("quorate_leases", "leases alive", static_cast<double>(machine.Leases().size()));
+  out->Gauge("quorate_lock_waiters", "tickets that wait for a lock", static_cast<double>(machine.locks().waiters()));
+  out->Gauge("quorate_leases", "active leases", static_cast<double>(machine.Leases().size()));
 }
 
 void AddKeyspace(const coord::MachineStats& stats, Exposition* out) {
@@ -110,21 +111,24 @@ void AddKeyspace(const coord::MachineStats& stats, Exposition* out) {
     out->Counter(name, help, static_cast<double>(value));
   };
   gauge("quorate_keys", "keys in the index, deleted ones with retained history included", stats.keyspace.keys);
-  gauge("quorate_memory_index_bytes", "of the key index", stats.keyspace.index_bytes);
-  gauge("quorate_memory_cache_bytes", "of the value cache", stats.keyspace.cache_bytes);
-  gauge("quorate_memory_cache_capacity_bytes", "what the value cache may take", stats.cache_capacity);
-  gauge("quorate_memory_buffered_bytes", "of writes that are not yet durable, and of the recent past", stats.buffered);
-  gauge("quorate_memory_engine_bytes", "of the engine: blocks, tables", stats.engine.memory_bytes);
-  gauge("quorate_keyspace_backlog_bytes", "applied and not yet durable in the keyspace", stats.backlog);
-  gauge("quorate_keyspace_disk_bytes", "of the keyspace's files", stats.engine.disk_bytes);
-  gauge("quorate_compaction_backlog_revisions", "compacted, and not yet removed", stats.keyspace.compaction_backlog);
+  gauge("quorate_memory_index_bytes", "memory used by the key index", stats.keyspace.index_bytes);
+  gauge("quorate_memory_cache_bytes", "memory used by the value cache", stats.keyspace.cache_bytes);
+  gauge("quorate_memory_cache_capacity_bytes", "memory limit of the value cache", stats.cache_capacity);
+  gauge("quorate_memory_buffered_bytes", "memory used by writes that are not yet durable, and by recent history",
+        stats.buffered);
+  gauge("quorate_memory_engine_bytes", "memory used by the storage engine for blocks and tables",
+        stats.engine.memory_bytes);
+  gauge("quorate_keyspace_backlog_bytes", "bytes applied but not yet durable in the keyspace", stats.backlog);
+  gauge("quorate_keyspace_disk_bytes", "size of the keyspace's files", stats.engine.disk_bytes);
+  gauge("quorate_compaction_backlog_revisions", "revisions that are compacted but not yet removed",
+        stats.keyspace.compaction_backlog);
   counter("quorate_cold_loads_total", "reads that had to go to the disk", stats.keyspace.cold_loads);
-  counter("quorate_blocking_reads_total", "records that were read while everything waited",
+  counter("quorate_blocking_reads_total", "records read from disk synchronously, blocking other work",
           stats.keyspace.blocking_reads);
-  counter("quorate_keyspace_read_bytes_total", "read from the keyspace's files", stats.engine.read_bytes);
-  counter("quorate_keyspace_written_bytes_total", "written to the keyspace's files by batches",
+  counter("quorate_keyspace_read_bytes_total", "bytes read from the keyspace's files", stats.engine.read_bytes);
+  counter("quorate_keyspace_written_bytes_total", "bytes written to the keyspace's files by batches",
           stats.engine.written_bytes);
-  counter("quorate_keyspace_flushes_total", "batches made durable", stats.engine.writes);
+  counter("quorate_keyspace_flushes_total", "batches written durably to disk", stats.engine.writes);
   counter("quorate_keyspace_failures_total", "reads and writes of the keyspace that failed", stats.engine.failures);
 }
 
@@ -132,7 +136,8 @@ void AddListener(const net::ServerMetrics& metrics, Exposition* out) {
   out->Gauge("quorate_etcd_connections", "client connections open", static_cast<double>(metrics.connections_open));
   out->Gauge("quorate_etcd_calls", "calls open, streams included", static_cast<double>(metrics.calls_open));
   out->Counter("quorate_etcd_calls_total", "calls begun", static_cast<double>(metrics.calls_opened));
-  out->Gauge("quorate_etcd_output_bytes", "of answers that wait for their clients to take them, or are being made",
+  out->Gauge("quorate_etcd_output_bytes",
+             "bytes of responses that are being built or are waiting for clients to read them",
              static_cast<double>(metrics.output_bytes));
   out->Counter("quorate_etcd_protocol_errors_total", "connections or calls ended for breaking the protocol",
                static_cast<double>(metrics.protocol_errors));
@@ -147,7 +152,8 @@ void AddReactors(const ThreadCounters& reactors, Exposition* out) {
     for (const ThreadCounters::Thread& thread : threads)
       out->Sample(name, "reactor=\"" + thread.name + "\"", value(thread));
   };
-  out->Gauge("quorate_reactors", "threads for clients beside home", static_cast<double>(threads.size() - 1));
+  out->Gauge("quorate_reactors", "worker threads, not counting the main thread",
+             static_cast<double>(threads.size() - 1));
   each("quorate_reactor_busy_ratio", "the share of the last second that the thread ran", "gauge",
        [](const auto& thread) { return thread.utilization; });
   each("quorate_reactor_busy_seconds_total", "CPU time of the thread", "counter",

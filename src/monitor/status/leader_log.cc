@@ -48,28 +48,29 @@ std::string LeaderLog::ProblemTimer::duration() const {
 std::vector<LeaderLog::Line> LeaderLog::Update(std::uint64_t now_ns, const View& view) {
   std::vector<Line> lines;
   if (std::exchange(learner_, view.learner) != view.learner) {
-    lines.push_back({false, view.learner ? "this member is a learner: it gets what is written, and has no vote yet"
-                                         : "this member votes now"});
+    lines.push_back({false, view.learner ? "this member is a learner: it receives the log but has no vote yet"
+                                         : "this member is now a voter"});
   }
   UpdateLeader(now_ns, view, &lines);
   const auto report = [&](ProblemTimer& problem, bool active, const std::string& description, const std::string& reason,
                           const std::string& resolved) {
     const ProblemTimer::Event event = problem.Update(now_ns, active);
     if (event == ProblemTimer::Event::kOngoing)
-      lines.push_back({true, description + " since " + problem.duration() + ": " + reason});
+      lines.push_back({true, description + " for " + problem.duration() + ": " + reason});
     if (event == ProblemTimer::Event::kResolved) lines.push_back({false, resolved + ", after " + problem.duration()});
   };
-  report(awaiting_snapshot_, view.awaiting_snapshot, "reads wait here",
-         "a snapshot of the state has yet to come from the leader", "reads are answered here again");
-  report(behind_, view.apply_backlog > 0 && !view.awaiting_snapshot, "this member is behind",
-         std::to_string(view.apply_backlog) + " decided entries wait to be executed", "this member has caught up");
+  report(awaiting_snapshot_, view.awaiting_snapshot, "reads have been blocked on this member",
+         "waiting for a snapshot from the leader", "this member serves reads again");
+  report(behind_, view.apply_backlog > 0 && !view.awaiting_snapshot, "this member has been behind",
+         std::to_string(view.apply_backlog) + " committed entries are waiting to be applied",
+         "this member has caught up");
   return lines;
 }
 
 void LeaderLog::UpdateLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines) {
   const ProblemTimer::Event event = leaderless_.Update(now_ns, !view.leader);
   if (event == ProblemTimer::Event::kOngoing) {
-    lines->push_back({true, "no leader since " + leaderless_.duration() + ": " + DescribeSilentVoters()});
+    lines->push_back({true, "no leader for " + leaderless_.duration() + ": " + DescribeSilentVoters()});
   }
   const bool resolved = event == ProblemTimer::Event::kResolved;
   if (!view.leader || (!resolved && view.leader == leader_ && view.ballot == ballot_)) return;
@@ -88,7 +89,7 @@ std::string LeaderLog::DescribeSilentVoters() const {
     names.push_back(name);
     if (!reason.empty()) reasons.push_back(std::string(name).append(": ").append(reason));
   }
-  if (names.empty()) return "all voters answer, and have elected none yet";
+  if (names.empty()) return "all voters answer, but no leader has been elected yet";
   return JoinList(names, ", ", " and ") + (names.size() == 1 ? " does" : " do") + " not answer" +
          (reasons.empty() ? "" : " (" + JoinList(reasons, "; ", "; ") + ")");
 }

@@ -48,13 +48,13 @@ TEST_F(LeaderLogTest, EachNewLeaderOrTermIsLoggedOnce) {
 TEST_F(LeaderLogTest, MissingLeaderIsLoggedWithBackoffAndNamesSilentVoters) {
   RunFor(1, ViewWithLeader(2, 5));
   silent_ = {{"n2", "connection refused"}, {"n3", ""}};
-  EXPECT_EQ(RunFor(25, {}), Lines({"6! no leader since 5 s: n2 and n3 do not answer (n2: connection refused)",
-                                   "11! no leader since 10 s: n2 and n3 do not answer (n2: connection refused)",
-                                   "21! no leader since 20 s: n2 and n3 do not answer (n2: connection refused)"}));
+  EXPECT_EQ(RunFor(25, {}), Lines({"6! no leader for 5 s: n2 and n3 do not answer (n2: connection refused)",
+                                   "11! no leader for 10 s: n2 and n3 do not answer (n2: connection refused)",
+                                   "21! no leader for 20 s: n2 and n3 do not answer (n2: connection refused)"}));
   silent_.resize(1);
-  EXPECT_EQ(RunFor(20, {}), Lines({"41! no leader since 40 s: n2 does not answer (n2: connection refused)"}));
+  EXPECT_EQ(RunFor(20, {}), Lines({"41! no leader for 40 s: n2 does not answer (n2: connection refused)"}));
   silent_.clear();
-  EXPECT_EQ(log_.Summary({}), "waits for a leader: all voters answer, and have elected none yet");
+  EXPECT_EQ(log_.Summary({}), "waits for a leader: all voters answer, but no leader has been elected yet");
   EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)), Lines({"46 n2 leads (term 5), after 45 s without a leader"}));
   EXPECT_LE(RunFor(86'400, {}).size(), 160u) << "every ten minutes in the long run";
 }
@@ -63,15 +63,16 @@ TEST_F(LeaderLogTest, LearnerRoleSnapshotWaitAndApplyBacklogAreLogged) {
   LeaderLog::View view = ViewWithLeader(2, 5);
   view.learner = view.awaiting_snapshot = true;
   EXPECT_EQ(RunFor(8, view),
-            Lines({"0 this member is a learner: it gets what is written, and has no vote yet", "0 n2 leads (term 5)",
-                   "5! reads wait here since 5 s: a snapshot of the state has yet to come from the leader"}));
+            Lines({"0 this member is a learner: it receives the log but has no vote yet", "0 n2 leads (term 5)",
+                   "5! reads have been blocked on this member for 5 s: waiting for a snapshot from the leader"}));
   view.awaiting_snapshot = false;
   view.apply_backlog = 70;
-  EXPECT_EQ(RunFor(6, view), Lines({"8 reads are answered here again, after 8 s",
-                                    "13! this member is behind since 5 s: 70 decided entries wait to be executed"}));
+  EXPECT_EQ(RunFor(6, view),
+            Lines({"8 this member serves reads again, after 8 s",
+                   "13! this member has been behind for 5 s: 70 committed entries are waiting to be applied"}));
   EXPECT_EQ(log_.Summary(view), "serves as a learner; n2 leads");
   EXPECT_EQ(RunFor(1, ViewWithLeader(2, 5)),
-            Lines({"14 this member votes now", "14 this member has caught up, after 6 s"}));
+            Lines({"14 this member is now a voter", "14 this member has caught up, after 6 s"}));
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ Result<CompactionPolicy> ParseCompactionPolicy(const std::string& mode, const st
     const auto [rest, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
     if (error != std::errc() || rest != digits.data() + digits.size()) {
       return Status::InvalidArgument("--auto-compaction-retention: \"" + retention +
-                                     "\" is not a number of revisions, which --auto-compaction-mode revision wants");
+                                     "\" is not a number of revisions, which --auto-compaction-mode revision requires");
     }
     return number == 0 ? CompactionPolicy{} : CompactionPolicy{CompactionPolicy::Mode::kRevision, number};
   }

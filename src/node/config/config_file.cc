@@ -102,7 +102,7 @@ Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& pat
       }
       std::optional<std::string> flag_value;
       if (!value.is_table() || flag->kind == FlagKind::kList) flag_value = ToFlagValue(value);
-      if (!flag_value) return ErrorAt(path, value.source(), key + " must be a text, a number, true, false or a list");
+      if (!flag_value) return ErrorAt(path, value.source(), key + " must be a string, a number, true, false or a list");
       values[key] = *std::move(flag_value);
     }
   } catch (const toml::parse_error& error) {

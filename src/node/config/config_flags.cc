@@ -263,10 +263,10 @@ std::string SuggestFlag(std::string_view name, std::string_view dashes) {
   while (name.starts_with('-')) name.remove_prefix(1);
   name = name.substr(0, name.find('='));
   if (const EtcdFlag* const flag = FindEtcdFlag(name); flag != nullptr) {
-    return with_dashes(name) + " is etcd's" +
-           (flag->equivalent.empty() ? ", and nothing is like it here"
-                                     : ": here it is " + with_dashes(flag->equivalent)) +
-           ". `quorate etcd` takes all of etcd's as they are";
+    return with_dashes(name) + " is an etcd flag" +
+           (flag->equivalent.empty() ? " that has no equivalent here"
+                                     : ": the equivalent here is " + with_dashes(flag->equivalent)) +
+           ". `quorate etcd` accepts all etcd flags unchanged";
   }
   std::vector<std::string_view> known{"config"};
   for (const FlagSpec& spec : ServeFlagSpecs()) known.push_back(spec.name);

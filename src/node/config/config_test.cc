@@ -348,7 +348,7 @@ TEST_F(ConfigFileTest, MembersMayBeATable) {
   ASSERT_TRUE(values.ok()) << values.status().message();
   EXPECT_EQ(values->at("initial-cluster"), "n1=10.0.0.1:2380,n2=10.0.0.2:2380");
   EXPECT_EQ(values->at("memory"), "1500000000");
-  EXPECT_NE(Load("[name]\na = 1\n").status().message().find("name must be a text"), std::string::npos);
+  EXPECT_NE(Load("[name]\na = 1\n").status().message().find("name must be a string"), std::string::npos);
 }
 
 TEST_F(ConfigFileTest, WhoMistypesIsToldWhatToWrite) {
@@ -359,8 +359,9 @@ TEST_F(ConfigFileTest, WhoMistypesIsToldWhatToWrite) {
   EXPECT_EQ(refusal("\nmax-tnx-ops = 1\n"), ":2: unknown key \"max-tnx-ops\": did you mean max-txn-ops?");
   EXPECT_EQ(refusal("colour = 1\n"), ":1: unknown key \"colour\": `quorate serve --example-config` shows them all");
   EXPECT_EQ(refusal("listen-client-urls = \"http://127.0.0.1:2379\"\n"),
-            ":1: unknown key \"listen-client-urls\": listen-client-urls is etcd's: here it is listen-etcd. `quorate "
-            "etcd` takes all of etcd's as they are");
+            ":1: unknown key \"listen-client-urls\": listen-client-urls is an etcd flag: the equivalent here is "
+            "listen-etcd. `quorate "
+            "etcd` accepts all etcd flags unchanged");
   EXPECT_EQ(refusal("# sizes\nmemory = 8GiB # much\n"), ":2: write the value in quotes: memory = \"8GiB\"");
   EXPECT_EQ(refusal("data-dir = /var/lib/quorate\n"), ":1: write the value in quotes: data-dir = \"/var/lib/quorate\"");
 }
@@ -400,9 +401,10 @@ TEST(FlagSpecTest, TheFeatureLevelIsHeldBackOnRequest) {
 
 TEST(FlagSpecTest, WhoWritesAnotherNameIsToldOurs) {
   EXPECT_EQ(SuggestFlag("-listen-client-urls=http://0.0.0.0:2379", "--"),
-            "--listen-client-urls is etcd's: here it is --listen-etcd. `quorate etcd` takes all of etcd's as they are");
+            "--listen-client-urls is an etcd flag: the equivalent here is --listen-etcd. `quorate etcd` accepts all "
+            "etcd flags unchanged");
   EXPECT_EQ(SuggestFlag("--wal-dir", "--"),
-            "--wal-dir is etcd's, and nothing is like it here. `quorate etcd` takes all of etcd's as they are");
+            "--wal-dir is an etcd flag that has no equivalent here. `quorate etcd` accepts all etcd flags unchanged");
   EXPECT_EQ(SuggestFlag("--data-dri", "--"), "did you mean --data-dir?");
   EXPECT_EQ(SuggestFlag("--colour", "--"), "");
 }

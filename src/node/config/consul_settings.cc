@@ -19,7 +19,7 @@ void TakeDuration(Properties& properties, const char* key, std::uint64_t* ns) {
   if (!text) return;
   const Result<std::uint64_t> parsed = ParseDuration(*text);
   if (!parsed.ok()) return properties.Refuse(key, parsed.status().message());
-  if (*parsed < kNsPerSecond) return properties.Refuse(key, "at least 1s");
+  if (*parsed < kNsPerSecond) return properties.Refuse(key, "must be at least 1s");
   *ns = *parsed;
 }
 
@@ -28,7 +28,8 @@ void TakeSize(Properties& properties, const char* key, std::uint64_t* bytes) {
   if (!text) return;
   const Result<std::uint64_t> parsed = ParseBytes(*text);
   if (!parsed.ok()) return properties.Refuse(key, parsed.status().message());
-  if (*parsed == 0 || *parsed > frontend::consul::kBodyBytesMax) return properties.Refuse(key, "from 1 byte to 16MiB");
+  if (*parsed == 0 || *parsed > frontend::consul::kBodyBytesMax)
+    return properties.Refuse(key, "must be from 1 byte to 16MiB");
   *bytes = *parsed;
 }
 
@@ -41,7 +42,7 @@ void TakeAcls(Properties& properties, frontend::consul::AclOptions* acl) {
   if (!acl->default_allow && policy != "deny")
     properties.Refuse("acl.default_policy", "\"" + policy + "\" is neither allow nor deny");
   if (!acl->default_allow && !enabled_is_set)
-    properties.Refuse("acl.default_policy", "it denies nothing without acl.enabled=true");
+    properties.Refuse("acl.default_policy", "has no effect without acl.enabled=true");
   acl->master_token =
       properties.Take("acl.tokens.master").value_or(properties.Take("acl.tokens.initial_management").value_or(""));
   acl->default_token = properties.Take("acl.tokens.default").value_or("");

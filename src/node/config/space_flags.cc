@@ -39,17 +39,17 @@ Status SetSpaceDomains(const ServeFlags& flags, ServeConfig* config) {
     if (item.starts_with("*.") || item.starts_with('.')) item.remove_prefix(item.find('.') + 1);
     std::string domain = NormalizeHost(item);
     if (domain.empty() || domain.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
-      return invalid(std::string("\"").append(item).append("\" is no domain, like n1.example.com"));
+      return invalid(std::string("\"").append(item).append("\" is not a domain such as n1.example.com"));
     }
     if (!config->etcd_tls.enabled())
-      return invalid("clients name a server in TLS only: give --cert-file and --key-file");
+      return invalid("clients send a server name only over TLS: set --cert-file and --key-file");
     config->space_domains.push_back(std::move(domain));
   }
   for (const std::string& url : config->advertise_etcd) {
     const Result<HostPort> advertised = ParseAddress(url);
     if (advertised.ok() && SpaceOfHost(advertised->host, config->space_domains)) {
       return invalid("this member's own name " + advertised->host +
-                     " would choose a space: take that name as the domain");
+                     " would select a space: use that name as the domain");
     }
   }
   return Status::Ok();

@@ -26,7 +26,8 @@ constexpr std::string_view kFileDefaults =
 Result<std::string> ReadSmallFile(const std::string& path) {
   std::string bytes(kFileBytesMax, '\0');
   std::ifstream file(path, std::ios::binary);
-  if (file.read(bytes.data(), kFileBytesMax)) return Status::InvalidArgument(path + " is too large for settings");
+  if (file.read(bytes.data(), kFileBytesMax))
+    return Status::InvalidArgument(path + " is too large for a configuration file");
   if (!file.eof())
     return Status::InvalidArgument("cannot read " + path + ": " + std::generic_category().message(errno));
   bytes.resize(static_cast<std::size_t>(file.gcount()));
@@ -52,7 +53,8 @@ Status FindMyId(const std::string& data_dir, Properties& properties) {
   const std::string path = data_dir + "/myid";
   const Result<std::string> text = servers.size() == 1 ? std::to_string(servers.begin()->first) : ReadSmallFile(path);
   if (!text.ok()) {
-    return Status::InvalidArgument("--zoo-cfg: " + text.status().message() + ". It says which server.N this is");
+    return Status::InvalidArgument("--zoo-cfg: " + text.status().message() +
+                                   ". That file identifies this member's server.N line");
   }
   const std::string_view lines = Trim(*text);
   properties.Set("myid", lines.substr(0, lines.find('\n')), path);
@@ -76,7 +78,7 @@ void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& 
     if (line.observer && id != myid) continue;
     const env::HostPort peer = ensemble.PeerAddress(line);
     if (id != myid && IsAnyHost(peer.host))
-      properties.Refuse("server." + std::to_string(id), "nobody can reach a wildcard");
+      properties.Refuse("server." + std::to_string(id), "other servers cannot connect to a wildcard address");
     flags->initial_cluster +=
         MemberNameOf(id) + "=" + (id == myid ? OwnPeerAddress(peer, *flags) : peer.ToString()) + ",";
   }
@@ -96,7 +98,7 @@ void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags*
   std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
   if (!flags->listen_zookeeper.empty()) return;
   if (address.port != 0 && port != address.port && properties.all().at("clientPort").origin != kCommandLineOrigin) {
-    properties.Refuse("clientPort", "this server's line says " + address.ToString());
+    properties.Refuse("clientPort", "conflicts with this server's server.N line, which has " + address.ToString());
   }
   if (address.port == 0 || !IsAnyHost(host)) address.host = host;
   address.port = static_cast<std::uint16_t>(port);
@@ -125,10 +127,9 @@ Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
     if (directory == properties.all().end() || !HasZooKeeperData(directory->second.text + "/version-2")) continue;
     return Status::FailedPrecondition(
         directory->second.text +
-        "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To take it over, start with "
+        "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To import the data, start with "
         "--zookeeper awaitImport=true and --listen-etcd, and run quorate import zookeeper "
-        "(docs/guide/from-zookeeper.md). "
-        "To begin without it, start with --zookeeper awaitImport=false");
+        "(docs/guide/from-zookeeper.md). To begin without it, start with --zookeeper awaitImport=false");
   }
   return Status::Ok();
 }
@@ -156,7 +157,8 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
   if (flags->zoo_cfg.empty()) {
     properties.SetAll(flags->zookeeper, kCommandLineOrigin);
     if (!flags->initial_cluster.empty() || TakeServerLines(properties).empty()) return properties;
-    return Status::InvalidArgument("--zookeeper: server.N alone makes no cluster: give --zoo-cfg or --initial-cluster");
+    return Status::InvalidArgument(
+        "--zookeeper: server.N settings alone do not define a cluster: set --zoo-cfg or --initial-cluster");
   }
   properties.SetAll(kFileDefaults, flags->zoo_cfg);
   RETURN_IF_ERROR(LoadConfigFile(flags->zoo_cfg, *flags, &properties));

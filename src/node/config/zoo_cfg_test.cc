@@ -41,7 +41,8 @@ TEST_F(ZooCfgFileTest, ClientPortThatContradictsTheServerLineIsRejected) {
   ServeFlags flags = FlagsOfServer(1, "clientPort=2999\n");
   const Result<Properties> properties = LoadProperties(&flags);
   ASSERT_FALSE(properties.ok());
-  EXPECT_TRUE(properties.status().message().ends_with("clientPort: this server's line says 127.0.0.1:2181"))
+  EXPECT_TRUE(properties.status().message().ends_with(
+      "clientPort: conflicts with this server's server.N line, which has 127.0.0.1:2181"))
       << properties.status().message();
 }
 

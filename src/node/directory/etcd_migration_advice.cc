@@ -57,11 +57,11 @@ std::string MigrationAdvice(const ServeConfig& config) {
   while (directory.size() > 1 && directory.ends_with('/')) directory.pop_back();
   const std::string target = directory + ".quorate";
   const bool multi_member = config.members.size() > 1;
-  return "the data directory " + directory + " is etcd's, and was left as it is. To go on with what is in it:\n" +
+  return "the data directory " + directory + " belongs to etcd and was not changed. To migrate its data:\n" +
          "  from its files, when that etcd is stopped" +
-         (multi_member
-              ? " (name the directories of all its members that you have; make each new member from the same ones)"
-              : "") +
+         (multi_member ? " (pass the directories of all etcd members that you have, and restore each new member from "
+                         "the same ones)"
+                       : "") +
          ":\n    " + RestoreCommand(config, target) + "\n    and start again with --data-dir " + ShellQuote(target) +
          "\n  from the running etcd: start here with --data-dir " + ShellQuote(target) +
          " and ports of its own, then\n    " + ImportCommand(config);

@@ -74,7 +74,7 @@ Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
   for (const coord::MemberInfo& member : cluster.members) {
     if (member.name != request.name || !HasPeerAddress(member, request.peer)) continue;
     if (member.id == config_.self || peers_.is_linked(member.id)) break;
-    replacer_.Replace(member, "has come back without its data");
+    replacer_.Replace(member, "has restarted without its data");
     return Standing::kReplacing;
   }
   return Standing::kNone;

@@ -37,7 +37,8 @@ std::string MemberReplacer::Describe(const coord::MemberInfo& member) const {
   if (HasLeader()) return description + ", and returns under a new one by itself";
   return description +
          ", and the others have no majority without it: nothing is written until another member is back. If none can "
-         "come back, what this member has starts a new cluster: stop it, then quorate recover --data-dir DIR";
+         "come back, start a new cluster from this member's data: stop this member, then run quorate recover "
+         "--data-dir DIR";
 }
 
 void MemberReplacer::Tick(std::uint64_t now_ns) {

@@ -59,7 +59,7 @@ ServiceManager::ServiceManager() {
   const std::string watchdog_pid = ConsumeEnvVariable("WATCHDOG_PID");
   if (name.empty()) return;
   socket_ = Connect(name);
-  if (!connected()) LogWarn("NOTIFY_SOCKET names no socket that can be reached: " + name);
+  if (!connected()) LogWarn("cannot connect to the socket in NOTIFY_SOCKET: " + name);
   if (watchdog_pid.empty() || watchdog_pid == std::to_string(::getpid())) watchdog_ns_ = watchdog_us.value_or(0) * 1000;
 }
 

@@ -100,7 +100,8 @@ void CheckRunner::AddReports(const coord::consul::Store& store, coord::consul::O
 std::string CheckRunner::Metrics() const {
   Exposition page;
   page.Gauge("quorate_consul_checks_run", "HTTP, TCP and gRPC checks that this member runs.", scheduler_.size());
-  page.Counter("quorate_consul_probes_total", "Runs of such checks that have ended.", scheduler_.probes_completed());
+  page.Counter("quorate_consul_probes_total", "Completed runs of HTTP, TCP and gRPC checks.",
+               scheduler_.probes_completed());
   return page.Take();
 }
 

@@ -47,8 +47,10 @@ std::string DnsPort::Metrics() const {
                  {"NOTIMP", answers[kNotImplemented]},
                  {"REFUSED", answers[kRefused]},
                  {"BADVERS", answers[kBadVersion]}});
-  page.Counter("quorate_dns_truncated_total", "Answers that had no room for all records.", truncated);
-  page.Counter("quorate_dns_limited_total", "Questions over the rate, whose senders were told to use TCP.", limited);
+  page.Counter("quorate_dns_truncated_total", "DNS answers that were truncated because not all records fit.",
+               truncated);
+  page.Counter("quorate_dns_limited_total", "DNS queries over the rate limit, whose senders were told to use TCP.",
+               limited);
   return page.Take();
 }
 

@@ -97,16 +97,19 @@ class PortImpl final : public Port {
     const coord::consul::Store& store = context_.host.machine().consul().store();
     Exposition out;
     out.Counter("quorate_consul_requests_total", "Requests to Consul's HTTP API.", api_.counts().requests);
-    out.Counter("quorate_consul_denied_total", "Of them, those that ACLs refused.", api_.counts().denied);
-    out.Counter("quorate_consul_failed_total", "Of them, those answered with status 500.", api_.counts().failed);
-    out.Gauge("quorate_consul_connections", "Open connections to it.", listener_.metrics().connections_open);
-    out.Gauge("quorate_consul_blocked_queries", "Queries that wait for a change.", api_.blocked_count());
-    out.Gauge("quorate_consul_keys", "Keys of its KV store.", store.count<coord::consul::Entry>());
-    out.Gauge("quorate_consul_sessions", "Its sessions.", store.count<coord::consul::Session>());
+    out.Counter("quorate_consul_denied_total", "Consul requests that ACLs denied.", api_.counts().denied);
+    out.Counter("quorate_consul_failed_total", "Consul requests that failed with status 500.", api_.counts().failed);
+    out.Gauge("quorate_consul_connections", "Open connections to Consul's HTTP API.",
+              listener_.metrics().connections_open);
+    out.Gauge("quorate_consul_blocked_queries", "Blocking queries that are waiting for a change.",
+              api_.blocked_count());
+    out.Gauge("quorate_consul_keys", "Keys in the Consul KV store.", store.count<coord::consul::Entry>());
+    out.Gauge("quorate_consul_sessions", "Consul sessions.", store.count<coord::consul::Session>());
     out.Gauge("quorate_consul_nodes", "Nodes in the catalogue.", store.count<coord::consul::Node>());
-    out.Gauge("quorate_consul_service_instances", "Instances in the catalogue.", store.count<coord::consul::Service>());
+    out.Gauge("quorate_consul_service_instances", "Service instances in the catalogue.",
+              store.count<coord::consul::Service>());
     out.Gauge("quorate_consul_checks", "Checks in the catalogue.", store.count<coord::consul::Check>());
-    out.Gauge("quorate_consul_state_bytes", "What all this counts towards the quota.", store.bytes());
+    out.Gauge("quorate_consul_state_bytes", "Bytes of Consul data that count towards the quota.", store.bytes());
     return out.Take() + checks_.Metrics() + (dns_ ? dns_->Metrics() : "");
   }
 

@@ -83,7 +83,7 @@ void ClientEndpoints::LogServing() const {
   if (quarantined()) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
   if (workers_ > 0) {
-    LogInfo("reactors for clients beside the home thread: " + std::to_string(workers_) +
+    LogInfo("worker threads (--reactors): " + std::to_string(workers_) +
             "; usable cores: " + std::to_string(UsableCores()));
   }
   if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {

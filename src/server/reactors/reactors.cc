@@ -99,7 +99,7 @@ void Reactors::LogIfSaturated() {
       std::ranges::any_of(threads_, [](const Thread& thread) { return thread.utilization >= kSaturatedUtilization; });
   saturated_seconds_ = saturated ? saturated_seconds_ + 1 : 0;
   if (saturated_seconds_ % kLogIntervalSeconds != kLogAfterSeconds) return;
-  std::string line = "a reactor is at its limit:";
+  std::string line = "a thread is at its CPU limit:";
   for (const Thread& thread : threads_) {
     line.append(" ").append(thread.name).append(" ").append(std::to_string(static_cast<int>(100 * thread.utilization)));
     line.append(&thread == &threads_.back() ? " %" : " %,");

@@ -47,7 +47,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
     Exposition out;
     out.Gauge("quorate_spaces_in_use", "Spaces that have had a client at this node in the last seconds.",
               registry_.size());
-    out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
+    out.Gauge("quorate_spaces_watches", "Watches and lock waits that clients of spaces have open at this node.",
               accounts.at("watches and waits in spaces"));
     out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Problems().size());
     AddOffloadMetrics(&out);
@@ -58,8 +58,8 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   void AddOffloadMetrics(Exposition* out) const {
     const spaces::OffloadCounts counts = deps_.backends.offload_counts();
     if (counts.spaces_per_reactor.empty()) return;
-    out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", counts.offloads);
-    out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
+    out->Counter("quorate_spaces_loans_total", "Times that a space was moved to a worker thread.", counts.offloads);
+    out->Head("quorate_spaces_lent", "Busy spaces that run on this worker thread instead of the main thread.", "gauge");
     for (std::size_t i = 0; i < counts.spaces_per_reactor.size(); ++i) {
       out->Sample("quorate_spaces_lent", "reactor=\"edge-" + std::to_string(i + 1) + "\"",
                   static_cast<double>(counts.spaces_per_reactor[i]));

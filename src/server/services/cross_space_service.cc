@@ -230,20 +230,21 @@ CrossSpaceService::~CrossSpaceService() = default;
 
 void CrossSpaceService::AddMetrics(Exposition* out) const {
   const spaces::TransactionCounts& counts = impl_->counts();
-  out->Counters("quorate_transactions_across_total", "transactions across spaces that this member was asked for",
-                "answer",
+  out->Counters("quorate_transactions_across_total", "cross-space transactions that this member coordinated", "answer",
                 {{"committed", counts.committed},
                  {"read_only", counts.read_only},
                  {"repeated", counts.repeated},
                  {"refused", counts.refused},
                  {"unknown", counts.unknown}});
-  out->Counter("quorate_transactions_retries_total", "further attempts at them, mostly after conflicts",
+  out->Counter("quorate_transactions_retries_total", "retries of cross-space transactions, mostly after conflicts",
                static_cast<double>(counts.retries));
-  out->Counter("quorate_transactions_resolved_total", "parts that this member has ended for another",
+  out->Counter("quorate_transactions_resolved_total",
+               "prepared transaction parts that this member resolved in place of their coordinator",
                static_cast<double>(counts.resolved));
-  out->Gauge("quorate_transactions_held", "parts that hold keys in the spaces that this member leads",
+  out->Gauge("quorate_transactions_held", "transaction parts that lock keys in the spaces that this member leads",
              static_cast<double>(counts.lock_holders));
-  out->Gauge("quorate_transactions_oldest_held_seconds", "for how long the oldest of them has",
+  out->Gauge("quorate_transactions_oldest_held_seconds",
+             "age of the oldest transaction lock in the spaces that this member leads",
              static_cast<double>(counts.oldest_lock_ms) / 1e3);
 }
 

@@ -50,7 +50,7 @@ std::vector<std::string> ListDeletedFiles(const env::Disk& disk) {
 void RemoveLater(env::Disk& disk, const std::string& path) {
   disk.InBackground([&disk, path] { return disk.Exists(path) ? disk.Remove(path) : Status(); },
                     [](const Status& removed) {
-                      if (!removed.ok()) LogWarn("a file of a deleted space stays: " + removed.message());
+                      if (!removed.ok()) LogWarn("cannot remove a file of a deleted space: " + removed.message());
                     });
 }
 
@@ -129,7 +129,7 @@ void DeletedSpaces::SaveNext(GroupId group) {
 void DeletedSpaces::Finish(GroupId group, const Status& status) {
   const PendingSave save = std::move(pending_saves_.extract(group).mapped());
   if (status.ok()) {
-    LogInfo("space " + save.part.name() + " stays for a day in " + DeletedPath(DeletedFileName(save.part)));
+    LogInfo("space " + save.part.name() + " is kept for a day in " + DeletedPath(DeletedFileName(save.part)));
   } else {
     LogWarn("the deleted space " + save.part.name() + " cannot be saved: " + status.message());
     RemoveLater(disk_, UnfinishedPath(group));

@@ -45,7 +45,7 @@ void IntegrityGuard::OnOutvoted(GroupId group, const spaces::HashComparison& com
   const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), reason);
   Quarantine(group, reason);
   if (group == coord::kSystemGroup) return restart_(marked);
-  if (!marked.ok()) LogError("the quarantine will not outlast a restart: " + marked.message());
+  if (!marked.ok()) LogError("the quarantine will not survive a restart: " + marked.message());
   VerifyReplica(group);
 }
 

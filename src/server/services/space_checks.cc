@@ -26,23 +26,25 @@ struct SpaceProblem {
 // A space is reported only under the first problem that matches.
 constexpr SpaceProblem kSpaceProblems[] = {
     {health::Severity::kNote, [](const v1::SpaceInfo& space) { return space.state() == "deleting"; }, "not yet deleted",
-     "It waits for its nodes, its transactions, or room for its snapshot", "quorate space describe "},
+     "The deletion is waiting for the space's nodes, its open transactions, or disk space for its snapshot",
+     "quorate space describe "},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.state() == "leaderless"; },
      "no leader, so clients are refused",
-     "Bring back the nodes that have its copies; if they are lost for good, see quorate space recover --help",
+     "Bring back the nodes that have its replicas; if they are permanently lost, see quorate space recover --help",
      "quorate space describe "},
-    {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); }, "an alarm refuses writes",
-     "Compact it, or raise its quota with quorate space update; then", "quorate alarm disarm --space "},
+    {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); },
+     "writes are refused because of an alarm", "Compact it, or raise its quota with quorate space update; then",
+     "quorate alarm disarm --space "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasReplicaWithRole(space, "broken"); },
-     "a copy does not open, or has diverged", "A damaged one is made anew if the others are a majority; see why",
-     "quorate space describe "},
+     "a replica cannot be opened or has diverged",
+     "A damaged replica is rebuilt if the others form a majority. To see the cause", "quorate space describe "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasReplicaWithRole(space, "unreachable"); },
-     "a copy is missing", "Start its node, or add one that can take the copy", "quorate space describe "},
+     "a replica is unreachable", "Start its node, or add a node that can host the replica", "quorate space describe "},
     {health::Severity::kWarning,
      [](const v1::SpaceInfo& space) {
        return space.state() == "degraded" && std::cmp_less(space.copies_size(), space.settings().copies());
      },
-     "fewer copies than were asked for", "Start or add a node that may take one, or ask for fewer",
+     "fewer replicas than configured", "Start or add a node that can host a replica, or configure fewer replicas",
      "quorate space update --copies NUMBER "},
     {health::Severity::kWarning,
      [](const v1::SpaceInfo& space) {

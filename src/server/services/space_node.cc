@@ -45,7 +45,7 @@ Status SpaceNode::Open() {
   RETURN_IF_ERROR(manager_.replicas().Open());
   integrity_.RestoreQuarantines();
   if (manager_.replicas().all().empty()) return Status::Ok();
-  LogInfo("copies of spaces that are open: " + std::to_string(manager_.replicas().all().size()) + ", in " +
+  LogInfo("space replicas opened: " + std::to_string(manager_.replicas().all().size()) + ", in " +
           std::to_string((deps_.node.clock.MonotonicNs() - start_ns) / 1'000'000) + " ms");
   return Status::Ok();
 }

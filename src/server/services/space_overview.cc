@@ -21,13 +21,14 @@ struct SpaceMetric {
   std::uint64_t (*value)(const ReplicaStats&);
 };
 constexpr SpaceMetric kSpaceMetrics[] = {
-    {"quorate_space_load", "writes and linearizable reads a second",
+    {"quorate_space_load", "writes and linearizable reads per second",
      [](const ReplicaStats& replica) { return replica.load; }},
-    {"quorate_space_size_bytes", "of keys and their history",
+    {"quorate_space_size_bytes", "size of the space's keys and their history",
      [](const ReplicaStats& replica) { return replica.size_bytes; }},
-    {"quorate_space_is_leader", "1 where its copy leads",
+    {"quorate_space_is_leader", "1 if this node's replica is the leader of the space",
      [](const ReplicaStats& replica) -> std::uint64_t { return replica.is_leader ? 1 : 0; }},
-    {"quorate_space_copies", "1 where it has one", [](const ReplicaStats&) -> std::uint64_t { return 1; }},
+    {"quorate_space_copies", "1 if this node has a replica of the space",
+     [](const ReplicaStats&) -> std::uint64_t { return 1; }},
 };
 
 bool HasCaughtUp(const spaces::Replica* replica) {
@@ -56,13 +57,15 @@ std::string SpaceOverview::Metrics(bool by_name) const {
     dependent += space.voters.size() < 3 ? 1 : 0;
   }
   Exposition out;
-  out.Gauge("quorate_spaces", "of the fleet, without default", static_cast<double>(table.all().size()));
-  out.Gauge("quorate_spaces_moving", "whose copies are on their way", moving);
-  out.Gauge("quorate_spaces_without_majority", "of whose copies this node hears too few", without_majority);
-  out.Gauge("quorate_spaces_asleep", "of this node's copies", count(&ReplicaStats::quiesced));
-  out.Gauge("quorate_spaces_alarmed", "of this node's copies", count(&ReplicaStats::alarmed));
-  out.Gauge("quorate_upgrade_spaces_behind", "whose copies here have yet to catch up", behind);
-  out.Gauge("quorate_upgrade_spaces_depending", "that stand still while this node is away", dependent);
+  out.Gauge("quorate_spaces", "spaces in the cluster, not counting default", static_cast<double>(table.all().size()));
+  out.Gauge("quorate_spaces_moving", "spaces whose replicas are being moved", moving);
+  out.Gauge("quorate_spaces_without_majority", "spaces for which this node cannot reach a majority of the replicas",
+            without_majority);
+  out.Gauge("quorate_spaces_asleep", "replicas on this node that are quiesced because they are idle",
+            count(&ReplicaStats::quiesced));
+  out.Gauge("quorate_spaces_alarmed", "replicas on this node that have an active alarm", count(&ReplicaStats::alarmed));
+  out.Gauge("quorate_upgrade_spaces_behind", "spaces whose replica on this node has not caught up", behind);
+  out.Gauge("quorate_upgrade_spaces_depending", "spaces that are unavailable while this node is down", dependent);
   if (replicas.empty()) return out.Take();
 
   std::ranges::stable_sort(replicas, std::greater(),

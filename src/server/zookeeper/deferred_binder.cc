@@ -15,7 +15,7 @@ constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // An import ends at or
 
 DeferredBinder::DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor)
     : awaits_import_(awaits_import), feed_(feed), executor_(executor) {
-  if (awaits_import_ && !imported()) LogInfo("ZooKeeper's port is closed until an import has ended (awaitImport)");
+  if (awaits_import_ && !imported()) LogInfo("ZooKeeper's port is closed until an import has finished (awaitImport)");
 }
 
 DeferredBinder::~DeferredBinder() {
@@ -42,11 +42,11 @@ void DeferredBinder::TryBindAll() {
   for (PendingBind& pending : std::exchange(unbound_, {})) {
     const Status status = pending.bind();
     if (status.ok()) continue;
-    if (!pending.warned) LogWarn("ZooKeeper's port: " + status.message() + "; trying until it is free");
+    if (!pending.warned) LogWarn("ZooKeeper's port: " + status.message() + "; retrying until it is free");
     unbound_.push_back({std::move(pending.bind), true});
   }
   if (!unbound_.empty()) return ScheduleRetry();
-  LogInfo("the import has ended: ZooKeeper's port is open");
+  LogInfo("the import has finished: ZooKeeper's port is open");
 }
 
 }  // namespace quorate::server::zookeeper

@@ -41,50 +41,54 @@ class MetricList {
 void AddTraffic(const ServerInfo& info, MetricList* out) {
   const frontend::zookeeper::PortStats& traffic = info.traffic();
   const ServerInfo::Load load = info.CountLoad();
-  out->metrics.push_back({"avg_latency", "Of ZooKeeper's requests, in ms.", AverageMs(traffic.latency_ns)});
-  out->Gauge("max_latency", "Of the slowest, in ms.", WholeMs(traffic.latency_ns.max));
-  out->Gauge("min_latency", "Of the fastest, in ms.", WholeMs(traffic.latency_ns.min));
-  out->Gauge("packets_received", "Frames from ZooKeeper's clients.", traffic.received);
-  out->Gauge("packets_sent", "Frames to them.", traffic.sent);
-  out->Gauge("num_alive_connections", "Their open connections.", load.connections);
-  out->Gauge("outstanding_requests", "Their requests that wait for an answer.", load.outstanding);
-  out->Gauge("auth_failed_count", "Their authentications that failed.", traffic.auth_failures);
-  out->Gauge("last_client_response_size", "Bytes of the last answer.", traffic.response_bytes.last);
-  out->Gauge("min_client_response_size", "Bytes of the smallest answer.", traffic.response_bytes.min);
-  out->Gauge("max_client_response_size", "Bytes of the largest answer.", traffic.response_bytes.max);
-  out->Counter("response_bytes", "Bytes of all answers.", traffic.response_bytes.sum);
+  out->metrics.push_back(
+      {"avg_latency", "Average latency of ZooKeeper requests, in ms.", AverageMs(traffic.latency_ns)});
+  out->Gauge("max_latency", "Maximum latency of ZooKeeper requests, in ms.", WholeMs(traffic.latency_ns.max));
+  out->Gauge("min_latency", "Minimum latency of ZooKeeper requests, in ms.", WholeMs(traffic.latency_ns.min));
+  out->Gauge("packets_received", "Packets received from ZooKeeper clients.", traffic.received);
+  out->Gauge("packets_sent", "Packets sent to ZooKeeper clients.", traffic.sent);
+  out->Gauge("num_alive_connections", "Open ZooKeeper client connections.", load.connections);
+  out->Gauge("outstanding_requests", "ZooKeeper requests that are waiting for a response.", load.outstanding);
+  out->Gauge("auth_failed_count", "Failed authentications of ZooKeeper clients.", traffic.auth_failures);
+  out->Gauge("last_client_response_size", "Size of the last response, in bytes.", traffic.response_bytes.last);
+  out->Gauge("min_client_response_size", "Size of the smallest response, in bytes.", traffic.response_bytes.min);
+  out->Gauge("max_client_response_size", "Size of the largest response, in bytes.", traffic.response_bytes.max);
+  out->Counter("response_bytes", "Total size of all responses, in bytes.", traffic.response_bytes.sum);
   out->Counter("bytes_received_count", "Bytes from ZooKeeper's clients.", traffic.bytes_received);
-  out->Counter("connection_request_count", "Connections that they made.", traffic.connections);
-  out->Counter("connection_rejected", "Connections over a limit.", traffic.connections_refused);
-  out->Counter("connection_revalidate_count", "Sessions that were taken up again.", traffic.sessions_resumed);
+  out->Counter("connection_request_count", "Connections opened by ZooKeeper clients.", traffic.connections);
+  out->Counter("connection_rejected", "Connections rejected because of a limit.", traffic.connections_refused);
+  out->Counter("connection_revalidate_count", "Sessions that were resumed on a new connection.",
+               traffic.sessions_resumed);
 }
 
 void AddEnsemble(const ServerInfo& info, MetricList* out) {
   out->Gauge("quorum_size", "Members that vote.", CountVoters(info.ensemble().CurrentServers().lines));
   if (info.State() != "leader") return;
   const ServerInfo::Followers followers = info.CountFollowers();
-  out->Gauge("learners", "Members that are linked to this leader.", followers.connected);
-  out->Gauge("synced_followers", "Voters among them that have caught up.", followers.voting);
-  out->Gauge("synced_non_voting_followers", "Those that are about to vote.", followers.not_yet_voting);
+  out->Gauge("learners", "Members that are connected to this leader.", followers.connected);
+  out->Gauge("synced_followers", "Voting followers that have caught up.", followers.voting);
+  out->Gauge("synced_non_voting_followers", "Followers that are about to become voters.", followers.not_yet_voting);
   out->Gauge("synced_observers", "Observers that have caught up.", followers.observers.size());
-  out->Gauge("pending_syncs", "Syncs queued behind proposals: a sync waits where it was asked for.", 0);
-  out->Gauge("leader_uptime", "For how long this member has led, in ms.", WholeMs(info.ensemble().LeaderUptimeNs()));
+  out->Gauge("pending_syncs", "Always 0: a sync waits on the member that received it, not on the leader.", 0);
+  out->Gauge("leader_uptime", "Time since this member became the leader, in ms.",
+             WholeMs(info.ensemble().LeaderUptimeNs()));
 }
 
 std::vector<Metric> CollectMetrics(const ServerInfo& info) {
   MetricList out;
   AddTraffic(info, &out);
-  out.Gauge("uptime", "Of ZooKeeper's port, in ms.", info.uptime_ms());
+  out.Gauge("uptime", "Uptime of the ZooKeeper port, in ms.", info.uptime_ms());
   out.Gauge("znode_count", "Znodes, as ZooKeeper counts them.", info.ZnodeCount());
-  out.Gauge("watch_count", "Watches of znodes here.", info.watches().data.size() + info.watches().children.size());
+  out.Gauge("watch_count", "Znode watches on this member.",
+            info.watches().data.size() + info.watches().children.size());
   out.Gauge("ephemerals_count", "Ephemeral znodes.", info.tree().ephemerals().size());
   out.Gauge("approximate_data_size", "Bytes of all znodes.", info.tree().bytes());
   out.Gauge("global_sessions", "ZooKeeper's sessions in the cluster.", info.tree().sessions().size());
-  out.Gauge("local_sessions", "Every session that can write is the cluster's.", 0);
+  out.Gauge("local_sessions", "Always 0: every session that can write is global.", 0);
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
   out.Gauge("open_file_descriptor_count", "Open file descriptors.", OpenFiles());
-  out.Gauge("max_file_descriptor_count", "How many there may be.", limit.rlim_cur);
+  out.Gauge("max_file_descriptor_count", "Maximum number of open file descriptors.", limit.rlim_cur);
   if (!info.ensemble().IsStandalone()) AddEnsemble(info, &out);
   return std::move(out.metrics);
 }
@@ -93,9 +97,9 @@ std::vector<LatencySummary> CollectSummaries(const ServerInfo& info) {
   const TimeHistogram times = env::ReadSyncTimes();
   const SampleStats syncs{.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
                           .sum = static_cast<std::uint64_t>(times.sum_seconds() * 1e9)};
-  return {{"readlatency", "Of ZooKeeper's reads, in ms.", info.traffic().read_ns},
-          {"updatelatency", "Of ZooKeeper's writes, in ms.", info.traffic().write_ns},
-          {"fsynctime", "Of the syncs of the log, in ms.", syncs, false}};
+  return {{"readlatency", "Latency of ZooKeeper reads, in ms.", info.traffic().read_ns},
+          {"updatelatency", "Latency of ZooKeeper writes, in ms.", info.traffic().write_ns},
+          {"fsynctime", "Duration of log syncs, in ms.", syncs, false}};
 }
 
 }  // namespace

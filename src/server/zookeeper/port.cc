@@ -42,7 +42,7 @@ class PortImpl final : public Port {
 
   Status Start() {
     const std::string& ignored_keys = settings_.ensemble.ignored_keys;
-    if (!ignored_keys.empty()) LogInfo("these keys mean nothing here, and are passed over: " + ignored_keys);
+    if (!ignored_keys.empty()) LogInfo("these settings have no effect in Quorate and are ignored: " + ignored_keys);
     RETURN_IF_ERROR(binder_.Add([this] { return http_.Open(); }));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));

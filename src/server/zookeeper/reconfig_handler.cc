@@ -55,10 +55,10 @@ std::string_view FindUnsupportedChange(const ServerLines& from, const ServerLine
   for (const auto& [id, line] : to) {
     for (const auto& [old_id, old] : from) {
       if ((id == old_id) != (line.quorum == old.quorum) || (id == old_id && line.observer && !old.observer)) {
-        return "a server keeps its number, its quorum address and its vote: remove it, and then add it anew";
+        return "a server cannot change its id or quorum address, or become an observer: remove it, then add it again";
       }
       if (id == old_id && old.client.port != 0 && line.client.port != 0 && line.client.port != old.client.port) {
-        return "a server gets another client port by a restart";
+        return "changing a server's client port requires a restart";
       }
     }
   }
@@ -124,7 +124,9 @@ ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
     return Code::kBadArguments;
   }
   if (CanGrow()) return Code::kOk;
-  LogWarn("reconfig is refused: a server is added only while all other voters run, and promoted only while it runs");
+  LogWarn(
+      "reconfig is refused: a server can be added only while all other voters are running, and promoted only while it "
+      "is running");
   return Code::kNewConfigNoQuorum;
 }
 
@@ -203,7 +205,7 @@ void ReconfigHandler::RunNextStep() {
       timer_ = context_.executor.After(outcome.ok() ? 0 : kStepRetryNs, [this] { RunNextStep(); });
       return;
     }
-    LogWarn("reconfig has stopped before its end: " + outcome.status().message());
+    LogWarn("reconfig stopped before it was complete: " + outcome.status().message());
     Finish(std::nullopt);
   });
 }

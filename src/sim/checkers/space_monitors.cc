@@ -34,17 +34,18 @@ void SpaceMonitors::OnFirstApplied(GroupId group, const coord::Machine& machine)
   MonitoredSpace& space = spaces_.at(group);
   const std::uint64_t generation = machine.spaces().desired_config().generation;
   if (generation < std::exchange(space.config_generation, generation)) {
-    space.monitor->Report("placement", "its charter goes back to generation " + std::to_string(generation));
+    space.monitor->Report("placement",
+                          "its desired configuration goes back to generation " + std::to_string(generation));
   }
   if (const std::size_t voters = space.monitor->members().voters.size(); voters < space.min_replicas) {
-    space.monitor->Report("placement", "it has " + std::to_string(voters) + " voters, fewer than it ever asked for");
+    space.monitor->Report("placement", "it has " + std::to_string(voters) + " voters, fewer than were ever configured");
   }
   const std::vector<ReplicaId> before = std::exchange(space.voters, space.monitor->members().voters);
   if (std::ranges::includes(space.voters, before)) return;
   for (const ReplicaId voter : space.voters) {
     if (space.loaded.contains(voter) || std::ranges::binary_search(space.row.voters, voter)) continue;
     space.monitor->Report("placement",
-                          "a voter leaves for copy " + std::to_string(voter.value) + ", which has no state");
+                          "a voter is replaced by replica " + std::to_string(voter.value) + ", which has no state");
   }
 }
 
@@ -61,15 +62,15 @@ bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
 
 void SpaceMonitors::OnReplicaStarted(GroupId group, ReplicaId replica) {
   if (!spaces_.at(group).dropped.contains(replica)) return;
-  MonitorFor(group).Report("placement",
-                           "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
+  MonitorFor(group).Report(
+      "placement", "replica " + std::to_string(replica.value) + " is created again, without its earlier promises");
 }
 
 void SpaceMonitors::OnReplicaDropped(GroupId group, ReplicaId replica) {
   MonitoredSpace& space = spaces_.at(group);
   space.dropped.insert(replica);
   if (!space.serving() || !consensus::IsVoter(space.monitor->members(), replica)) return;
-  space.monitor->Report("placement", "copy " + std::to_string(replica.value) + " is dropped while it votes");
+  space.monitor->Report("placement", "replica " + std::to_string(replica.value) + " is dropped while it is a voter");
 }
 
 }  // namespace quorate::sim

@@ -26,38 +26,47 @@ void Declare(CLI::App& app, Flags& flags) {
   Scope& scope = flags.scope;
   const CLI::Range budget(std::uint64_t{0}, kBudgetMax);
   app.add_option("--protocol", flags.protocol, "raft, paxos or zab")->capture_default_str();
-  app.add_option("--replicas", scope.replicas, "how many")
+  app.add_option("--replicas", scope.replicas, "number of replicas")
       ->check(CLI::Range(std::uint64_t{1}, kReplicasMax))
       ->capture_default_str();
-  app.add_option("--elections", scope.elections, "timeouts of replicas that do not lead")
+  app.add_option("--elections", scope.elections, "number of timeouts at replicas other than the leader")
       ->check(budget)
       ->capture_default_str();
-  app.add_option("--beats", scope.beats, "timeouts of leaders: heartbeats, say")->check(budget)->capture_default_str();
-  app.add_option("--proposals", scope.proposals, "commands given to leaders")->check(budget)->capture_default_str();
-  app.add_option("--reads", scope.reads, "read barriers, at any replica")->check(budget)->capture_default_str();
-  app.add_option("--change", scope.change,
-                 "the voters that a leader is asked for, as 1,2; without it: the members stay")
+  app.add_option("--beats", scope.beats, "number of leader timeouts, such as heartbeats")
+      ->check(budget)
+      ->capture_default_str();
+  app.add_option("--proposals", scope.proposals, "number of commands proposed to leaders")
+      ->check(budget)
+      ->capture_default_str();
+  app.add_option("--reads", scope.reads, "number of read barriers, at any replica")
+      ->check(budget)
+      ->capture_default_str();
+  app.add_option("--change", scope.change, "voters of a membership change to propose, like 1,2 (default: no change)")
       ->delimiter(',')
       ->check(CLI::Range(std::uint64_t{1}, kReplicasMax));
-  app.add_option("--crashes", scope.crashes, "crashes, each with a restart")->check(budget)->capture_default_str();
-  app.add_option("--losses", scope.losses, "messages lost; links broken for a protocol that needs FIFO links")
+  app.add_option("--crashes", scope.crashes, "number of crashes, each followed by a restart")
       ->check(budget)
       ->capture_default_str();
-  app.add_option("--waits", scope.waits, "messages that come just before their receiver's deadline; 255: any number")
+  app.add_option("--losses", scope.losses,
+                 "number of lost messages, or of broken links if the protocol needs FIFO links")
+      ->check(budget)
+      ->capture_default_str();
+  app.add_option("--waits", scope.waits,
+                 "number of messages that arrive just before their receiver's deadline; 255 = no limit")
       ->check(CLI::Range(std::uint64_t{0}, kUnlimited))
       ->capture_default_str();
-  app.add_option("--electors", scope.electors, "whose time may be up, as 1,2; without it: anybody's")->delimiter(',');
-  app.add_option("--crashers", scope.crashers, "who may crash; without it: anybody")->delimiter(',');
+  app.add_option("--electors", scope.electors, "replicas that may time out, like 1,2 (default: all)")->delimiter(',');
+  app.add_option("--crashers", scope.crashers, "replicas that may crash (default: all)")->delimiter(',');
   app.add_flag("--settled", scope.settled,
-               "begin when all that follows from the start has arrived (Zab: with a leader)");
-  app.add_flag("--single-appends", scope.single_appends, "one entry with a payload a message");
-  app.add_flag("--slow-disks", scope.slow_disks, "anything may come between a write and its durability");
-  app.add_option("--depth", scope.depth_max, "stop after so many events; 0: until nothing is new");
-  app.add_option("--states-max", scope.states_max, "stop after so many states; 0: no limit");
-  app.add_option("--audit", scope.audit_every, "try out every N-th pair of equal fingerprints; 0: none")
+               "begin after all start-up messages have been delivered (for Zab, with an elected leader)");
+  app.add_flag("--single-appends", scope.single_appends, "send at most one entry with a payload per message");
+  app.add_flag("--slow-disks", scope.slow_disks, "allow any event between a write and its sync");
+  app.add_option("--depth", scope.depth_max, "stop after this many events; 0 = no limit");
+  app.add_option("--states-max", scope.states_max, "stop after this many states; 0 = no limit");
+  app.add_option("--audit", scope.audit_every, "verify every N-th pair of states with equal fingerprints; 0 = none")
       ->capture_default_str();
-  app.add_option("--bug", scope.bug, "switch a seeded bug on (needs a build of the `bugs` preset)");
-  app.add_flag("--json", flags.json, "one JSON object");
+  app.add_option("--bug", scope.bug, "enable a seeded bug (needs a build of the `bugs` preset)");
+  app.add_flag("--json", flags.json, "print the result as one JSON object");
 }
 
 int Fail(const std::string& why) {
@@ -70,8 +79,8 @@ int Fail(const std::string& why) {
 int ExploreMain(int argc, char** argv) {
   Flags flags;
   CLI::App app{
-      "Walks every interleaving of a protocol's core within a small scope, and checks every state.\n"
-      "Nothing is drawn: the same scope gives the same states.",
+      "Explore every interleaving of a protocol's core within a small scope, and check every state.\n"
+      "Nothing is random: the same scope gives the same states.",
       "sim explore"};
   Declare(app, flags);
   try {

@@ -166,7 +166,7 @@ void LockClients::OnTicketState(Claim& claim, const coord::TicketState& state) {
   const coord::Ticket& ticket = state.ticket;
   const Revision expected_token = cluster_.monitor().model().locks().TokenOf(ticket.id);
   if ((claim.ticket != 0 && claim.ticket != ticket.id) || (ticket.token != 0 && ticket.token != expected_token)) {
-    cluster_.monitor().Report("locks", "who had ticket " + std::to_string(claim.ticket) + " was told ticket " +
+    cluster_.monitor().Report("locks", "the client with ticket " + std::to_string(claim.ticket) + " received ticket " +
                                            std::to_string(ticket.id) + " with token " + std::to_string(ticket.token) +
                                            "; its token is " + std::to_string(expected_token));
   }

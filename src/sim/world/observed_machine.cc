@@ -42,14 +42,15 @@ class ObservedMachine final : public replica::StateMachine {
     monitor_.OnDecided(member_, entry);
     if (Recorder* recorder = TraceRecorder()) recorder->OnExecuted(scheduler_.now(), member_, entry);
     if (prepared_ != entry.index) {
-      monitor_.Report("invariant", "member " + std::to_string(member_.value) + " executes entry " +
-                                       std::to_string(entry.index.value) + " before what it reads is in memory");
+      monitor_.Report("invariant", "member " + std::to_string(member_.value) + " applies entry " +
+                                       std::to_string(entry.index.value) +
+                                       " before the data that it reads is in memory");
     }
     const std::uint64_t read_before = machine_.stats().keyspace.blocking_reads;
     std::unique_ptr<replica::Outcome> outcome = machine_.Apply(entry);
     if (machine_.stats().keyspace.blocking_reads != read_before) {
       monitor_.Report("invariant", "member " + std::to_string(member_.value) +
-                                       " reads from the disk while it executes entry " +
+                                       " reads from the disk while it applies entry " +
                                        std::to_string(entry.index.value));
     }
     monitor_.OnExecuted(member_, entry, machine_, outcome.get(), scheduler_.now());

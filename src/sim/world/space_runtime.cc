@@ -37,7 +37,7 @@ spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& s
   options.observe = [this](const spaces::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = context_.monitor.spaces().MonitorFor(spec.group);
     const store::MemoryStorage& rows = context_.storages[spec.group];
-    if (open_ && machine.applied()) monitor.Report("placement", "a new copy finds the rows of a former one");
+    if (open_ && machine.applied()) monitor.Report("placement", "a new replica finds the rows of a former replica");
     monitor.OnState(spec.self, machine, *rows.image());
     return ObserveMachine(spec.self, machine, monitor, context_.scheduler, rows);
   };
@@ -59,8 +59,8 @@ void SpaceRuntime::CheckNothingReleasedTooEarly(const spaces::Replica& local_rep
   if (!replica::ListSnapshots(context_.node.disk, group).empty() ||
       !context_.node.disk.List(replica::kSnapshotDirectory).ok())
     return;
-  context_.monitor.spaces().MonitorFor(group).Report("recovery",
-                                                     "a copy has released more of its log than its rows hold");
+  context_.monitor.spaces().MonitorFor(group).Report(
+      "recovery", "a replica has released log entries that are not yet in its stored rows");
 }
 
 void SpaceRuntime::OnReplicaStarted(spaces::Replica& replica) {
@@ -99,7 +99,7 @@ void SpaceRuntime::CheckInvariants() {
     if (replica_group.status().asleep) continue;
     replica_group.core().CheckInvariants();
     if (replica_group.messages_dropped() == 0) continue;
-    context_.monitor.spaces().MonitorFor(group).Report("invariant", "a copy was sent what no member sends");
+    context_.monitor.spaces().MonitorFor(group).Report("invariant", "a replica received an invalid message");
   }
 }
 

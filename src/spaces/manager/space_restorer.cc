@@ -177,7 +177,7 @@ void SpaceRestorer::OnSnapshotInstalled(GroupId group, const Status& status) {
 
 void SpaceRestorer::Abort(GroupId group, const Status& reason) {
   const Done done = restores_.at(group)->pending_callback;
-  LogInfo("space " + restores_.at(group)->spec.name + " is not restored: " + reason.message());
+  LogInfo("space " + restores_.at(group)->spec.name + " was not restored: " + reason.message());
   restores_.erase(group);
   manager_.replicas().Unreserve(group);
   if (done) done(reason);

@@ -101,7 +101,7 @@ void ReplicaRepairer::RunRepairPass() {
     coord::Space space = row;
     if (!FixPlacement(space, all_nodes)) continue;
     ++moving;
-    LogInfo("the copies of space " + space.name + " are to be on " + JoinNodeNames(space.desired, all_nodes));
+    LogInfo("the replicas of space " + space.name + " will be placed on " + JoinNodeNames(space.desired, all_nodes));
     context_.Put(std::move(space), TrackProposal());
   }
 }

@@ -33,7 +33,7 @@ Status ReplicaSet::Open() {
   for (const auto& [group, encoded] : logged_groups) {
     const std::optional<ReplicaSpec> spec = DecodeReplicaSpec(encoded);
     if (!spec || spec->group != group) {
-      return Status::DataLoss("what the log says of group " + std::to_string(group.value) + " is of a newer format");
+      return Status::DataLoss("the log's record of group " + std::to_string(group.value) + " has a newer format");
     }
     StartReplica(*spec);
   }
@@ -166,7 +166,7 @@ void ReplicaSet::OnReport(GroupId group, const Replica::Stats& stats) {
 }
 
 void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
-  LogError("the copy of space " + spec.name + " does not open: " + reason.message());
+  LogError("the replica of space " + spec.name + " cannot be opened: " + reason.message());
   if (running_.contains(spec.group)) StopReplica(spec.group);
   broken_[spec.group] = {spec, reason};
 }

@@ -224,10 +224,11 @@ class Postgres final : public Database {
       const std::string_view name = PQgetvalue(rows->get(), i, 0);
       const std::string_view value = PQgetvalue(rows->get(), i, 1);
       if (name == "fsync" && value == "off")
-        problems.emplace_back("fsync is off, so what it prepares may be lost: set fsync = on in postgresql.conf");
+        problems.emplace_back("fsync is off, so prepared transactions may be lost: set fsync = on in postgresql.conf");
       if (name == "max_prepared_transactions" && value == "0") {
         problems.emplace_back(
-            "it prepares no transactions: set max_prepared_transactions = 100 in postgresql.conf and restart it");
+            "prepared transactions are disabled: set max_prepared_transactions = 100 in postgresql.conf and restart "
+            "PostgreSQL");
       }
     }
     return problems;

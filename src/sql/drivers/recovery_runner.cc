@@ -102,7 +102,7 @@ class DatabaseWorker {
       const Status status = database_->EndBranch(end->branch, end->commit);
       if (!status.ok()) return status;
       LogInfo(name_ + ": " + (end->commit ? "committed " : "rolled back ") + end->branch.name->transaction +
-              ", whose program had left it");
+              ", which its client had abandoned");
       return std::monostate();
     }
     CheckConfigIfDue();
@@ -115,7 +115,7 @@ class DatabaseWorker {
     const Result<std::vector<std::string>> problems = database_->FindConfigProblems();
     if (!problems.ok()) return;  // ListPrepared will fail too, and report the error.
     next_check_ms_ = dtx::MonotonicMs() + kCheckIntervalMs;
-    for (const std::string& problem : *problems) LogWarn(name_ + " cannot take part: " + problem);
+    for (const std::string& problem : *problems) LogWarn(name_ + " cannot take part in transactions: " + problem);
     const std::lock_guard lock(mutex_);
     config_problem_ = problems->empty() ? "" : problems->front();
   }
@@ -201,12 +201,13 @@ class RecoveryLock {
     *request.add_failure()->mutable_request_txn() = PutIfOwner();
     const auto response = store_.Txn(request);
     if (!response.ok()) {
-      LogIfChanged("the store refuses: " + response.status().message());
+      LogIfChanged("cannot acquire the recovery lock: " + response.status().message());
       return false;
     }
     const bool acquired =
         response->succeeded() || (response->responses_size() == 1 && response->responses(0).response_txn().succeeded());
-    LogIfChanged(acquired ? "looking after transactions" : "another one looks after transactions");
+    LogIfChanged(acquired ? "this process is now recovering transactions"
+                          : "another process is recovering transactions");
     return acquired;
   }
   void LogIfChanged(std::string message) {
@@ -241,7 +242,7 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
                                         .reason = "its limit was over",
                                         .now_ms = dtx::WallMs()});
     if (!decided.ok()) return decided.status();
-    if (!decided->repeated) LogInfo("aborted " + expire->id + ": its limit was over");
+    if (!decided->repeated) LogInfo("aborted " + expire->id + ": its time limit has passed");
     return decided->outcome;
   }
   std::vector<txn::StoreTransaction> writes;
@@ -271,7 +272,8 @@ class ProblemLogger {
     std::set<std::string> problems;
     for (const auto& [name, report] : reports) {
       if (!report.problem.empty()) problems.insert(name + ": " + report.problem);
-      if (!report.refusal.empty()) problems.insert(name + " does not let go of a branch: " + report.refusal);
+      if (!report.refusal.empty())
+        problems.insert(name + " refuses to commit or roll back a branch: " + report.refusal);
     }
     if (dtx::MonotonicMs() >= last_repeat_ms_ + kCheckIntervalMs) {
       last_repeat_ms_ = dtx::MonotonicMs();
@@ -281,17 +283,20 @@ class ProblemLogger {
       for (const txn::PreparedBranch& stray : report.unknown_branches) {
         problems.insert(name + " holds " + stray.raw_name + " of a transaction that the store does not know (" +
                         stray.name->transaction +
-                        "): was one of the two restored? End it there, or with `quorate dtx resolve`");
+                        "): was the database or the store restored? Commit or roll back the branch in the database, or "
+                        "use `quorate dtx resolve`");
       }
       for (const std::string& id : report.missing) {
         std::string message = name;
-        message.append(" held nothing of ").append(id);
-        message.append(" when that was ended as a person had decided: it may not agree (`quorate dtx show ");
+        message.append(" had no prepared branch of ").append(id);
+        message.append(
+            " when the operator's decision was carried out: its data may not match that decision (`quorate dtx show ");
         problems.insert(message.append(id).append("`)"));
       }
       if (!report.awaiting_operator.empty()) {
         problems.insert(name + ": " + std::to_string(report.awaiting_operator.size()) +
-                        " branches wait since the store was restored: look, then `quorate dtx resolve --restored`");
+                        " branches are waiting for an operator because the store was restored: check them, then run "
+                        "`quorate dtx resolve --restored`");
       }
     }
     for (const std::string& line : problems) {

@@ -152,8 +152,8 @@ bool DriversProcess::Spawn(int output_fd) {
   pid_ = 0;
   backoff_ns_ = kMaxBackoffNs;
   problem_ = std::string("quorate-drivers does not start: ") + std::strerror(error);
-  LogError("databases: " + argv_[0] + " does not start, and nobody ends what programs leave there: " +
-           std::strerror(error) + (error == ENOENT ? " (it is a package of its own)" : ""));
+  LogError("databases: " + argv_[0] + " cannot be started, so abandoned transactions are not resolved: " +
+           std::strerror(error) + (error == ENOENT ? " (it is a separate package)" : ""));
   return false;
 }
 

@@ -102,7 +102,7 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   net::Listener listener(reactor, net::ServerLimits(), &port, &port);
   const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, *tls);
   if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
-  LogInfo("transactions on " + options.listen.ToString());
+  LogInfo("serving transactions on " + options.listen.ToString());
   DriversProcess drivers(executor, options.recover_arguments);
   report.ExpectRecovery([&drivers] { return drivers.problem(); });
   std::function<void()> poll_report = [&] {

@@ -21,14 +21,14 @@ std::string FormatSeconds(std::uint64_t ns) {
 
 Status DiskFailureTracker::OnWritten(const Status& status, std::uint64_t now_ns) {
   if (status.ok()) {
-    if (std::exchange(write_failures_, std::nullopt)) LogInfo("the disk works again under the keyspace");
+    if (std::exchange(write_failures_, std::nullopt)) LogInfo("writes to the keyspace succeed again");
     disk_full_ = false;
     return {};
   }
   if (status.code() == StatusCode::kAborted) return Status::Unavailable(status.message() + kRecoveryAdvice);
   if (!write_failures_) {
     write_failures_ = {now_ns, now_ns};
-    LogError("the disk fails under the keyspace, and is tried again until it works: " + status.message());
+    LogError("a write to the keyspace failed and will be retried: " + status.message());
   }
   const bool was_full = disk_full_.exchange(status.code() == StatusCode::kResourceExhausted);
   if (disk_full_ || was_full) write_failures_->first_ns = now_ns;
@@ -51,8 +51,8 @@ Status DiskFailureTracker::OnRead(const Status& status, std::uint64_t now_ns) {
   if (!TimedOut(read->second)) return {};
   return Status::Unavailable("the keyspace could not be read for " + FormatSeconds(timeout_ns_) + ": " +
                              status.message() + kRecoveryAdvice +
-                             ". If the disk has lost the file for good, move the directory keyspace away before: a new "
-                             "one is built from the log or from the leader's state");
+                             ". If the file is permanently lost, first move the keyspace directory away: a new one is "
+                             "built from the log or from the leader's state");
 }
 
 }  // namespace quorate::store

@@ -25,13 +25,14 @@ void ReadProviders(Properties& properties, frontend::zookeeper::Options* options
   if (!digest) std::erase(options->schemes, "digest");
   const std::string hash = net::LowerCase(properties.Take("DigestAuthenticationProvider.digestAlg").value_or("SHA1"));
   if (hash != "sha1" && hash != "sha-1")
-    properties.Refuse("DigestAuthenticationProvider.digestAlg", "only SHA1 is served");
+    properties.Refuse("DigestAuthenticationProvider.digestAlg", "only SHA1 is supported");
   for (const auto& [key, value] : properties.all()) {
     if (!key.starts_with("authProvider.")) continue;
     properties.Take(key);
     if (!options->schemes.emplace_back(SchemeOfProvider(value.text)).empty()) continue;
     properties.Refuse(
-        key, value.text + " cannot be loaded: there are ZooKeeper's own providers of sasl, x509, digest and ip");
+        key,
+        value.text + " cannot be loaded: only ZooKeeper's built-in sasl, x509, digest and ip providers are supported");
   }
 }
 
@@ -55,7 +56,7 @@ void ReadRequiredSchemes(Properties& properties, frontend::zookeeper::Options* o
     options->required_schemes.emplace_back(scheme);
     if (std::ranges::count(options->schemes, scheme) > 0) continue;
     properties.Refuse(only_sasl ? "sessionRequireClientSASLAuth" : "enforce.auth.schemes",
-                      "no authProvider.* gives the scheme " + std::string(scheme));
+                      "no authProvider.* provides the scheme " + std::string(scheme));
   }
   if (options->required_schemes.empty()) properties.Refuse("enforce.auth.enabled", "it needs enforce.auth.schemes");
 }
@@ -63,7 +64,8 @@ void ReadRequiredSchemes(Properties& properties, frontend::zookeeper::Options* o
 void RefuseQuorumSasl(Properties& properties) {
   for (const std::string key : {"enableSasl", "learnerRequireSasl", "serverRequireSasl"}) {
     if (!TakeEnabled(properties, "quorum.auth." + key)) continue;
-    properties.Refuse("quorum.auth." + key, "members know each other by certificates, not by SASL: use sslQuorum=true");
+    properties.Refuse("quorum.auth." + key,
+                      "members authenticate each other with certificates, not with SASL: use sslQuorum=true");
   }
   for (const auto& [key, value] : properties.all()) {
     if (key.starts_with("quorum.auth.")) properties.Take(key);  // They have no effect while quorum SASL is off.

@@ -59,7 +59,7 @@ EnsembleSettings ReadEnsemble(Properties& properties) {
   properties.TakeNumber("peerPortOffset", 0, UINT16_MAX, &settings.peer_port_offset);
   if (const std::optional<std::string> myid = properties.Take("myid")) {
     settings.myid = ParseServerId(*myid);
-    if (!settings.myid) properties.Refuse("myid", "\"" + *myid + "\" is no number");
+    if (!settings.myid) properties.Refuse("myid", "\"" + *myid + "\" is not a number");
   }
   settings.servers = TakeServerLines(properties);
   std::size_t observers = 0;

@@ -25,7 +25,7 @@ class JaasParser {
     std::vector<LoginModule> found;
     while (HasMore()) {
       const bool wanted = ParseWord("the name of a section") == section;
-      if (wanted && !found.empty()) Fail("this section is there twice");
+      if (wanted && !found.empty()) Fail("this section appears twice");
       Expect("{");
       while (HasMore() && !NextIs("}")) {
         LoginModule module = ParseModule(wanted);
@@ -41,10 +41,10 @@ class JaasParser {
  private:
   LoginModule ParseModule(bool wanted) {
     LoginModule module{ParseWord("the class of a login module"), {}};
-    if (NextIs("=")) Fail("an option without a login module: a semicolon belongs only behind the last option");
+    if (NextIs("=")) Fail("an option without a login module: a semicolon belongs only after the last option");
     const std::string flag = net::LowerCase(ParseWord("\"required\""));
     if (flag != "required" && flag != "requisite" && flag != "sufficient" && flag != "optional") {
-      Fail("expected required, requisite, sufficient or optional behind the class of a login module");
+      Fail("expected required, requisite, sufficient or optional after the class of a login module");
     }
     while (HasMore() && !NextIs(";") && !NextIs("}")) {
       std::string& value = module.options[ParseWord("NAME=\"VALUE\" or a semicolon")];
@@ -53,7 +53,7 @@ class JaasParser {
       value = ParseWord("a value in double quotes");
       if (!quoted && !std::ranges::all_of(value, IsAscii)) Fail("expected a value in straight double quotes");
       if (wanted && value.find('}', value.find("${")) != std::string::npos) {
-        Fail("Java's properties, ${...}, are not filled in: write the value out");
+        Fail("Java properties, ${...}, are not expanded: write the value out");
       }
     }
     if (!NextIs("}")) Expect(";");

@@ -49,7 +49,7 @@ void Properties::TakeNumber(std::string_view key, std::uint64_t min, std::uint64
   const char* const end = text->data() + text->size();
   const auto parsed = std::from_chars(text->data() + (hexadecimal ? 2 : 0), end, *value, hexadecimal ? 16 : 10);
   if (parsed.ec == std::errc() && parsed.ptr == end && *value >= min && *value <= max) return;
-  Refuse(key, "\"" + *text + "\" is no number from " + std::to_string(min) + " to " + std::to_string(max));
+  Refuse(key, "\"" + *text + "\" is not a number from " + std::to_string(min) + " to " + std::to_string(max));
 }
 
 void Properties::TakeBool(std::string_view key, bool* value) {

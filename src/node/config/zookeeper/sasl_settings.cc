@@ -85,10 +85,10 @@ SaslMechanism ReadSasl(Properties& properties, bool required) {
   const bool lenient = TakeEnabled(properties, "allowSaslFailedClients") && !required;
   properties.Take("jaasLoginRenew");  // The server holds no ticket to renew.
   if (properties.Take("security.auth_to_local").value_or("DEFAULT") != "DEFAULT") {
-    properties.Refuse("security.auth_to_local", "only the rule DEFAULT is served: name whole principals in ACLs");
+    properties.Refuse("security.auth_to_local", "only the rule DEFAULT is supported: use full principal names in ACLs");
   }
   if (settings.file.empty()) {
-    if (required) properties.Refuse(kJaasKey, "SASL is required of clients, so name the JAAS file");
+    if (required) properties.Refuse(kJaasKey, "SASL is required of clients, so set this to the JAAS file");
     return {};
   }
   const Result<SaslMechanism> mechanism =

@@ -75,7 +75,7 @@ std::vector<NumberedProperty> TakeNumbered(Properties& properties, std::string_v
     properties.Take(key);
     const std::optional<ServerId> number = ParseServerId(key.substr(prefix.size()));
     if (!number || found.size() == kServersMax) {
-      properties.Refuse(key, number ? "there are too many" : "a number belongs behind the dot");
+      properties.Refuse(key, number ? "there are too many" : "expected a number after the dot");
       break;
     }
     found.push_back({key, *number, value.text});
@@ -113,7 +113,7 @@ void ApplyWeights(Properties& properties, ServerLines* lines) {
     for (const std::string_view part : SplitAt(':', group.text)) {
       const std::optional<ServerId> id = ParseServerId(part);
       if (id && group_of.emplace(*id, group.number).second) continue;
-      return properties.Refuse(group.key, "write numbers of servers, as in 1:2:3, each in one group");
+      return properties.Refuse(group.key, "expected server ids, as in 1:2:3, with each server in only one group");
     }
   }
   std::vector<WeightedVoter> voters;
@@ -131,10 +131,9 @@ void ApplyWeights(Properties& properties, ServerLines* lines) {
     voters.push_back({group_of[id], static_cast<std::int64_t>(weight)});
   }
   if (IsMajorityQuorum(voters)) return;
-  properties.Refuse(
-      error_key,
-      "these groups and weights do not amount to a majority of the voters, which is the only quorum here; "
-      "remove them to have that");
+  properties.Refuse(error_key,
+                    "these groups and weights are not equivalent to a majority of the voters, which is the only "
+                    "supported quorum; remove them to use a majority");
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ void ReadVersionsAndCiphers(Properties& properties, const std::string& prefix, T
       properties.Take(prefix + "enabledProtocols").value_or(protocol == "TLSv1.3" ? protocol : "TLSv1.2");
   tls->only_tls13 = versions.find("TLSv1.2") == std::string::npos;
   if (tls->only_tls13 && versions.find("TLSv1.3") == std::string::npos) {
-    properties.Refuse(prefix + "enabledProtocols", "only TLSv1.2 and TLSv1.3 are served");
+    properties.Refuse(prefix + "enabledProtocols", "only TLSv1.2 and TLSv1.3 are supported");
   }
   const std::string suites = NormalizeList(properties.Take(prefix + "ciphersuites").value_or(""));
   const Result<std::string> ciphers = env::ParseCipherSuites(tls->only_tls13 ? "" : suites);
@@ -48,7 +48,8 @@ TlsOptions ReadTlsOptions(Properties& properties, const std::string& prefix) {
       properties.Refuse(prefix + key, "revocations are not fetched from the network");
   }
   if (properties.Take(prefix + "context.supplier.class")) {
-    properties.Refuse(prefix + "context.supplier.class", "a class cannot be loaded: name a key store");
+    properties.Refuse(prefix + "context.supplier.class",
+                      "Java classes cannot be loaded: configure a key store instead");
   }
   const std::string client_auth = net::LowerCase(properties.Take(prefix + "clientAuth").value_or(""));
   if (client_auth == "want") {
@@ -56,7 +57,7 @@ TlsOptions ReadTlsOptions(Properties& properties, const std::string& prefix) {
   } else if (client_auth == "none") {
     tls.asks = TlsOptions::Asks::kNever;
   } else if (client_auth != "need" && !client_auth.empty()) {
-    properties.Refuse(prefix + "clientAuth", "say need, want or none");
+    properties.Refuse(prefix + "clientAuth", "must be need, want or none");
   }
   ReadVersionsAndCiphers(properties, prefix, &tls);
   return tls;
@@ -86,7 +87,7 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
   properties.Take("ssl.hostnameVerification");  // Applies only to clients.
   properties.Take("client.certReload");         // Certificates are always reloaded.
   if (properties.Take("ssl.authProvider").value_or("x509") != "x509")
-    properties.Refuse("ssl.authProvider", "only x509 is served");
+    properties.Refuse("ssl.authProvider", "only x509 is supported");
   const TlsOptions tls = ReadTlsOptions(properties, "ssl.");
   if (port == 0 && !auth->port_unification) return;
   auth->tls = OpenStores(properties, port != 0 ? "secureClientPort" : "client.portUnification", "ssl.", tls,
@@ -95,7 +96,8 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
 
 void ReadQuorumTls(Properties& properties, AuthSettings* auth) {
   if (TakeEnabled(properties, "portUnification")) {
-    properties.Refuse("portUnification", "all members speak TLS to each other, or none does: leave it out");
+    properties.Refuse("portUnification",
+                      "either all members use TLS with each other or none does: remove this setting");
   }
   properties.Take("sslQuorumReloadCertFiles");  // Certificates are always reloaded.
   const bool enabled = TakeEnabled(properties, "sslQuorum");
@@ -116,7 +118,8 @@ void ReadTls(Properties& properties, AuthSettings* auth) {
 
 Status SetQuorumTls(const AuthSettings& auth, env::TlsOptions* peers) {
   if (auth.quorum_tls) {
-    if (peers->enabled()) return Status::InvalidArgument("sslQuorum: say this or the --peer-* flags of TLS, not both");
+    if (peers->enabled())
+      return Status::InvalidArgument("sslQuorum: set either this or the --peer-* TLS flags, not both");
     const TlsOptions flags = std::exchange(*peers, *auth.quorum_tls);
     peers->only_tls13 |= flags.only_tls13;
     if (peers->ciphers.empty()) peers->ciphers = flags.ciphers;

@@ -71,7 +71,7 @@ bool Clients::HasEnoughCoverage() const {
 void Clients::CheckAtEnd() {
   Monitor& monitor = cluster_.monitor();
   if (monitor.model().consul().HasSessions())
-    monitor.Report("consul-session", "a session is still there long after its time in a healed cluster");
+    monitor.Report("consul-session", "a session still exists long after its TTL in a healed cluster");
   if (HasEnoughCoverage()) return;
   monitor.Report("effort", Numbered("Consul's clients got ", query_clients_.responses()) +
                                Numbered(" answers and ", lock_clients_.grants()) + " locks");

@@ -16,7 +16,7 @@ struct Exchange final : net::HttpExchange {
     CHECK(on_response != nullptr) << "a request is answered twice";
     std::exchange(on_response, nullptr)(response);
   }
-  void Begin(const net::HttpResponse&) override { CHECK(false) << "no client asks for an answer in pieces"; }
+  void Begin(const net::HttpResponse&) override { CHECK(false) << "no client requests a streamed response"; }
   void Write(std::string) override {}
   void End() override {}
   std::size_t queued_bytes() const override { return 0; }

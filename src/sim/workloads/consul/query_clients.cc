@@ -71,12 +71,12 @@ void QueryClients::CheckResponse(const Query& query, const net::HttpResponse& re
         checker, query.model_query.target() + Numbered(" was answered with index ", index) + ", " + detail);
   };
   const ConsulModel::ResultHistory& results = model().ResultsOf(query.model_query);
-  if (!results.contains(index)) return report("consul-index", "which did not change it");
+  if (!results.contains(index)) return report("consul-index", "at which the result did not change");
   const std::string result = FormatResponse(query.model_query, response.body);
-  if (result != results.at(index)) return report("consul-index", "as: " + result + "; right: " + results.at(index));
-  if (index < query.min_index) return report("consul-index", Numbered("and was asked at ", query.min_index));
+  if (result != results.at(index)) return report("consul-index", "as: " + result + "; expected: " + results.at(index));
+  if (index < query.min_index) return report("consul-index", Numbered("but was sent at index ", query.min_index));
   if (index <= query.wait_index && cluster_.scheduler().now() < query.waits_until_ns)
-    report("consul-blocking", "before its time and without news");
+    report("consul-blocking", "before its wait time was over and without a change");
 }
 
 // Polls in the member's own tasks, which keep their order across a pause, so a pause causes no false report.

@@ -65,15 +65,16 @@ void SessionClients::CreateSession(std::uint64_t client) {
 }
 
 void SessionClients::Renew(Claim& claim) {
-  frontends_.Send({"PUT", "session/renew/" + claim.session, ""}, [this, &claim,
-                                                                  sent_ns = now()](const net::HttpResponse& response) {
-    if (response.status == 200) claim.renewed_ns = std::max(claim.renewed_ns, sent_ns);
-    if (response.status != 404) return;
-    claim.ended = true;
-    if (cluster_.monitor().model().consul().HasSession(claim.session)) {
-      cluster_.monitor().Report("consul-session", "session " + claim.session + " was called gone, and has not ended");
-    }
-  });
+  frontends_.Send({"PUT", "session/renew/" + claim.session, ""},
+                  [this, &claim, sent_ns = now()](const net::HttpResponse& response) {
+                    if (response.status == 200) claim.renewed_ns = std::max(claim.renewed_ns, sent_ns);
+                    if (response.status != 404) return;
+                    claim.ended = true;
+                    if (cluster_.monitor().model().consul().HasSession(claim.session)) {
+                      cluster_.monitor().Report(
+                          "consul-session", "session " + claim.session + " was reported as gone, but has not ended");
+                    }
+                  });
 }
 
 void SessionClients::Acquire(Claim& claim) {

@@ -43,19 +43,22 @@ void SpaceClients::StartWatch(Member& member) {
 }
 
 void SpaceClients::OnEvents(std::int64_t, Revision revision, std::vector<coord::WatchEvent> events) {
-  if (revision > monitor_.model().revision()) return monitor_.Report("watch", "events of a revision that it never had");
+  if (revision > monitor_.model().revision())
+    return monitor_.Report("watch", "a watch received events of a revision that the space never reached");
   monitor_.OnEvents(watcher_->id(), watch_, watch_.start_revision, revision, events);
   watch_.start_revision = revision + 1;
 }
 
 void SpaceClients::OnCompacted(std::int64_t, Revision) {
   watcher_ = nullptr;
-  if (cluster_.monitor().spaces().all().at(group_).serving()) monitor_.Report("watch", "it ends, and nobody compacts");
+  if (cluster_.monitor().spaces().all().at(group_).serving())
+    monitor_.Report("watch", "a watch was cancelled although nothing was compacted");
 }
 
 void SpaceClients::EndWatch(bool expect_all_events) {
   if (expect_all_events && watch_.start_revision <= monitor_.model().revision()) {
-    monitor_.Report("watch", "at rest it still lacks revision " + std::to_string(watch_.start_revision));
+    monitor_.Report(
+        "watch", "after the workload stopped, a watch still lacks revision " + std::to_string(watch_.start_revision));
   }
   if (watching()) watcher_->backend(group_).CancelWatch(handle_);
   watcher_ = nullptr;

@@ -85,16 +85,17 @@ bool SpaceWorkload::Await(const char* checker, std::uint64_t timeout_ns,
 }
 
 std::string SpaceWorkload::PlacementProblem(const MonitoredSpace& space) const {
-  if (!space.serving() || operator_.IsLost(space)) return "its deletion does not end";
-  if (space.row.moving()) return "its move does not end";
+  if (!space.serving() || operator_.IsLost(space)) return "its deletion does not finish";
+  if (space.row.moving()) return "its move does not finish";
   return clients_.contains(space.row.group) ? "" : "it is new";
 }
 
 std::string SpaceWorkload::QuiescenceProblem(const MonitoredSpace& space) const {
-  if (!space.monitor->model().leases().empty()) return "a lease does not end";
+  if (!space.monitor->model().leases().empty()) return "a lease does not expire";
   for (const spaces::Replica* replica : ReplicasOf(space.row.group, cluster_)) {
-    if (replica->HostUnchecked().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
-    if (!replica->HostUnchecked().group().status().asleep) return "a copy does not sleep";
+    if (replica->HostUnchecked().machine().applied().value < space.monitor->entries())
+      return "a replica does not catch up";
+    if (!replica->HostUnchecked().group().status().asleep) return "a replica does not quiesce";
   }
   return PlacementProblem(space);
 }
@@ -176,11 +177,13 @@ void SpaceWorkload::CheckNoLeftovers() {
       const bool placed = space.listed && coord::ReplicaOnNode(member->id(), space.row.placed());
       if (placed ? logged.contains(group) : !logged.contains(group) && std::ranges::count(stored, group) == 0) continue;
       space.monitor->Report("placement",
-                            Numbered("node ", member->id().value) + (placed ? " lacks its copy" : " keeps some of it"));
+                            Numbered("node ", member->id().value) +
+                                (placed ? " lacks its replica" : " keeps data of a replica that is not placed there"));
     }
     for (const auto& [name, amount] : member->spaces().backends().accounts()) {
       if (amount != 0)
-        cluster_.monitor().Report("accounts", Numbered("nobody waits, and a node counts ", amount) + " " + name);
+        cluster_.monitor().Report("accounts",
+                                  Numbered("no request is pending, but a node counts ", amount) + " " + name);
     }
   }
 }
@@ -200,7 +203,7 @@ void SpaceWorkload::CheckAtEnd() {
       monitor.Report(CheckDurability(history, replica->spec().self, replica->HostUnchecked().machine()));
     }
   }
-  if (clients_.empty()) cluster_.monitor().Report("effort", "no space was made");
+  if (clients_.empty()) cluster_.monitor().Report("effort", "no space was created");
 }
 
 std::string SpaceWorkload::DescribeReplicas(const MonitoredSpace& space) const {

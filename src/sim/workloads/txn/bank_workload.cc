@@ -96,7 +96,7 @@ void BankWorkload::BackUpSpace(const spaces::BackupGate& gate, std::size_t space
     if (space == gate.groups.size()) {
       return member.spaces().transactions().OpenGate(gate, [this, sum](const Status& was_closed) {
         if (was_closed.ok() && sum != 0)
-          driver_.cluster.monitor().Report("backup", "it has the sum " + std::to_string(sum));
+          driver_.cluster.monitor().Report("backup", "a backup has the sum " + std::to_string(sum));
       });
     }
     coord::Backend& backend = member.backend(gate.groups[space]);

@@ -45,7 +45,7 @@ class Clients::Impl {
 
   bool StopAndCheck() {
     if (!Await("effort", [this] {
-          return list_workload_.has_enough_coverage() ? "" : "few transactions have written in several spaces";
+          return list_workload_.has_enough_coverage() ? "" : "too few transactions have written in several spaces";
         }))
       return false;
     stopped_ = true;
@@ -65,7 +65,8 @@ class Clients::Impl {
     observer_.CheckAtEnd();
     for (Member* member : Nodes())
       member->JumpWallClock(static_cast<std::int64_t>(txn::kOutcomeRetentionMs * kMillisecond + 100 * kSecond));
-    return Await("liveness", [this] { return HasStoredOutcomes() ? "outcomes are kept beyond their time" : ""; });
+    return Await("liveness",
+                 [this] { return HasStoredOutcomes() ? "outcomes are kept beyond their retention time" : ""; });
   }
 
  private:
@@ -136,7 +137,7 @@ class Clients::Impl {
   std::string DescribeLeftover() const {
     for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
       if (space.listed && (!space.serving() || space.row.moving()))
-        return "space " + space.row.name + " does not come to rest. " + observer_.DescribeLeftover();
+        return "space " + space.row.name + " does not become idle. " + observer_.DescribeLeftover();
     }
     return observer_.DescribeLeftover();
   }
@@ -161,12 +162,12 @@ class Clients::Impl {
     coordinator.executor().Post(
         [&coordinator, transaction] { coordinator.spaces().transactions().Run(transaction, [](const auto&) {}); });
     if (!Await("liveness",
-               [this] { return coordinator_to_pause_ == nullptr ? "" : "a healed fleet prepares nothing"; }) ||
+               [this] { return coordinator_to_pause_ == nullptr ? "" : "a healed cluster prepares nothing"; }) ||
         !RunFor(kCoordinatorPauseNs - kSecond))
       return false;
     if ((observer_.prepared_parts() != 0) != classic) {
-      cluster_.monitor().Report(
-          "blocking", classic ? "the classic way has ended without its coordinator" : observer_.DescribeLeftover());
+      cluster_.monitor().Report("blocking", classic ? "classic two-phase commit finished without its coordinator"
+                                                    : observer_.DescribeLeftover());
     }
     return RunFor(2 * kSecond);
   }

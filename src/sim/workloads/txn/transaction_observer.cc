@@ -23,7 +23,7 @@ void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const cons
   if (const auto [first, inserted] = space.reply_digests.emplace(entry.index, digest); !inserted) {
     if (first->second != digest)
       cluster_.monitor().spaces().MonitorFor(group).Report(
-          "model", Numbered("copies answer differently at entry ", entry.index.value));
+          "model", Numbered("replicas return different results at entry ", entry.index.value));
     return;
   }
   const Intents& intents = machine.participant().intents();

@@ -24,7 +24,7 @@ std::string ToHex(std::string_view bytes) {
 Verdict SessionChecker::OnConnected(SessionId id, std::uint64_t timeout_ns) {
   if (id_ && id != id_) return Violation{"zk-session", "it was silently given another session"};
   if (!model_.znodes().WasOpened(id)) return Violation{"zk-session", "it was given a session that is in no log"};
-  if (ended_before_connect_) return Violation{"zk-session", "it was welcomed after its end"};
+  if (ended_before_connect_) return Violation{"zk-session", "it was resumed after it had ended"};
   id_ = id;
   timeout_ns_ = timeout_ns;
   served_ns_ = 0;
@@ -32,7 +32,7 @@ Verdict SessionChecker::OnConnected(SessionId id, std::uint64_t timeout_ns) {
 }
 
 Verdict SessionChecker::OnExpired() {
-  if (!id_ || Deadline() != 0) return Violation{"zk-session", "it was called expired, and has not ended"};
+  if (!id_ || Deadline() != 0) return Violation{"zk-session", "it was reported as expired, but has not ended"};
   return CheckUnanswered();
 }
 
@@ -53,7 +53,7 @@ Verdict SessionChecker::OnFrame(std::string_view frame, std::uint64_t now_ns) {
     return std::nullopt;
   }
   if (unanswered_.empty() || xid != unanswered_.front().xid) {
-    return Violation{"zk-order", "request " + std::to_string(xid) + " was answered out of turn"};
+    return Violation{"zk-order", "request " + std::to_string(xid) + " was answered out of order"};
   }
   const Request request = std::move(unanswered_.front());
   unanswered_.pop_front();
@@ -67,23 +67,24 @@ Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::
     return Violation{checker, Describe(request) + " was answered at zxid " + std::to_string(zxid) + ", " + detail};
   };
   if (zxid < last_zxid_) return violation("zk-order", "after it had seen " + std::to_string(last_zxid_));
-  if (zxid > model_.revision()) return violation("zk-order", "which nobody has reached");
+  if (zxid > model_.revision()) return violation("zk-order", "which no member has reached");
   if (request.op == Op::kSync && zxid < request.zxid_at_send) {
     return violation("zk-order", "a sync that was sent at " + std::to_string(request.zxid_at_send));
   }
-  if (request.op == Op::kCloseSession && Deadline() != 0) return violation("zk-session", "and the session lives on");
+  if (request.op == Op::kCloseSession && Deadline() != 0)
+    return violation("zk-session", "but the session is still open");
   std::string expected;
   if (request.ops.empty()) {
     expected = ExpectedResponse(request, model_.znodes(), id_, zxid);
   } else {
     const ZnodeModel::Write* write = TakeAppliedWrite(request);
     if (write == nullptr) return violation("zk-order", "and is not the session's next write in the log");
-    if (write->after != zxid) return violation("zk-order", "and executed at " + std::to_string(write->after));
+    if (write->after != zxid) return violation("zk-order", "but was applied at " + std::to_string(write->after));
     if (write->before < last_zxid_) return violation("zk-order", "and an earlier request has seen it");
     expected = ExpectedResponse(request, write->written);
   }
   if (answer == expected) return std::nullopt;
-  return violation("zk-answer", "with " + ToHex(answer) + "; right: " + ToHex(expected));
+  return violation("zk-answer", "with " + ToHex(answer) + "; expected: " + ToHex(expected));
 }
 
 // A member may serve an unrenewed session for two thirds of its timeout. The client needs the last third to find
@@ -104,7 +105,7 @@ Verdict SessionChecker::CheckUnanswered() {
   }
   const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
   if (matched_writes_ == writes.size()) return std::nullopt;
-  return Violation{"zk-order", Describe(writes[matched_writes_].ops) + " was executed out of turn"};
+  return Violation{"zk-order", Describe(writes[matched_writes_].ops) + " was applied out of order"};
 }
 
 const ZnodeModel::Write* SessionChecker::TakeAppliedWrite(const Request& write) {

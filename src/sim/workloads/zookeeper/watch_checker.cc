@@ -86,7 +86,7 @@ Verdict WatchChecker::Expect(const std::vector<Event>& expected, Revision last_z
   const std::vector<Event> received = std::exchange(received_, {});
   if (received == expected) return std::nullopt;
   return Violation{"zk-watch", "from zxid " + std::to_string(last_zxid) + " to " + std::to_string(zxid) +
-                                   " it was told" + FormatEvents(received) + "; right:" + FormatEvents(expected)};
+                                   " it received" + FormatEvents(received) + "; expected:" + FormatEvents(expected)};
 }
 
 }  // namespace quorate::sim::zookeeper
