@@ -254,7 +254,6 @@ struct Options {
   std::uint64_t message_bytes_max = 512 << 10;     // entries of one message (one entry always fits)
   std::uint64_t uncommitted_bytes_max = 64 << 20;  // proposals over it are dropped
   std::uint64_t log_cache_bytes = 4 << 20;         // applied entries kept in memory for followers that are slow
-  bool lease_reads = false;                        // design section 2: turns early election off
   std::uint64_t seed = 0;                          // of the core's own generator: election jitter
   bool jitter = true;  // false: every drawn wait is the longest it may be. For exploration, where no clock decides who
                        // is first, and a generator's state would only make equal states differ

@@ -14,9 +14,8 @@
 // wakes sends Rouse to its leader, because it expects heartbeats again.
 //
 // Why it is safe: ticks drive only heartbeats and timeouts. No protocol depends on them for safety, so a mistake here
-// can only delay requests or cause an election. The exception is consensus::Options::lease_reads, which measures leases
-// in ticks and must not be combined with quiescence. Waking restarts the core's timers, so the time spent quiesced does
-// not cause an election.
+// can only delay requests or cause an election. Waking restarts the core's timers, so the time spent quiesced does not
+// cause an election.
 //
 // Failure cases:
 //  - If a follower's link to its leader goes down, the follower wakes and can start an election.

@@ -70,7 +70,7 @@ std::vector<Entry> Acceptor::Report(LogIndex from, std::uint64_t bytes_max, LogI
 
 std::uint64_t Acceptor::Hash() const {
   Hasher h;
-  h.Add(promised_.number).Add(promised_.owner).Add(lease_ticks_);
+  h.Add(promised_.number).Add(promised_.owner);
   for (const auto& [slot, entry] : accepted_) {
     h.Add(slot).Add(entry.ballot.number).Add(entry.ballot.owner).Add(static_cast<std::uint64_t>(entry.kind));
     h.Add(entry.origin.replica).Add(entry.origin.incarnation).Add(entry.origin.proposal);

@@ -50,19 +50,12 @@ class Acceptor {
   std::vector<Entry> Report(LogIndex from, std::uint64_t bytes_max, LogIndex* next) const;
   const std::map<LogIndex, Entry>& accepted() const { return accepted_; }
 
-  // ---- Leases: for so many ticks no phase 1 of another proposer than the promised one is answered.
-  void GrantLease(std::uint64_t ticks) { lease_ticks_ = ticks; }
-  bool lends(ReplicaId proposer) const { return lease_ticks_ > 0 && promised_.owner != proposer; }
-  std::uint64_t lease_ticks() const { return lease_ticks_; }
-  void Tick() { lease_ticks_ -= lease_ticks_ > 0 ? 1 : 0; }
-
   std::uint64_t Hash() const;
   void CheckInvariants(LogIndex chosen) const;
 
  private:
   Ballot promised_;
   std::map<LogIndex, Entry> accepted_;
-  std::uint64_t lease_ticks_ = 0;
 };
 
 }  // namespace quorate::consensus::paxos

@@ -58,7 +58,7 @@ struct PollReply {
 struct Phase1a {
   Campaign campaign = Campaign::kTimeout;
   LogIndex from;
-  Ballot handed;  // kTransfer: the ballot whose leader gave up; no lease of another one is broken by it
+  Ballot handed;  // kTransfer: the ballot whose leader gave up. Part of the released encoding; no receiver reads it.
   friend bool operator==(const Phase1a&, const Phase1a&) = default;
 };
 struct Phase1b {
@@ -118,7 +118,7 @@ struct HeartbeatReply {
   LogIndex held;       // every slot up to here is known to be chosen or accepted with this ballot, durable or not
   LogIndex match;      // the durable part of it
   LogIndex known;      // every slot up to here is durably known to be chosen: a restart finds it so
-  bool lease = false;  // and no other proposer is answered for an election timeout from now on
+  bool lease = false;  // Part of the released encoding. Always sent as false, and ignored.
   friend bool operator==(const HeartbeatReply&, const HeartbeatReply&) = default;
 };
 struct TakeOver {  // leadership transfer: begin phase 1 at once

@@ -111,8 +111,6 @@ Node::Node(Own own, Configurations configurations, Ballot promised, LogIndex cho
   // The state machine is never behind its snapshot; whatever it has executed was chosen.
   learner_.Trim(delivery_.applied, LogCacheBytes(own_.options, members()));
   writes_.HardStateChanged();  // a new life
-  // What this acceptor lent before it stopped it does not know: it waits as long as any lease.
-  if (own_.options.lease_reads && promised.owner) acceptor_.GrantLease(own_.options.election_ticks);
   ResetElectionTimer();
   traces_.before = {acceptor_.promised(), learner_.chosen(), delivery_};
 }
@@ -211,7 +209,6 @@ void Node::ToProposer(ReplicaId from, const Ballot& ballot, const Answer& answer
 }
 
 void Node::On(const Tick&) {
-  acceptor_.Tick();
   if (auto* leader = std::get_if<Leader>(&role_)) {
     TickLeader(*leader);
   } else {
@@ -295,7 +292,6 @@ void Node::On(const Wake&) {
   if (auto* leader = std::get_if<Leader>(&role_)) {
     leader->heartbeat_elapsed = own_.options.heartbeat_ticks - 1;  // the next tick says that it is there
     leader->quorum_elapsed = 0;
-    leader->lease.until_ticks = 0;  // no tick was counted meanwhile
   } else {
     ResetElectionTimer();
   }

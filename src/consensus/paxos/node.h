@@ -251,9 +251,7 @@ class Node final : public Core {
   bool KnowsAllAcknowledged() const;
   bool CanStartRound(const Leader& leader) const;
   void FlushReads(Leader& leader);
-  void BeginRound(Leader& leader);
   void ConfirmReads(Leader& leader);
-  void ExtendLease(Leader& leader);
   void AnswerReads(Leader& leader, ReadRound upto);
   void FailReads(const std::vector<ReadId>& reads);
   void FailReads(const std::vector<PendingRead>& reads);

@@ -55,7 +55,7 @@ void Node::TickCandidate(Candidate& candidate) {
 // only cut says nothing. So only a refusal counts, only acceptors that see it themselves go along (ClingsToLeader), and
 // one attempt per ballot must do; then a live leader whose links are reset again and again is preempted at most once.
 void Node::ConsiderEarlyElection(ReplicaId refused) {
-  if (own_.options.lease_reads || !IsSelfVoter() || !std::holds_alternative<Follower>(role_)) return;
+  if (!IsSelfVoter() || !std::holds_alternative<Follower>(role_)) return;
   if (KnownLeader() != refused || timer_.early_used == acceptor_.promised() || timer_.early) return;
   timer_.early = Jitter(own_.options.heartbeat_ticks);
 }
@@ -73,7 +73,7 @@ bool Node::ClingsToLeader(Campaign campaign) const {
     case Campaign::kTransfer:
       return false;  // the leader itself asked for it
     case Campaign::kRefused:
-      return own_.options.lease_reads || !refused_.contains(*leader);
+      return !refused_.contains(*leader);
   }
   return true;
 }
@@ -113,8 +113,8 @@ void Node::StartPoll(Campaign campaign) {
 }
 
 void Node::OnPoll(ReplicaId from, const Poll& poll) {
-  bool granted = !acceptor_.lends(from) && !ClingsToLeader(poll.campaign) && !ServesAnother(from, poll.campaign) &&
-                 !IsTooFarBehind(poll.first_open);
+  bool granted =
+      !ClingsToLeader(poll.campaign) && !ServesAnother(from, poll.campaign) && !IsTooFarBehind(poll.first_open);
   const auto* candidate = std::get_if<Candidate>(&role_);
   if (granted && candidate != nullptr && candidate->polling) {
     // Two that ask each other at once would both begin phase 1 and preempt each other. The one that knows more goes on,
@@ -263,8 +263,6 @@ void Node::OnPhase1a(ReplicaId from, const Ballot& ballot, const Phase1a& reques
   if (ballot < acceptor_.promised()) return Send(from, acceptor_.promised(), Preempted{});
   if (IsTooFarBehind(request.from)) return;
   if (ballot > acceptor_.promised()) {
-    const bool handed = request.campaign == Campaign::kTransfer && request.handed == acceptor_.promised();
-    if (acceptor_.lends(from) && !handed) return;
     if (ClingsToLeader(request.campaign)) return;
     BecomeFollower(ballot, std::nullopt);
   }
@@ -323,7 +321,6 @@ void Node::HearLeader(ReplicaId from) {
 }
 
 void Node::TickLeader(Leader& leader) {
-  ++leader.lease.ticks;
   if (leader.transfer && ++leader.transfer->elapsed_ticks >= own_.options.election_ticks) leader.transfer.reset();
   for (auto& [id, peer] : leader.peers) peer.Tick();
   for (auto it = leader.peers.begin(); it != leader.peers.end();) {
@@ -332,7 +329,6 @@ void Node::TickLeader(Leader& leader) {
     it = gone ? leader.peers.erase(it) : std::next(it);
   }
   if (++leader.heartbeat_elapsed >= own_.options.heartbeat_ticks) {
-    if (own_.options.lease_reads && KnowsAllAcknowledged()) BeginRound(leader);
     SendHeartbeats(leader);
     // Acceptors of slots to come, or of the first open one once what was learned has moved it.
     if (!HasPhase1(LogIndex(learner_.chosen().value + own_.parameters.alpha)) || !HasPhase1(learner_.chosen().Next())) {
@@ -380,7 +376,6 @@ void Node::AdvanceTransfer(Leader& leader) {
   if (peer == leader.peers.end()) return leader.transfer.reset();
   if (proposer_.HasNext() || peer->second.match() < proposer_.next().Prev()) return;
   leader.transfer->sent = true;
-  leader.lease.given_up = true;
   Send(leader.transfer->to, proposer_.ballot(), TakeOver{});
 }
 

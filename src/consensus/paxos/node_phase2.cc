@@ -119,10 +119,6 @@ void Node::Handle(ReplicaId from, const Ballot& ballot, const Heartbeat& heartbe
   reply.held = held;
   reply.match = writes_.DurablePart(held);
   reply.known = writes_.durable_chosen();
-  if (own_.options.lease_reads) {
-    acceptor_.GrantLease(own_.options.election_ticks);
-    reply.lease = true;
-  }
   Send(from, ballot, reply);
 }
 
@@ -224,8 +220,6 @@ void Node::Handle(ReplicaId from, const HeartbeatReply& reply) {
   peer.OnKnown(reply.known);
   Handle(from, Learned{reply.match});
   peer.OnConfirmed(reply.round);
-  if (reply.lease) peer.OnLent(reply.round);
-  ExtendLease(*leader);
   ConfirmReads(*leader);
 }
 

@@ -9,10 +9,7 @@
 // leader is the first who knows. So in a higher ballot, whose phase 1 quorum of slot c + 1 shares an acceptor with the
 // confirming quorum: it had promised the higher ballot before the read arrived, and would not have confirmed.
 //
-// A lease (Options::lease_reads) lets the leader skip the round: the acceptors that answered one promise to answer no
-// other proposer's phase 1 for an election timeout. It is counted from when the round was sent, and is a quarter
-// shorter, for clocks that run at different speeds. Ticks are the only clock: a process that stands still for longer
-// than that quarter and serves a read before its ticks go on breaks a lease, which is why leases are off by default.
+// There are no lease reads: ticks are the only clock, so a leader that was paused would serve stale data.
 #include <algorithm>
 #include <utility>
 
@@ -57,17 +54,9 @@ bool Node::CanStartRound(const Leader& leader) const {
 // One round of heartbeats for all reads that arrived since the last one.
 void Node::FlushReads(Leader& leader) {
   if (!CanStartRound(leader)) return;
-  if (leader.lease.until_ticks > leader.lease.ticks && !leader.lease.given_up) {
-    return AnswerReads(leader, leader.reads.StartRound(learner_.chosen()));
-  }
-  BeginRound(leader);
+  leader.reads.StartRound(learner_.chosen());
   SendHeartbeats(leader);
   ConfirmReads(leader);
-}
-
-void Node::BeginRound(Leader& leader) {
-  const ReadRound round = leader.reads.StartRound(learner_.chosen());
-  if (own_.options.lease_reads) leader.lease.rounds.emplace_back(round, leader.lease.ticks);
 }
 
 void Node::ConfirmReads(Leader& leader) {
@@ -93,23 +82,6 @@ void Node::AnswerReads(Leader& leader, ReadRound upto) {
       const auto& forwarded = std::get<PeerRead>(read);
       Send(forwarded.from, proposer_.ballot(), ReadReply{forwarded.id, index});
     }
-  }
-}
-
-void Node::ExtendLease(Leader& leader) {
-  if (!own_.options.lease_reads || leader.lease.rounds.empty()) return;
-  const ReadRound last = leader.reads.last_round();
-  const auto lent = [&](ReplicaId replica) {
-    if (replica == self()) return last;
-    const auto found = leader.peers.find(replica);
-    return found == leader.peers.end() ? ReadRound() : found->second.lent();
-  };
-  const ReadRound agreed = own_.quorums.AgreedByPhase2<ReadRound>(configurations_.Of(learner_.chosen().Next()), lent);
-  // What is lent may be a tick shorter than it says: an acceptor's next tick may come at once.
-  const std::uint64_t length = 3 * (own_.options.election_ticks - 1) / 4;
-  while (!leader.lease.rounds.empty() && leader.lease.rounds.front().first <= agreed) {
-    leader.lease.until_ticks = leader.lease.rounds.front().second + length;
-    leader.lease.rounds.pop_front();
   }
 }
 

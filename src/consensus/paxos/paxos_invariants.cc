@@ -107,9 +107,6 @@ void Node::HashRole(Hasher& h) const {
     h.Add(own_.options.election_ticks - leader->quorum_elapsed).Add(leader->reads.Hash());
     h.Add(leader->settled).Add(leader->confirming ? 1 : 0).Add(leader->caught_up_from);
     h.Add(leader->behind ? leader->behind->value + 1 : 0);
-    const Lease& lease = leader->lease;
-    h.Add(lease.until_ticks > lease.ticks ? lease.until_ticks - lease.ticks : 0).Add(lease.given_up ? 1 : 0);
-    for (const auto& [round, ticks] : lease.rounds) h.Add(round).Add(lease.ticks - ticks);
     for (const auto& [id, peer] : leader->peers) h.Add(id).Add(peer.Hash());
     if (leader->transfer) {
       h.Add(leader->transfer->to).Add(own_.options.election_ticks - leader->transfer->elapsed_ticks);

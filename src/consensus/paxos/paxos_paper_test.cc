@@ -660,48 +660,19 @@ TEST(PaxosReads, ALeaderThatIsPreemptedFailsThem) {
   EXPECT_EQ(one.failed_reads.size(), 1u);
 }
 
-TEST(PaxosLease, WhoLendsOneAnswersNoOtherProposerUntilItEnds) {
-  Options options = OptionsOf(3);
-  options.lease_reads = true;
-  Replica one(options);
-  one.Hear(2, At(1, 2), Heartbeat{});
-  EXPECT_TRUE(std::get<HeartbeatReply>(one.Last<HeartbeatReply>(2)->message.body).lease);
-  one.Ticks(options.election_ticks - 1);
-  one.Hear(3, At(2, 3), Phase1a{Campaign::kTimeout, Slot(1), {}});
-  one.Hear(3, At(2, 3), Phase1a{Campaign::kTransfer, Slot(1), At(0, 9)});
-  EXPECT_EQ(one.Last<Phase1b>(3), nullptr);
-  one.Hear(3, At(2, 3), Phase1a{Campaign::kTransfer, Slot(1), At(1, 2)});
-  EXPECT_NE(one.Last<Phase1b>(3), nullptr) << "handed over by the leader who has it";
-}
-
-TEST(PaxosLease, ARestartWaitsAsLongAsAnyThatMayHaveBeenLent) {
-  Options options = OptionsOf(3);
-  options.lease_reads = true;
-  Replica before(options);
-  before.Hear(2, At(1, 2), Heartbeat{});
-  before.Persist();
-  Replica one(options, before.Disk());
-  one.Hear(3, At(2, 3), Phase1a{Campaign::kTimeout, Slot(1), {}});
-  EXPECT_EQ(one.Last<Phase1b>(3), nullptr);
-  one.Ticks(options.election_ticks);
-  one.Hear(3, At(2, 3), Phase1a{Campaign::kTimeout, Slot(1), {}});
-  EXPECT_NE(one.Last<Phase1b>(3), nullptr);
-}
-
-TEST(PaxosLease, ReadsNeedNoRoundWhileAPhase2QuorumLends) {
-  Options options = OptionsOf(3);
-  options.lease_reads = true;
-  Replica one(options);
+TEST(PaxosReads, AReadTakesARoundEvenIfAnAcceptorClaimsToGrantALease) {
+  Replica one(OptionsOf(3));
   const Ballot ballot = one.Lead({2});
   one.Ticks(2);
-  one.Answer(2, ballot, 0, 0, true);
+  const auto heartbeat = std::get<Heartbeat>(one.Last<Heartbeat>(2)->message.body);
+  HeartbeatReply reply;
+  reply.round = heartbeat.round;
+  reply.lease = true;
+  one.Hear(2, ballot, reply);
   one.Forget();
   one.Step(ReadBarrier{ReadId(1)});
-  EXPECT_EQ(one.reads.size(), 1u);
-  EXPECT_TRUE(one.sent.empty());
-  one.Ticks(options.election_ticks - 2);  // nobody lends it again
-  one.Step(ReadBarrier{ReadId(2)});
-  EXPECT_EQ(one.reads.size(), 1u);
+  EXPECT_TRUE(one.reads.empty());
+  EXPECT_NE(one.Last<Heartbeat>(2), nullptr);
 }
 
 // ---- Who leads

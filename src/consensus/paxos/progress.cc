@@ -32,10 +32,6 @@ void Progress::OnConfirmed(ReadRound round) {
   confirmed_ = std::max(confirmed_, round);
 }
 
-void Progress::OnLent(ReadRound round) {
-  lent_ = std::max(lent_, round);
-}
-
 void Progress::OnMatch(LogIndex match) {
   if (match <= match_) return;
   match_ = match;
@@ -88,7 +84,7 @@ void Progress::Restart(LogIndex held) {
 
 std::uint64_t Progress::Hash() const {
   Hasher h;
-  h.Add(match_).Add(next_).Add(told_).Add(known_).Add(active_ ? 1 : 0).Add(confirmed_).Add(lent_).Add(leave_ticks_);
+  h.Add(match_).Add(next_).Add(told_).Add(known_).Add(active_ ? 1 : 0).Add(confirmed_).Add(leave_ticks_);
   h.Add(state_.index());
   if (const auto* replicate = std::get_if<Replicate>(&state_)) {
     h.Add(replicate->bytes);

@@ -66,8 +66,6 @@ class Progress {
 
   ReadRound confirmed() const { return confirmed_; }
   void OnConfirmed(ReadRound round);
-  ReadRound lent() const { return lent_; }  // the latest round that it answered with a lease
-  void OnLent(ReadRound round);
 
   // ---- A replica that is no member any more, until it has been told so
   bool leaving() const { return leave_ticks_ > 0; }
@@ -102,7 +100,6 @@ class Progress {
   LogIndex known_;
   bool active_ = false;
   ReadRound confirmed_;
-  ReadRound lent_;
   std::uint64_t leave_ticks_ = 0;
 };
 

@@ -154,7 +154,7 @@ class Replica {
     Hear(from, ballot, Phase2b{{{Slot(first), Slot(last)}}, Slot(match)});
   }
   // `from` answers the latest heartbeat: it holds, and durably knows, everything up to `held`.
-  void Answer(std::uint64_t from, Ballot ballot, std::uint64_t held, std::uint64_t known = 0, bool lease = false) {
+  void Answer(std::uint64_t from, Ballot ballot, std::uint64_t held, std::uint64_t known = 0) {
     const auto heartbeat = std::get<Heartbeat>(Last<Heartbeat>(from)->message.body);
     HeartbeatReply reply;
     reply.round = heartbeat.round;
@@ -162,7 +162,6 @@ class Replica {
     reply.echoed = heartbeat.match;
     reply.held = reply.match = Slot(held);
     reply.known = Slot(known);
-    reply.lease = lease;
     Hear(from, ballot, reply);
   }
 

@@ -5,10 +5,8 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
-#include <utility>
 #include <variant>
 
 #include "base/ids.h"
@@ -39,14 +37,6 @@ struct Transfer {
   bool sent = false;
 };
 
-// A lease is as long as a quorum of acceptors answers nobody else, counted from when the round they answered was sent.
-struct Lease {
-  std::uint64_t ticks = 0;                                 // of this leadership so far
-  std::uint64_t until_ticks = 0;                           // reads are served without asking before this
-  std::deque<std::pair<ReadRound, std::uint64_t>> rounds;  // sent, and when; not yet answered by a quorum
-  bool given_up = false;                                   // another one was told to take over
-};
-
 struct Leader {
   std::map<ReplicaId, Progress> peers;  // every other replica, and those that leave until they know of it
   std::uint64_t heartbeat_elapsed = 0;
@@ -57,7 +47,6 @@ struct Leader {
   LogIndex caught_up_from;         // what was chosen at the last check of the quorum: who has less is behind
   std::optional<LogIndex> behind;  // the same, if there was something to learn then
   LeaderReads reads;
-  Lease lease;
 };
 
 using RoleState = std::variant<Follower, Candidate, Leader>;

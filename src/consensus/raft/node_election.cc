@@ -50,7 +50,7 @@ void Node::TickElection() {
 // deposed at most once, for afterwards it is not the leader. The jitter, up to a heartbeat interval, keeps the
 // survivors from splitting the vote.
 void Node::ConsiderEarlyElection(ReplicaId refused) {
-  if (options_.lease_reads || !MayCampaign() || !std::holds_alternative<Follower>(role_)) return;
+  if (!MayCampaign() || !std::holds_alternative<Follower>(role_)) return;
   if (KnownLeader() != refused || timer_.early_used == hard_.term || timer_.early) return;
   timer_.early = Jitter(options_.heartbeat_ticks);
 }
@@ -68,7 +68,7 @@ bool Node::ClingsToLeader(Campaign campaign) const {
     case Campaign::kTransfer:
       return false;  // the leader itself asked for it
     case Campaign::kRefused:
-      return options_.lease_reads || !refused_.contains(*leader);
+      return !refused_.contains(*leader);
   }
   return true;
 }

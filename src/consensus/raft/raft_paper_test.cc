@@ -733,9 +733,8 @@ TEST(RaftPaper8, AnAnswerToAnEarlierRoundDoesNotConfirmALaterRead) {
   EXPECT_THAT(node.reads(), testing::ElementsAre(testing::Pair(ReadId(1), LogIndex(1))));
 }
 
-// Raft offers no lease here: with lease reads on, a round is asked for all the same, whatever any clock says.
-TEST(RaftPaper8, LeaseReadsTakeARoundToo) {
-  ReplicaUnderTest node(3, 0, {}, ReplicaId(), 1, true);
+TEST(RaftPaper8, AReadRightAfterAnAnsweredHeartbeatStillTakesARound) {
+  ReplicaUnderTest node(3);
   node.Elect();
   node.Persist();
   node.Acknowledge(2, 1);

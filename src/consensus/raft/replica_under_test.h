@@ -31,12 +31,11 @@ inline std::vector<Entry> MakeLog(const std::vector<std::uint64_t>& terms) {
 class ReplicaUnderTest {
  public:
   explicit ReplicaUnderTest(std::uint64_t members, std::uint64_t term = 0, std::vector<std::uint64_t> log_terms = {},
-                            ReplicaId vote = ReplicaId(), std::uint64_t seed = 1, bool lease_reads = false) {
+                            ReplicaId vote = ReplicaId(), std::uint64_t seed = 1) {
     options_.self = ReplicaId(1);
     options_.election_ticks = kElectionTicks;
     options_.heartbeat_ticks = kHeartbeatTicks;
     options_.seed = seed;
-    options_.lease_reads = lease_reads;
     for (std::uint64_t id = 1; id <= members; ++id) options_.initial.voters.push_back(ReplicaId(id));
     Recovered recovered;
     if (term > 0) {

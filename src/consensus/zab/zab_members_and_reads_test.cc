@@ -393,11 +393,8 @@ TEST(ZabReads, ALeaderThatLeavesOfficeFailsThem) {
   EXPECT_EQ(one.failed_reads.size(), 1u);
 }
 
-// Zab offers no lease: with lease reads on, a round is asked for all the same, whatever any clock says.
-TEST(ZabReads, LeaseReadsTakeARoundToo) {
-  Options options = OptionsOf(3);
-  options.lease_reads = true;
-  Replica one(options);
+TEST(ZabReads, AReadRightAfterAnAnsweredPingStillTakesARound) {
+  Replica one(OptionsOf(3));
   const std::uint64_t epoch = one.Lead({2});
   one.Ticks(2);
   one.Hear(2, epoch, 1, Pong{one.Body<Ping>(2).round});

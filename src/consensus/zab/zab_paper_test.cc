@@ -686,22 +686,17 @@ TEST(ZabCore, WhatIsKnownToBeCommittedIsDeliveredAgainWithoutALeader) {
   EXPECT_EQ(one.Decided(), "1/1 2/1");
 }
 
-TEST(ZabCore, ARefusedConnectionStartsOneElectionPerEpochAndNoneWithLeaseReads) {
-  for (const bool lease_reads : {false, true}) {
-    Options options = OptionsOf(3);
-    options.lease_reads = lease_reads;
-    Replica one(options);
-    const std::uint64_t session = one.Join(2, 3, {});
-    one.Hear(2, 3, session, UpToDate{LogIndex(0)});
-    one.Step(LinkRefused{ReplicaId(2)});
-    one.Ticks(3);
-    EXPECT_EQ(one.leadership.leader.has_value(), lease_reads);
-    if (lease_reads) continue;
-    one.Join(2, 3, {}, true);
-    one.Step(LinkRefused{ReplicaId(2)});
-    one.Ticks(3);
-    EXPECT_EQ(one.leadership.leader, ReplicaId(2)) << "a second time in one epoch";
-  }
+TEST(ZabCore, ARefusedConnectionStartsOneElectionPerEpoch) {
+  Replica one(OptionsOf(3));
+  const std::uint64_t session = one.Join(2, 3, {});
+  one.Hear(2, 3, session, UpToDate{LogIndex(0)});
+  one.Step(LinkRefused{ReplicaId(2)});
+  one.Ticks(3);
+  EXPECT_FALSE(one.leadership.leader.has_value());
+  one.Join(2, 3, {}, true);
+  one.Step(LinkRefused{ReplicaId(2)});
+  one.Ticks(3);
+  EXPECT_EQ(one.leadership.leader, ReplicaId(2)) << "a second time in one epoch";
 }
 
 }  // namespace
