@@ -1,4 +1,4 @@
-quorate_library(base)
+quorate_library(base DEPS quorate_openssl)
 target_compile_definitions(quorate_base PRIVATE SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
 target_link_libraries(quorate_base PUBLIC Threads::Threads)
 quorate_tests(base)

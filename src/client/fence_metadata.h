@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/hex.h"
+
 namespace quorate::client {
 
 inline constexpr char kFenceMetadata[] = "quorate-fence";
@@ -15,14 +17,13 @@ inline constexpr char kForceByMetadata[] = "quorate-force-by";
 // Percent-encodes `text`. Unlike net::PercentEncode, it also escapes the list separators ',' and '=', and spaces,
 // because a header value must not end in a space.
 inline std::string EscapeMetadata(std::string_view text) {
-  constexpr char kDigits[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte > ' ' && byte <= '~' && c != '%' && c != ',' && c != '=') {
       out += c;
     } else {
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+      AppendPercentEncoded(byte, &out);
     }
   }
   return out;

@@ -16,7 +16,7 @@ TEST(CoordBytes, CommandWithLeaderStampMatchesGoldenBytes) {
   StampCommand(encoded, 11, -12, {300, ReplicaId(2)});
   const std::string_view golden =
       "020b00000000000000f4ffffffffffffff2c01000000000000020000000000000001000000000000ac020100036b65790576616c75650a";
-  EXPECT_EQ(Hex(encoded), golden);
+  EXPECT_EQ(HexBytes(encoded), golden);
   const Result<Command> decoded = DecodeCommand(Bytes(Unhex(golden)));
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(decoded->envelope.leader, (consensus::Ballot{300, ReplicaId(2)}));
@@ -69,7 +69,7 @@ TEST(CoordBytes, RowsOfEveryTableMatchGoldenBytes) {
   FillEveryTable(m);
   std::vector<std::string> rows;
   for (const replica::SnapshotRow& row : m.Rows(*m->OpenSnapshot(), 1 << 20)) {
-    rows.push_back(std::to_string(row.table) + " " + Hex(row.key) + " " + Hex(row.value));
+    rows.push_back(std::to_string(row.table) + " " + HexBytes(row.key) + " " + HexBytes(row.value));
   }
   const std::vector<std::string> golden{
       "0 7374617465 010f79bd142e65bb6c00000000000000000603",
@@ -97,7 +97,7 @@ TEST(CoordBytes, RowsOfEveryTableMatchGoldenBytes) {
       "32 00000000000000050000000000000000 01000505736d616c6c0001006669727374",
       "32 00000000000000060000000000000000 01000605736d616c6c0102007365636f6e64",
       "32 00000000000000070000000000000000 01010705736d616c6c",
-      "33 00000000000000040000000000000000 " + Hex(std::string(129, 'x')),
+      "33 00000000000000040000000000000000 " + HexBytes(std::string(129, 'x')),
   };
   EXPECT_EQ(rows, golden);
 }

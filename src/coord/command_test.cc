@@ -102,7 +102,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   std::set<std::size_t> kinds;
   const auto encode = [&kinds](CommandBody body) {
     kinds.insert(body.index());
-    return Hex(EncodeCommand({Envelope{}, std::move(body)}));
+    return HexBytes(EncodeCommand({Envelope{}, std::move(body)}));
   };
   EXPECT_EQ(encode(AdvanceTime{}), plain + "09");
   EXPECT_EQ(encode(MakePut("key", "value", 5)), plain + "0100036b65790576616c75650a");
@@ -179,7 +179,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
                 "0165"
                 "00");
   EXPECT_EQ(kinds.size(), std::variant_size_v<CommandBody>) << "of every kind";
-  EXPECT_EQ(Hex(EncodeCommand({FullEnvelope(), AdvanceTime{}})),
+  EXPECT_EQ(HexBytes(EncodeCommand({FullEnvelope(), AdvanceTime{}})),
             "010807060504030201feffffffffffffff03ac0204026964"
             "04726f6f74"
             "050101"
@@ -194,25 +194,25 @@ TEST(CommandFormatTest, GoldenBytesOfVersionThree) {
   plain.cluster_time_ns = 0x0102030405060708;
   plain.wall_time_ns = -2;
   plain.leader = {300, ReplicaId(2)};
-  EXPECT_EQ(Hex(EncodeCommand({plain, MakePut("key", "value", 5)}, kFieldsLevel)),
+  EXPECT_EQ(HexBytes(EncodeCommand({plain, MakePut("key", "value", 5)}, kFieldsLevel)),
             clocks + "000100036b65790576616c75650a");
   Envelope forced = plain;
   forced.force = Force{"w", "y"};
   const Bytes with_force(EncodeCommand({forced, AdvanceTime{}}, kFieldsLevel));
-  EXPECT_EQ(Hex(with_force.view()), clocks + "0f04017701790009");
+  EXPECT_EQ(HexBytes(with_force.view()), clocks + "0f04017701790009");
   EXPECT_EQ(DecodeCommand(with_force)->envelope, forced);
   Envelope full = FullEnvelope();
   full.leader = plain.leader;
-  EXPECT_EQ(Hex(EncodeCommand({full, AdvanceTime{}}, kFieldsLevel)), clocks +
-                                                                         "010103"
-                                                                         "0302ac02"
-                                                                         "050104"
-                                                                         "07026964"
-                                                                         "0904726f6f74"
-                                                                         "0b0105"
-                                                                         "0d080101046c6f636b12"
-                                                                         "0e0106"
-                                                                         "0009");
+  EXPECT_EQ(HexBytes(EncodeCommand({full, AdvanceTime{}}, kFieldsLevel)), clocks +
+                                                                              "010103"
+                                                                              "0302ac02"
+                                                                              "050104"
+                                                                              "07026964"
+                                                                              "0904726f6f74"
+                                                                              "0b0105"
+                                                                              "0d080101046c6f636b12"
+                                                                              "0e0106"
+                                                                              "0009");
 }
 
 TEST(CommandFormatTest, ANewerBuildsFieldsAreKeptOrPassedOverAsTheirIdSays) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "base/log.h"
 
 namespace quorate::replica {
@@ -19,19 +20,12 @@ constexpr std::uint64_t kLargeBytes = 32 << 20;
 constexpr std::uint64_t kReadBytes = 256 << 10;
 constexpr std::uint64_t kHeaderReadBytes = 64 << 10;
 
-std::string SixteenDigits(std::uint64_t id) {
-  char digits[17] = {};
-  const auto end = std::to_chars(digits, digits + 16, id, 16).ptr;
-  const std::string_view text(digits, static_cast<std::size_t>(end - digits));
-  return std::string(16 - text.size(), '0') + std::string(text);
-}
-
 std::string NamePrefix(GroupId group) {
-  return group.value > 1 ? SixteenDigits(group.value) + "-" : "";
+  return group.value > 1 ? Hex(group.value, 16) + "-" : "";
 }
 
 std::string Path(GroupId group, std::uint64_t id, std::string_view suffix) {
-  return std::string(kSnapshotDirectory) + "/" + NamePrefix(group) + SixteenDigits(id) + std::string(suffix);
+  return std::string(kSnapshotDirectory) + "/" + NamePrefix(group) + Hex(id, 16) + std::string(suffix);
 }
 
 std::optional<std::uint64_t> ParseName(GroupId group, std::string_view name, std::string_view suffix) {

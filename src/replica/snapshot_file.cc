@@ -1,14 +1,12 @@
 #include "replica/snapshot_file.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/hex.h"
 #include "consensus/meta_codec.h"
 
 namespace quorate::replica {
@@ -45,13 +43,6 @@ Status Newer(std::uint64_t version) {
                                           ": use the build that wrote it, or a newer one"};
 }
 
-std::string HexText(std::uint64_t value) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text(16, '0');
-  for (std::size_t i = 16; i > 0; --i, value >>= 4) text[i - 1] = kDigits[value & 15];
-  return text;
-}
-
 }  // namespace
 
 std::uint64_t MakeSnapshotId(ClusterId cluster, ReplicaId self, Incarnation incarnation, std::uint64_t number) {
@@ -66,31 +57,6 @@ std::uint64_t MakeSnapshotId(ClusterId cluster, ReplicaId self, Incarnation inca
   const std::string digest = sha.Digest();
   const std::uint64_t id = Reader(digest).Get64() & ~(std::uint64_t{1} << 63);
   return id == 0 ? 1 : id;
-}
-
-struct Sha256::Context {
-  Context() : sha(EVP_MD_CTX_new()) {
-    CHECK(sha != nullptr && EVP_DigestInit_ex(sha, EVP_sha256(), nullptr) == 1) << "OpenSSL has no SHA-256";
-  }
-  ~Context() { EVP_MD_CTX_free(sha); }
-  EVP_MD_CTX* sha;
-};
-
-Sha256::Sha256() : context_(std::make_unique<Context>()) {}
-Sha256::~Sha256() = default;
-Sha256::Sha256(Sha256&&) noexcept = default;
-
-void Sha256::Add(std::string_view bytes) {
-  CHECK(EVP_DigestUpdate(context_->sha, bytes.data(), bytes.size()) == 1);
-}
-
-std::string Sha256::Digest() const {
-  const Context copy;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned length = 0;
-  CHECK(EVP_MD_CTX_copy_ex(copy.sha, context_->sha) == 1 && EVP_DigestFinal_ex(copy.sha, digest.data(), &length) == 1);
-  CHECK(length == kSnapshotDigestBytes);
-  return {reinterpret_cast<const char*>(digest.data()), length};
 }
 
 std::string EncodeSnapshotHeader(const SnapshotHeader& header) {
@@ -235,8 +201,8 @@ Result<bool> SnapshotReader::ParseHeader() {
   header.created_wall_ns = r.GetSigned();
   if (!r.Done()) return Damaged(0, "the header does not decode");
   if (expected_.cluster && header.cluster != *expected_.cluster) {
-    return Status::FailedPrecondition("the snapshot is of the cluster " + HexText(header.cluster.value) + ", not of " +
-                                      HexText(expected_.cluster->value));
+    return Status::FailedPrecondition("the snapshot is of the cluster " + Hex(header.cluster.value, 16) + ", not of " +
+                                      Hex(expected_.cluster->value, 16));
   }
   if (expected_.group && header.group != *expected_.group) {
     return Status::FailedPrecondition("the snapshot is of the group " + std::to_string(header.group.value) +
@@ -324,16 +290,6 @@ Result<bool> SnapshotReader::ParseDigest() {
   begin_ += kSnapshotDigestBytes;
   stage_ = Stage::kComplete;
   return true;
-}
-
-std::string SnapshotDigestText(std::string_view digest) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  for (const char c : digest) {
-    text += kDigits[static_cast<unsigned char>(c) >> 4];
-    text += kDigits[static_cast<unsigned char>(c) & 15];
-  }
-  return text;
 }
 
 }  // namespace quorate::replica

@@ -20,6 +20,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "base/sha256.h"
 #include "consensus/core.h"
 #include "replica/state_machine.h"
 
@@ -44,20 +45,6 @@ struct SnapshotHeader {
 
 // Unique over members, their lives, and the snapshots of one life.
 std::uint64_t MakeSnapshotId(ClusterId cluster, ReplicaId self, Incarnation incarnation, std::uint64_t number);
-
-// SHA-256, a piece at a time.
-class Sha256 {
- public:
-  Sha256();
-  ~Sha256();
-  Sha256(Sha256&&) noexcept;
-  void Add(std::string_view bytes);
-  std::string Digest() const;  // of what was added so far; 32 bytes
-
- private:
-  struct Context;
-  std::unique_ptr<Context> context_;
-};
 
 // The parts of a file, in this order: header, rows as often as there are any, end.
 std::string EncodeSnapshotHeader(const SnapshotHeader& header);
@@ -145,8 +132,5 @@ class SnapshotReader {
     std::string key;
   } last_;
 };
-
-// "0123...ef"
-std::string SnapshotDigestText(std::string_view digest);
 
 }  // namespace quorate::replica

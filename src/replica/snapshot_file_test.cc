@@ -13,6 +13,7 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/hex.h"
 #include "env/memory_disk.h"
 #include "replica/member_snapshots.h"
 #include "replica/snapshot_directory.h"
@@ -98,7 +99,7 @@ TEST(SnapshotFileTest, Sha256IsTheStandards) {
   Sha256 sha;
   sha.Add("a");
   sha.Add("bc");
-  EXPECT_EQ(SnapshotDigestText(sha.Digest()), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+  EXPECT_EQ(HexBytes(sha.Digest()), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
 }
 
 TEST(SnapshotFileTest, NoChunkIsLargerThanItsBoundUnlessOneRowIs) {

@@ -11,6 +11,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/json_string.h"
 #include "sim/jobs.h"
 #include "sim/shrink.h"
 #include "sim/tally.h"
@@ -27,22 +28,9 @@ void AskToStop(int) {
   stop_asked = 1;
 }
 
-std::string Quoted(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    if (c == '\n') {
-      out += "\\n";
-    } else {
-      out += c;
-    }
-  }
-  return out + "\"";
-}
-
 std::string Json(const Report& report) {
   std::ostringstream out;
-  out << "{\"seed\":" << report.seed << ",\"scenario\":" << Quoted(report.scenario)
+  out << "{\"seed\":" << report.seed << ",\"scenario\":" << JsonString(report.scenario)
       << ",\"ok\":" << (report.ok() ? "true" : "false") << ",\"members\":" << report.members
       << ",\"unordered\":" << (report.unordered ? "true" : "false") << ",\"good\":" << report.good
       << ",\"failed\":" << report.failed << ",\"unknown\":" << report.unknown << ",\"elections\":" << report.elections
@@ -53,8 +41,8 @@ std::string Json(const Report& report) {
       << std::dec << "\",\"violations\":[";
   for (std::size_t i = 0; i < report.violations.size(); ++i) {
     const Violation& violation = report.violations[i];
-    out << (i == 0 ? "" : ",") << "{\"checker\":" << Quoted(violation.checker)
-        << ",\"message\":" << Quoted(violation.message) << "}";
+    out << (i == 0 ? "" : ",") << "{\"checker\":" << JsonString(violation.checker)
+        << ",\"message\":" << JsonString(violation.message) << "}";
   }
   out << "]}";
   return out.str();
@@ -224,7 +212,7 @@ class SeedRuns {
       last_ = "effort (over a quarter of the runs needed extra turns)";
     }
     std::printf("%s\n",
-                options_.json ? ("{\"violated\":" + Quoted(last_) + "}").c_str() : ("violated: " + last_).c_str());
+                options_.json ? ("{\"violated\":" + JsonString(last_) + "}").c_str() : ("violated: " + last_).c_str());
     return 1;
   }
 

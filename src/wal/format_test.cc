@@ -4,25 +4,16 @@
 
 #include <gtest/gtest.h>
 
+#include "base/hex.h"
 #include "wal/log_testing.h"
 
 namespace quorate::wal {
 namespace {
 
-std::string Hex(std::string_view bytes) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  for (const char c : bytes) {
-    out.push_back(kDigits[static_cast<unsigned char>(c) >> 4]);
-    out.push_back(kDigits[static_cast<unsigned char>(c) & 15]);
-  }
-  return out;
-}
-
 TEST(Format, IdentityFile) {
   const std::string bytes =
       EncodeIdentityFile({{ClusterId(0x1122334455667788), ReplicaId(3), consensus::Protocol::kPaxos}, Incarnation(9)});
-  EXPECT_EQ(Hex(bytes),
+  EXPECT_EQ(HexBytes(bytes),
             "51554f52415445490100000040000000"
             "88776655443322110300000000000000"
             "02090000000000000000000000000000"
@@ -31,7 +22,7 @@ TEST(Format, IdentityFile) {
 
 TEST(Format, SegmentHeader) {
   const std::string bytes = EncodeSegmentHeader({ClusterId(0x1122334455667788), ReplicaId(3), 7});
-  EXPECT_EQ(Hex(bytes),
+  EXPECT_EQ(HexBytes(bytes),
             "51554f52415445530100000040000000"
             "88776655443322110300000000000000"
             "07000000000000000000000000000000"
@@ -54,7 +45,7 @@ TEST(Format, WriteHeader) {
   const WritePlace place{ClusterId(1), ReplicaId(2), 3, 64};
   std::string bytes(kWriteHeaderBytes, '\0');
   EncodeWriteHeader(header, place, bytes.data());
-  EXPECT_EQ(Hex(bytes),
+  EXPECT_EQ(HexBytes(bytes),
             "517772540100000020000000"
             "05000000000000000400000000000000"
             "0200000000000000"
@@ -72,7 +63,7 @@ TEST(Format, BatchRecord) {
   AppendBatch(GroupId(1), Incarnation(2),
               MakeBatch(3, {consensus::TruncateAfter{LogIndex(4)}, consensus::PutEntry{MakeEntry(5, "value")}}, "hs"),
               &out);
-  EXPECT_EQ(Hex(out.str()), "517201011d0000000fabdbd90102030102687302020401050d000000010001010101050576616c7565");
+  EXPECT_EQ(HexBytes(out.str()), "517201011d0000000fabdbd90102030102687302020401050d000000010001010101050576616c7565");
   const std::optional<Record> record = DecodeRecord(out.str());
   ASSERT_TRUE(record.has_value());
   EXPECT_EQ(record->size(), out.size());
@@ -89,7 +80,7 @@ TEST(Format, ReleaseRecord) {
                  Incarnation(2),
                  {7, LogIndex(300), {4, ReplicaId(5)}, {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}}},
                 &out);
-  EXPECT_EQ(Hex(out.str()), "517201030d0000002253f9cf010207ac020405020102000103");
+  EXPECT_EQ(HexBytes(out.str()), "517201030d0000002253f9cf010207ac020405020102000103");
   const std::optional<Record> record = DecodeRecord(out.str());
   ASSERT_TRUE(record.has_value());
   const std::optional<Release> release = DecodeRelease(Bytes::Copy(record->body));
@@ -101,7 +92,7 @@ TEST(Format, ReleaseRecord) {
 TEST(Format, RewrittenRecord) {
   Writer out;
   AppendRewritten({GroupId(1), Incarnation(2), {MakeEntry(5, "value")}}, &out);
-  EXPECT_EQ(Hex(out.str()), "5172010416000000c69414ed01020101050d000000010001010101050576616c7565");
+  EXPECT_EQ(HexBytes(out.str()), "5172010416000000c69414ed01020101050d000000010001010101050576616c7565");
   const std::optional<Record> record = DecodeRecord(out.str());
   ASSERT_TRUE(record.has_value());
   EXPECT_EQ(DecodeEntries(*record)->at(LogIndex(5)), MakeEntry(5, "value"));

@@ -18,6 +18,7 @@
 
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/plan.h"
+#include "base/sha256.h"
 #include "coord/backend.h"
 #include "replica/snapshot_file.h"
 #include "replica/state_machine.h"
@@ -59,7 +60,7 @@ class EtcdFileDownload final : public coord::SnapshotDownload {
   Position planned_, record_, value_;  // up to where each was read
   std::deque<replica::SnapshotRow> records_, values_;
   std::string out_;
-  replica::Sha256 sha_;
+  Sha256 sha_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -9,6 +9,7 @@
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/reader.h"
 #include "base/codec.h"
+#include "base/hex.h"
 #include "etcd/rpc.pb.h"
 
 namespace quorate::server::etcd_file {
@@ -24,9 +25,7 @@ bool Exists(const std::string& path) {
 
 // etcd stores a snapshot received from the leader under this name, until the snapshot replaces the database.
 std::string ReceivedSnapshotName(std::uint64_t index) {
-  char name[32];
-  std::snprintf(name, sizeof name, "%016llx.snap.db", static_cast<unsigned long long>(index));
-  return name;
+  return Hex(index, 16) + ".snap.db";
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/sha256.h"
 #include "replica/snapshot_file.h"
 
 namespace quorate::server::etcd_file {
@@ -92,7 +93,7 @@ Status EtcdFileReader::ReadMeta() {
 
 Status EtcdFileReader::CheckDigest() {
   if (size_bytes_ % page_bytes_ != kDigestBytes) return Status::Ok();
-  replica::Sha256 sha;
+  Sha256 sha;
   std::string piece(kPieceBytes, '\0');
   input_.seekg(0);
   for (std::uint64_t left = size_bytes_ - kDigestBytes; left > 0;) {

@@ -19,7 +19,9 @@
 #include "backup/restore/restore_spaces.h"
 #include "backup/restore/scratch_directory.h"
 #include "base/codec.h"
+#include "base/hex.h"
 #include "base/quantities.h"
+#include "base/sha256.h"
 #include "coord/command.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
@@ -295,9 +297,9 @@ std::string NewToken(const RestoreOptions& options, const SourceState& old, Revi
   w.Put64(old.header.state_hash);
   w.PutVarint(static_cast<std::uint64_t>(bump));
   if (!old.spaces.empty()) w.PutSigned(old.header.created_wall_ns);  // two backups may differ in those alone
-  replica::Sha256 sha;
+  Sha256 sha;
   sha.Add(w.str());
-  return RestoredToken(options.config.token, replica::SnapshotDigestText(sha.Digest()).substr(0, 16));
+  return RestoredToken(options.config.token, HexBytes(sha.Digest()).substr(0, 16));
 }
 
 Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const SourceState& old, Revision bump,

@@ -13,6 +13,7 @@
 #include "backup/etcd/state.h"
 #include "base/codec.h"
 #include "base/quantities.h"
+#include "base/sha256.h"
 #include "coord/session/record.h"
 #include "frontend/etcd/auth/passwords.h"
 #include "store/engine.h"
@@ -34,7 +35,7 @@ std::string HashLoggedPassword(const std::string& password, std::uint64_t cluste
   w.PutBytes("password in etcd's log");
   w.Put64(cluster);
   w.Put64(index);
-  replica::Sha256 sha;
+  Sha256 sha;
   sha.Add(w.str());
   return frontend::etcd::HashPassword(password, cost, sha.Digest().substr(0, kSaltBytes));
 }

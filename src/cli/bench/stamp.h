@@ -9,13 +9,15 @@
 #include <string>
 #include <string_view>
 
+#include "base/hex.h"
+
 namespace quorate::cli {
 
 inline constexpr std::size_t kStampBytes = 16;
 
 inline std::string StampedValue(std::uint64_t now_ns, std::size_t bytes) {
-  std::string value(std::max(bytes, kStampBytes), '.');
-  for (std::size_t i = kStampBytes; i-- > 0; now_ns >>= 4) value[i] = "0123456789abcdef"[now_ns & 15];
+  std::string value = Hex(now_ns, kStampBytes);
+  value.resize(std::max(bytes, kStampBytes), '.');
   return value;
 }
 

@@ -5,9 +5,9 @@
 
 #include <utility>
 
+#include "base/utf8.h"
 #include "cli/common/output.h"
 #include "etcd/rpc.pb.h"
-#include "frontend/json/utf8.h"
 
 namespace quorate::cli {
 namespace {
@@ -119,7 +119,7 @@ std::string GoName(std::string_view name) {
 std::string GoQuoted(std::string_view bytes) {
   std::string out = "\"";
   while (!bytes.empty()) {
-    const frontend::json::Utf8 character = frontend::json::DecodeUtf8(bytes);
+    const Utf8 character = DecodeUtf8(bytes);
     const std::string_view text = bytes.substr(0, character.length);
     bytes.remove_prefix(character.length);
     if (text == "\"" || text == "\\") {

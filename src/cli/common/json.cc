@@ -3,13 +3,13 @@
 #include <cstdio>
 
 #include "base/base64.h"
-#include "frontend/json/utf8.h"
+#include "base/utf8.h"
 
 namespace quorate::cli {
 
 bool IsUtf8(std::string_view bytes) {
   while (!bytes.empty()) {
-    const frontend::json::Utf8 character = frontend::json::DecodeUtf8(bytes);
+    const Utf8 character = DecodeUtf8(bytes);
     if (!character.valid) return false;
     bytes.remove_prefix(character.length);
   }
@@ -20,44 +20,6 @@ std::string Base64(std::string_view bytes) {
   std::string out;
   AppendBase64(bytes, &out);
   return out;
-}
-
-std::string JsonString(std::string_view utf8) {
-  std::string out = "\"";
-  for (const char c : utf8) {
-    switch (c) {
-      case '"':
-        out += "\\\"";
-        break;
-      case '\\':
-        out += "\\\\";
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      default:
-        if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-          char escape[8];
-          std::snprintf(escape, sizeof escape, "\\u%04x", static_cast<unsigned>(c));
-          out += escape;
-        } else {
-          out += c;
-        }
-    }
-  }
-  return out + "\"";
-}
-
-std::string Hex(std::uint64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(id));
-  return text;
 }
 
 JsonObject& JsonObject::AddRaw(std::string_view name, std::string_view json) {

@@ -10,11 +10,13 @@
 #include <string_view>
 #include <vector>
 
+#include "base/hex.h"
+#include "base/json_string.h"
+
 namespace quorate::cli {
 
 bool IsUtf8(std::string_view bytes);
 std::string Base64(std::string_view bytes);
-std::string JsonString(std::string_view utf8);
 
 class JsonObject {
  public:
@@ -37,7 +39,5 @@ class JsonObject {
   JsonObject& AddRaw(std::string_view name, std::string_view json);
   std::string members_;
 };
-
-std::string Hex(std::uint64_t id);
 
 }  // namespace quorate::cli

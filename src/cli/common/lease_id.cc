@@ -1,21 +1,8 @@
 #include "cli/common/lease_id.h"
 
 #include <charconv>
-#include <cstdio>
 
 namespace quorate::cli {
-
-std::string LeaseHex(std::int64_t lease) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(lease));
-  return text;
-}
-
-std::string LeaseHex16(std::int64_t lease) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(lease));
-  return text;
-}
 
 Result<std::int64_t> ParseLeaseId(std::string_view text) {
   std::int64_t lease = 0;

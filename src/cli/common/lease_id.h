@@ -1,4 +1,4 @@
-// A lease's id as etcdctl prints and reads it. Thread rule: pure.
+// A lease's id as etcdctl reads it. Thread rule: pure.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,6 @@
 
 namespace quorate::cli {
 
-std::string LeaseHex(std::int64_t lease);  // without leading zeros, as it stands in the names of keys
-std::string LeaseHex16(std::int64_t lease);
 Result<std::int64_t> ParseLeaseId(std::string_view text);
 
 }  // namespace quorate::cli

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/hex.h"
 #include "cli/common/fields.h"
 #include "cli/common/json.h"
 
@@ -17,16 +18,6 @@ namespace {
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
-
-std::string PlainHex(std::string_view bytes) {
-  std::string out;
-  for (const char c : bytes) {
-    char digits[3];
-    std::snprintf(digits, sizeof digits, "%02x", static_cast<unsigned>(static_cast<unsigned char>(c)));
-    out += digits;
-  }
-  return out;
-}
 
 std::string Text(const FieldDescriptor& field, const std::string& value) {
   if (field.type() != FieldDescriptor::TYPE_BYTES) return JsonString(value);
@@ -89,7 +80,7 @@ std::string EtcdJson(const Message& message) {
 
 std::string HexEscaped(std::string_view bytes) {
   std::string out;
-  const std::string digits = PlainHex(bytes);
+  const std::string digits = HexBytes(bytes);
   for (std::size_t i = 0; i < digits.size(); i += 2) out += "\\x" + digits.substr(i, 2);
   return out;
 }

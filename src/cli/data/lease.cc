@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/hex.h"
 #include "cli/common/connection.h"
 #include "cli/common/interrupt.h"
 #include "cli/common/json.h"
@@ -51,7 +52,7 @@ int Grant(const LeaseArguments& arguments, client::EtcdClient& client) {
       PrintMessage(*granted, arguments);
       break;
     default:
-      PrintLine("lease " + LeaseHex16(granted->id()) + " granted with TTL(" + std::to_string(granted->ttl()) + "s)");
+      PrintLine("lease " + Hex(granted->id(), 16) + " granted with TTL(" + std::to_string(granted->ttl()) + "s)");
   }
   return kExitGood;
 }
@@ -69,7 +70,7 @@ int Revoke(const LeaseArguments& arguments, client::EtcdClient& client) {
                   .Add("revision", std::int64_t{revoked->header().revision()})
                   .Line());
   } else if (!PrintMessage(*revoked, arguments)) {
-    PrintLine("lease " + LeaseHex16(*id) + " revoked");
+    PrintLine("lease " + Hex(*id, 16) + " revoked");
   }
   return kExitGood;
 }
@@ -105,7 +106,7 @@ void PrintRenewal(const LeaseArguments& arguments, const etcdserverpb::LeaseKeep
   } else if (FormatOf(arguments) == Format::kEtcdJson) {
     PrintLine(LeaseEtcdJson(renewed));
   } else if (!PrintMessage(renewed, arguments)) {
-    PrintLine("lease " + LeaseHex16(renewed.id()) + " keepalived with TTL(" + std::to_string(renewed.ttl()) + ")");
+    PrintLine("lease " + Hex(renewed.id(), 16) + " keepalived with TTL(" + std::to_string(renewed.ttl()) + ")");
   }
   std::fflush(stdout);
 }
@@ -121,7 +122,7 @@ int KeepAlive(const LeaseArguments& arguments, client::EtcdClient& client) {
     if (!renewed.ok()) return Fail("lease keep-alive", renewed.status());
     if (renewed->ttl() <= 0) {
       if (arguments.once) return Fail("lease keep-alive", Status::NotFound("etcdserver: requested lease not found"));
-      std::printf("lease %s expired or revoked.\n", LeaseHex16(*id).c_str());
+      std::printf("lease %s expired or revoked.\n", Hex(*id, 16).c_str());
       return kExitGood;
     }
     PrintRenewal(arguments, *renewed);
@@ -150,7 +151,7 @@ int List(const LeaseArguments& arguments, client::EtcdClient& client) {
   }
   if (PrintMessage(*leases, arguments)) return kExitGood;
   PrintLine("found " + std::to_string(leases->leases_size()) + " leases");
-  for (const auto& lease : leases->leases()) PrintLine(LeaseHex16(lease.id()));
+  for (const auto& lease : leases->leases()) PrintLine(Hex(lease.id(), 16));
   return kExitGood;
 }
 

@@ -1,5 +1,6 @@
 #include "cli/data/lease_print.h"
 
+#include "base/hex.h"
 #include "cli/common/json.h"
 #include "cli/common/lease_id.h"
 #include "cli/common/output.h"
@@ -42,7 +43,7 @@ std::string LeaseEtcdJson(const etcdserverpb::LeaseLeasesResponse& leases) {
 }
 
 std::string TimeToLiveText(const etcdserverpb::LeaseTimeToLiveResponse& lease, bool with_keys) {
-  const std::string name = "lease " + LeaseHex16(lease.id());
+  const std::string name = "lease " + Hex(lease.id(), 16);
   if (lease.grantedttl() == 0 && lease.ttl() == -1) return name + " already expired";
   std::string text = name + " granted with TTL(" + std::to_string(lease.grantedttl()) + "s), remaining(" +
                      std::to_string(lease.ttl()) + "s)";

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/prefix.h"
 #include "cli/common/lease_id.h"
 #include "cli/data/kv_requests.h"
@@ -106,7 +107,7 @@ void Session::Wait(const std::function<bool()>& stop) {
 
 Result<Queue::Place> Queue::Join(std::int64_t lease, const std::string& value) {
   Place place;
-  place.key = prefix_ + LeaseHex(lease);
+  place.key = prefix_ + Hex(lease);
   etcdserverpb::TxnRequest txn;
   *txn.add_compare() = CreatedAt(place.key, 0);
   auto* const put = txn.add_success()->mutable_request_put();

@@ -1,10 +1,6 @@
 #include "cli/import/pages.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <utility>
 
 #include "base/check.h"
@@ -94,36 +90,11 @@ Status Batch::Write(client::EtcdClient& client, const Patience& patience,
   return Status::Ok();
 }
 
-struct ContentHash::Context {
-  EVP_MD_CTX* digest = EVP_MD_CTX_new();
-  ~Context() { EVP_MD_CTX_free(digest); }
-};
-
-ContentHash::ContentHash() : context_(std::make_unique<Context>()) {
-  CHECK(EVP_DigestInit_ex(context_->digest, EVP_sha256(), nullptr) == 1);
-}
-ContentHash::~ContentHash() = default;
-
 void ContentHash::Add(const mvccpb::KeyValue& kv) {
-  char sizes[64];
-  const int length = std::snprintf(sizes, sizeof sizes, "%zu %zu %lld:", kv.key().size(), kv.value().size(),
-                                   static_cast<long long>(kv.lease()));
-  CHECK(EVP_DigestUpdate(context_->digest, sizes, static_cast<std::size_t>(length)) == 1);
-  CHECK(EVP_DigestUpdate(context_->digest, kv.key().data(), kv.key().size()) == 1);
-  CHECK(EVP_DigestUpdate(context_->digest, kv.value().data(), kv.value().size()) == 1);
-}
-
-std::string ContentHash::Hexadecimal() {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned length = 0;
-  CHECK(EVP_DigestFinal_ex(context_->digest, digest.data(), &length) == 1);
-  std::string text;
-  for (unsigned i = 0; i < length; ++i) {
-    char digits[3];
-    std::snprintf(digits, sizeof digits, "%02x", static_cast<unsigned>(digest[i]));
-    text += digits;
-  }
-  return text;
+  sha_.Add(std::to_string(kv.key().size()) + " " + std::to_string(kv.value().size()) + " " +
+           std::to_string(kv.lease()) + ":");
+  sha_.Add(kv.key());
+  sha_.Add(kv.value());
 }
 
 }  // namespace quorate::cli

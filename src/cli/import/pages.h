@@ -14,7 +14,9 @@
 #include <string_view>
 #include <thread>
 
+#include "base/hex.h"
 #include "base/result.h"
+#include "base/sha256.h"
 #include "client/etcd_client.h"
 
 namespace quorate::cli {
@@ -97,16 +99,11 @@ class Batch {
 // SHA-256 over keys, values and leases in the order given.
 class ContentHash {
  public:
-  ContentHash();
-  ~ContentHash();
-  ContentHash(const ContentHash&) = delete;
-  ContentHash& operator=(const ContentHash&) = delete;
   void Add(const mvccpb::KeyValue& kv);
-  std::string Hexadecimal();  // ends it
+  std::string Hexadecimal() const { return HexBytes(sha_.Digest()); }
 
  private:
-  struct Context;
-  std::unique_ptr<Context> context_;
+  Sha256 sha_;
 };
 
 }  // namespace quorate::cli

@@ -1,10 +1,10 @@
 #include "client/library/acquire.h"
 
-#include <charconv>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "base/hex.h"
 #include "client/library/call.h"
 #include "client/library/lease.h"
 #include "client/library/watch.h"
@@ -12,12 +12,6 @@
 namespace quorate {
 namespace client {
 namespace {
-
-std::string Hex(std::int64_t number) {
-  char text[16];
-  const auto end = std::to_chars(text, text + sizeof text, static_cast<std::uint64_t>(number), 16).ptr;
-  return {text, end};
-}
 
 class AcquireOperation final : public Client::Core::Operation {
  public:

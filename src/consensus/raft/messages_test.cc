@@ -49,24 +49,26 @@ TEST(RaftMessages, EveryKindSurvivesTheWire) {
 
 // A change here is a change of the wire format: it needs a new version, and a decoder for the old one.
 TEST(RaftMessages, TheFormatIsFixed) {
-  EXPECT_EQ(Hex(EncodeMessage({Term(4), VoteRequest{true, Campaign::kRefused, LogIndex(9), Term(3)}})),
+  EXPECT_EQ(HexBytes(EncodeMessage({Term(4), VoteRequest{true, Campaign::kRefused, LogIndex(9), Term(3)}})),
             "010104"
             "01030903");
-  EXPECT_EQ(Hex(EncodeMessage({Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {EntryWith(6, 2, "x")}}})),
-            "010304"
-            "05020401"
-            "09"
-            "01000201"
-            "020706"
-            "0178");
-  EXPECT_EQ(Hex(EncodeMessage({Term(300), HeartbeatReply{ReadRound(6), LogIndex(7), LogIndex(7), LogIndex(6)}})),
+  EXPECT_EQ(
+      HexBytes(EncodeMessage({Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {EntryWith(6, 2, "x")}}})),
+      "010304"
+      "05020401"
+      "09"
+      "01000201"
+      "020706"
+      "0178");
+  EXPECT_EQ(HexBytes(EncodeMessage({Term(300), HeartbeatReply{ReadRound(6), LogIndex(7), LogIndex(7), LogIndex(6)}})),
             "0107ac02"
             "06070706");
-  EXPECT_EQ(Hex(EncodeHardState({Term(4), ReplicaId(2), LogIndex(5), Life(6), {{ReplicaId(1)}, {}, {ReplicaId(3)}}})),
-            "01"
-            "04020506"
-            "0101"
-            "0103");
+  EXPECT_EQ(
+      HexBytes(EncodeHardState({Term(4), ReplicaId(2), LogIndex(5), Life(6), {{ReplicaId(1)}, {}, {ReplicaId(3)}}})),
+      "01"
+      "04020506"
+      "0101"
+      "0103");
 }
 
 TEST(RaftMessages, AChangeOfMembersSurvivesAndAnIllegalOneIsRefused) {
@@ -74,7 +76,7 @@ TEST(RaftMessages, AChangeOfMembersSurvivesAndAnIllegalOneIsRefused) {
   const std::vector<ReplicaId> other{ReplicaId(3)};
   const Change joint{{some, other, other}, {ReplicaId(2), Incarnation(7), ProposalId(9)}};
   EXPECT_EQ(DecodeChange(EncodeChange(joint)), joint);
-  EXPECT_EQ(Hex(EncodeChange(joint)),
+  EXPECT_EQ(HexBytes(EncodeChange(joint)),
             "01"
             "020102"
             "0103"

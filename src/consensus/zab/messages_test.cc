@@ -71,12 +71,12 @@ TEST(ZabMessages, EveryKindSurvivesTheWire) {
 
 // A change here is a change of the wire format: it needs a new version, and a decoder for the old one.
 TEST(ZabMessages, TheFormatIsFixed) {
-  EXPECT_EQ(Hex(EncodeMessage(Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}}, At(5, 2)}))),
+  EXPECT_EQ(HexBytes(EncodeMessage(Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}}, At(5, 2)}))),
             "01040409"
             "0302"
             "010102"
             "0205");
-  EXPECT_EQ(Hex(EncodeMessage(Of(Propose{At(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}))),
+  EXPECT_EQ(HexBytes(EncodeMessage(Of(Propose{At(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}))),
             "010c0409"
             "030705"
             "01"
@@ -84,7 +84,7 @@ TEST(ZabMessages, TheFormatIsFixed) {
             "01000401"
             "020708"
             "0179");
-  EXPECT_EQ(Hex(EncodeHardState(
+  EXPECT_EQ(HexBytes(EncodeHardState(
                 {{4, ReplicaId(2)}, Epoch(3), LogIndex(5), {{ReplicaId(1), ReplicaId(2)}, {}, {ReplicaId(3)}}})),
             "01"
             "04020305"

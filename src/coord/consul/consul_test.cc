@@ -31,8 +31,9 @@ struct Harness : MachineHarness {
 template <class Record>
 void ExpectRow(const Record& record, int kind, std::string_view hex) {
   EXPECT_EQ(static_cast<int>(Record::kKind), kind);
-  EXPECT_EQ(quorate::Hex(Pack(record).bytes), hex);
-  EXPECT_EQ(quorate::Hex(Pack(Unpack<Record>({Record::kKind, quorate::Unhex(hex)}).value_or(Record())).bytes), hex);
+  EXPECT_EQ(quorate::HexBytes(Pack(record).bytes), hex);
+  EXPECT_EQ(quorate::HexBytes(Pack(Unpack<Record>({Record::kKind, quorate::Unhex(hex)}).value_or(Record())).bytes),
+            hex);
 }
 
 TEST(ConsulStateTest, RowAndOperationEncodingsAreStable) {
@@ -92,8 +93,9 @@ TEST(ConsulStateTest, RowAndOperationEncodingsAreStable) {
   ExpectRow(Token{"a", "b", "c", {{"d"}, {{"e", {"f"}}}, {{"g", {"h"}}}}, {"i"}, "j", "k", true, 1, 2, 3, 4}, 14,
             "01016101620163010164010165010166010167010168010169016a016b0102040304");
   ExpectRow(Note{"a", "b", 1, 2}, 15, "01016101620102");
-  EXPECT_EQ(quorate::Hex(EncodeOperations({Op(Verb::kRaiseIndex, TopicMark{"", 7})}).operations), "01010f0103010007");
-  EXPECT_EQ(quorate::Hex(KeyOf(Service{"N", "I"})), "6e0069");
+  EXPECT_EQ(quorate::HexBytes(EncodeOperations({Op(Verb::kRaiseIndex, TopicMark{"", 7})}).operations),
+            "01010f0103010007");
+  EXPECT_EQ(quorate::HexBytes(KeyOf(Service{"N", "I"})), "6e0069");
 }
 
 TEST(ConsulStateTest, FailedOperationRollsBackWholeCommand) {

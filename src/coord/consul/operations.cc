@@ -1,5 +1,6 @@
 #include "coord/consul/operations.h"
 
+#include "base/hex.h"
 #include "coord/rows.h"
 
 namespace quorate::coord {
@@ -40,14 +41,14 @@ Outcome DecodeOutcome(const ConsulChanged& response) {
 }
 
 std::string Quote(std::string_view text) {
-  constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt", kDigits = "0123456789abcdef";
+  constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt";
   std::string quoted = "\"";
   for (const char ch : text) {
     const auto byte = static_cast<unsigned char>(ch);
     if (const std::size_t at = kEscaped.find(ch); at != std::string_view::npos) {
       quoted += {'\\', kEscapeLetters[at]};
     } else if (byte < ' ' || byte == 0x7f) {
-      quoted += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
+      quoted += "\\x" + Hex(byte, 2);
     } else {
       quoted += ch;
     }

@@ -1,5 +1,6 @@
 #include "coord/lock/errors.h"
 
+#include "base/hex.h"
 #include "coord/errors.h"
 
 namespace quorate::coord {
@@ -9,14 +10,13 @@ constexpr std::size_t kQuotedBytesMax = 100;
 constexpr std::size_t kCycleTicketsMax = 12;  // Clients accept error messages of only a few KiB.
 
 std::string Quote(std::string_view bytes, bool utf8) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : bytes) {
     const auto byte = static_cast<unsigned char>(c);
     const bool within_character = utf8 && (byte & 0xc0) == 0x80;
     if (out.size() > kQuotedBytesMax && !within_character) return out + "...\"";
     if (byte < ' ' || byte == 0x7f || (byte > 0x7f && !utf8)) {
-      out += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 0xf]};
+      out += "\\x" + Hex(byte, 2);
       continue;
     }
     if (c == '"' || c == '\\') out += '\\';

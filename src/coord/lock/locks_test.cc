@@ -223,9 +223,9 @@ TEST_F(SmallLockLimitsTest, RowsMatchGoldenBytes) {
   Apply(AcquireLock{"l", "o", 1, 0, 3, 4, LockMode::kSemaphore, 5});
   std::vector<std::string> rows;
   for (const replica::SnapshotRow& row : m_.Rows(*m_->OpenSnapshot())) {
-    if (row.table == 7) rows.push_back(row.key[0] + Hex(row.key.substr(1)) + " " + Hex(row.value.view()));
+    if (row.table == 7) rows.push_back(row.key[0] + HexBytes(row.key.substr(1)) + " " + HexBytes(row.value.view()));
   }
-  const std::string incident = "i0000000000000001 0101016210" + Hex("ticket 4 of \"o1\"") + "017701790000";
+  const std::string incident = "i0000000000000001 0101016210" + HexBytes("ticket 4 of \"o1\"") + "017701790000";
   EXPECT_EQ(rows, (std::vector<std::string>{"f 0106", "g010170016c 010170016c", incident, "l62 010a", "l6c 010e",
                                             "s0000000000000001 01010303",
                                             "t0000000000000006 01016c016f0002000304020500000e"}));

@@ -1,10 +1,9 @@
 #include "coord/znode/commands.h"
 
-#include <array>
-#include <charconv>
 #include <string>
 
 #include "base/bug.h"
+#include "base/hex.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/periodic_tasks.h"
@@ -72,11 +71,9 @@ Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run
   std::optional<Znode> node = run.state.znodes.Find(kConfigZnode);
   if (!node || (config.if_mzxid != kAnyVersion && config.if_mzxid != node->mzxid)) return ZnodesChanged{0};
   ZnodeTransaction transaction(run);
-  std::array<char, sizeof "7fffffffffffffff"> version{};
-  std::to_chars(version.begin(), version.end(), transaction.zxid(), 16);
   node->version = -1;  // As in ZooKeeper, the version of this znode stays -1.
   node->null_data = false;
-  transaction.Overwrite(kConfigZnode, &*node, config.servers + "version=" + version.data());
+  transaction.Overwrite(kConfigZnode, &*node, config.servers + "version=" + Hex(transaction.zxid()));
   transaction.Commit();
   return ZnodesChanged{1};
 }

@@ -4,18 +4,12 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/hex.h"
 
 namespace quorate::env {
 namespace {
 
 constexpr std::size_t kProtocolNameMax = 32;
-
-std::string Hex(std::uint64_t value) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text(16, '0');
-  for (std::size_t i = 0; i < text.size(); ++i) text[text.size() - 1 - i] = kDigits[(value >> (4 * i)) & 0xf];
-  return text;
-}
 
 std::string Versions(const PeerHello& hello) {
   return std::to_string(hello.version_min) + " to " + std::to_string(hello.version_max);
@@ -147,7 +141,7 @@ std::uint8_t CommonPeerVersion(const PeerHello& mine, const PeerHello& theirs) {
 }
 
 std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, const PeerHello& theirs) {
-  const std::string sender = "member " + Hex(theirs.sender.value);
+  const std::string sender = "member " + Hex(theirs.sender.value, 16);
   switch (reason) {
     case PeerRejection::kMalformed:
       return "it does not speak the peer protocol: something else is using the peer port; check who connects to it";
@@ -157,11 +151,12 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
       return sender + " speaks peer versions " + Versions(theirs) + ", this node " + Versions(mine) +
              ": upgrade the older one";
     case PeerRejection::kWrongCluster:
-      return sender + " belongs to cluster " + Hex(theirs.cluster.value) + ", this node to " + Hex(mine.cluster.value) +
+      return sender + " belongs to cluster " + Hex(theirs.cluster.value, 16) + ", this node to " +
+             Hex(mine.cluster.value, 16) +
              ": give both the same --initial-cluster and --cluster-token, or correct the address";
     case PeerRejection::kWrongReceiver:
-      return sender + " wanted member " + Hex(theirs.receiver.value) + " and reached " + Hex(mine.sender.value) +
-             ": correct the addresses in its --initial-cluster";
+      return sender + " wanted member " + Hex(theirs.receiver.value, 16) + " and reached " +
+             Hex(mine.sender.value, 16) + ": correct the addresses in its --initial-cluster";
     case PeerRejection::kUnknownSender:
       return sender + " is not the member that belongs here: correct the names and addresses in --initial-cluster";
     case PeerRejection::kOtherProtocol:

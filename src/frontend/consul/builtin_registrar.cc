@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/sha256.h"
 #include "frontend/consul/rights.h"
 #include "frontend/consul/text_util.h"
 
@@ -26,7 +27,7 @@ Node LocalNode(const Options& options) {
 }  // namespace
 
 std::string NodeIdOf(std::string_view member) {
-  return UuidOf(Sha256Of(member));
+  return UuidOf(Sha256::Of(member));
 }
 
 void BuiltinRegistrar::AddLocalNode(const std::vector<Member>& members, Operations* missing) const {

@@ -1,31 +1,10 @@
 #include "frontend/consul/output.h"
 
 #include "base/base64.h"
+#include "base/json_string.h"
 #include "frontend/consul/text_util.h"
-#include "frontend/json/utf8.h"
 
 namespace quorate::frontend::consul {
-namespace {
-
-bool NeedsNoEscape(char ch) {
-  return ch >= ' ' && ch <= '~' && ch != '"' && ch != '\\' && ch != '<' && ch != '>' && ch != '&';
-}
-
-// Appends the first character of `text`, escaped if necessary, and returns its length in bytes.
-std::size_t AppendEscaped(std::string_view text, std::string* out) {
-  constexpr std::string_view kEscaped = "\"\\\n\r\t", kEscapeLetters = "\"\\nrt";
-  const json::Utf8 first = json::DecodeUtf8(text);
-  if (const std::size_t at = kEscaped.find(text[0]); at != std::string_view::npos) {
-    *out += {'\\', kEscapeLetters[at]};
-  } else if (!first.valid || first.code < 0x7f || first.code == 0x2028 || first.code == 0x2029) {
-    out->append("\\u").append(HexOf(std::string{static_cast<char>(first.code >> 8), static_cast<char>(first.code)}));
-  } else {
-    out->append(text.substr(0, first.length));
-  }
-  return first.length;
-}
-
-}  // namespace
 
 Output& Output::Raw(Name name, std::string_view json) {
   if (full()) return *this;
@@ -61,14 +40,7 @@ Output& Output::Key(std::string_view text) {
 }
 
 Output& Output::Text(Name name, std::string_view text) {
-  if (Raw(name, "\"").full()) return *this;
-  while (!text.empty()) {
-    std::size_t plain = 0;
-    while (plain < text.size() && NeedsNoEscape(text[plain])) ++plain;
-    text_ += text.substr(0, plain);
-    text.remove_prefix(plain != 0 ? plain : AppendEscaped(text, &text_));
-  }
-  text_ += '"';
+  if (!Raw(name, "").full()) AppendJsonString(text, JsonEscaping::kGo, &text_);
   return *this;
 }
 

@@ -1,7 +1,6 @@
 #include "frontend/consul/text_util.h"
 
 #include <arpa/inet.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
 #include <cctype>
@@ -10,6 +9,7 @@
 #include <ctime>
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "base/quantities.h"
 #include "frontend/json/scanner.h"
 
@@ -82,22 +82,8 @@ std::string FormatRfc3339Nano(std::int64_t wall_ns) {
   return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kNsPerSecond));
 }
 
-std::string HexOf(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string hex;
-  for (const unsigned char byte : bytes) hex += {kDigits[byte / 16], kDigits[byte % 16]};
-  return hex;
-}
-
-std::string Sha256Of(std::string_view bytes) {
-  std::string digest(SHA256_DIGEST_LENGTH, '\0');
-  SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
-         reinterpret_cast<unsigned char*>(digest.data()));
-  return digest;
-}
-
 std::string UuidOf(std::string_view bytes) {
-  std::string uuid = HexOf(bytes.substr(0, 16));
+  std::string uuid = HexBytes(bytes.substr(0, 16));
   for (const std::size_t at : {8, 13, 18, 23}) uuid.insert(at, 1, '-');
   return uuid;
 }
@@ -142,7 +128,7 @@ std::string EscapeUrl(std::string_view text) {
     if (IsNameChar(ch) || ch == '/' || ch == '.') {
       escaped += ch;
     } else {
-      escaped.append("%").append(HexOf({&ch, 1}));
+      escaped.append("%").append(HexBytes({&ch, 1}));
     }
   }
   return escaped;

@@ -29,8 +29,6 @@ std::string FormatGoDuration(std::uint64_t ns);  // For example, "1m30s".
 std::optional<std::int64_t> ParseTime(const std::string& text);
 std::string FormatRfc3339Nano(std::int64_t wall_ns);
 
-std::string HexOf(std::string_view bytes);
-std::string Sha256Of(std::string_view bytes);
 std::string UuidOf(std::string_view bytes);  // Formats the first 16 bytes as a UUID.
 std::string NewUuid(env::Random& random);
 bool IsUuid(std::string_view text);

@@ -4,6 +4,7 @@
 #include <span>
 #include <vector>
 
+#include "base/hex.h"
 #include "frontend/dns/message.h"
 
 namespace quorate::frontend::dns {
@@ -11,8 +12,6 @@ namespace {
 
 using Labels = std::span<const std::string_view>;
 using enum ParsedName::Kind;
-
-constexpr std::string_view kNibbles = "0123456789abcdef";
 
 std::string JoinLabels(Labels labels, std::string_view separator = ".") {
   std::string text;
@@ -29,11 +28,8 @@ bool StripSuffix(std::string_view domain, Labels* labels) {
 }
 
 std::optional<net::IpAddress> ParseHexAddress(std::string_view hex) {
-  if (hex.size() % 2 != 0 || hex.find_first_not_of(kNibbles) != std::string_view::npos) return std::nullopt;
-  std::string bytes;
-  for (; !hex.empty(); hex.remove_prefix(2))
-    bytes += static_cast<char>(kNibbles.find(hex[0]) << 4 | kNibbles.find(hex[1]));
-  return net::IpAddress::FromBytes(bytes);
+  const std::optional<std::string> bytes = ParseHexBytes(hex);
+  return bytes ? net::IpAddress::FromBytes(*bytes) : std::nullopt;
 }
 
 ParsedName ParseReverseName(Labels labels) {
@@ -97,9 +93,7 @@ ParsedName ParseName(std::string_view name, const Settings& settings, std::strin
 }
 
 std::string AddressLabel(const net::IpAddress& address) {
-  std::string label;
-  for (const unsigned char byte : address.bytes()) label += {kNibbles[byte >> 4], kNibbles[byte & 15]};
-  return label;
+  return HexBytes(address.bytes());
 }
 
 }  // namespace quorate::frontend::dns

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json_string.h"
 #include "etcd/rpc.pb.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
@@ -203,7 +204,7 @@ TEST(JsonWriter, LeavesOutZeroesAndQuotesLargeNumbers) {
 
 TEST(JsonWriter, EscapesStringsAsGoDoes) {
   std::string out;
-  AppendString("<&>\"\\\n\r\t\b\x01\x7f \xc3\xa9 \xe2\x80\xa8 \xf0\x9f\x98\x80 \xff", &out);
+  AppendJsonString("<&>\"\\\n\r\t\b\x01\x7f \xc3\xa9 \xe2\x80\xa8 \xf0\x9f\x98\x80 \xff", JsonEscaping::kGo, &out);
   EXPECT_EQ(out,
             "\"\\u003c\\u0026\\u003e\\\"\\\\\\n\\r\\t\\u0008\\u0001\x7f \xc3\xa9 \\u2028 \xf0\x9f\x98\x80 \\ufffd\"");
 }

@@ -4,7 +4,8 @@
 #include <array>
 #include <cstdio>
 
-#include "frontend/json/utf8.h"
+#include "base/hex.h"
+#include "base/utf8.h"
 
 namespace quorate::frontend::json {
 namespace {
@@ -16,9 +17,6 @@ bool IsSpace(char c) {
 }
 bool IsDigit(char c) {
   return c >= '0' && c <= '9';
-}
-bool IsHex(char c) {
-  return IsDigit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
 }
 
 // A byte of the text as Go names it in an error: as if it were a character of Latin-1.
@@ -155,7 +153,7 @@ class Scanner {
     if (text_[at_] != 'u') return Unexpected("in string escape code");
     for (int digit = 0; digit < 4; ++digit) {
       if (++at_ == text_.size()) return EndsEarlyHere();
-      if (!IsHex(text_[at_])) return Unexpected("in \\u hexadecimal character escape");
+      if (HexDigitValue(text_[at_]) < 0) return Unexpected("in \\u hexadecimal character escape");
     }
     return true;
   }
@@ -226,7 +224,7 @@ class Scanner {
 std::uint32_t HexValue(std::string_view four) {
   std::uint32_t value = 0;
   for (const char c : four) {
-    value = value * 16 + static_cast<std::uint32_t>(IsDigit(c) ? c - '0' : (c | 0x20) - 'a' + 10);
+    value = value * 16 + static_cast<std::uint32_t>(HexDigitValue(c));
   }
   return value;
 }

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/base64.h"
-#include "frontend/json/utf8.h"
+#include "base/json_string.h"
 
 namespace quorate::frontend::json {
 namespace {
@@ -37,7 +37,7 @@ void AppendText(const Message& message, const FieldDescriptor* field, int index,
   std::string scratch;
   const std::string& text = index < 0 ? reflection.GetStringReference(message, field, &scratch)
                                       : reflection.GetRepeatedStringReference(message, field, index, &scratch);
-  if (field->type() != FieldDescriptor::TYPE_BYTES) return AppendString(text, out);
+  if (field->type() != FieldDescriptor::TYPE_BYTES) return AppendJsonString(text, JsonEscaping::kGo, out);
   out->push_back('"');
   AppendBase64(text, out);
   out->push_back('"');
@@ -107,29 +107,6 @@ void AppendMessage(const Message& message, std::string* out) {
   }
   if (before == '{') out->push_back('{');
   out->push_back('}');
-}
-
-void AppendString(std::string_view text, std::string* out) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  out->push_back('"');
-  while (!text.empty()) {
-    const Utf8 character = DecodeUtf8(text);
-    const std::uint32_t code = character.code;
-    if (!character.valid) {
-      out->append("\\ufffd");
-    } else if (code == '"' || code == '\\') {
-      out->append({'\\', static_cast<char>(code)});
-    } else if (code == '\n' || code == '\r' || code == '\t') {
-      out->append({'\\', code == '\n' ? 'n' : code == '\r' ? 'r' : 't'});
-    } else if (code < 0x20 || code == '<' || code == '>' || code == '&' || code == 0x2028 || code == 0x2029) {
-      out->append("\\u");
-      for (int shift = 12; shift >= 0; shift -= 4) out->push_back(kHex[code >> shift & 0xf]);
-    } else {
-      out->append(text.substr(0, character.length));
-    }
-    text.remove_prefix(character.length);
-  }
-  out->push_back('"');
 }
 
 }  // namespace quorate::frontend::json

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 namespace google::protobuf {
 class Message;
@@ -14,6 +13,5 @@ class Message;
 namespace quorate::frontend::json {
 
 void AppendMessage(const google::protobuf::Message& message, std::string* out);
-void AppendString(std::string_view text, std::string* out);  // with its quotes
 
 }  // namespace quorate::frontend::json

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/quantities.h"
-#include "frontend/sasl/hex.h"
 #include "frontend/sasl/mechanisms.h"
 #include "net/http/header_fields.h"
 
@@ -77,7 +77,7 @@ class DigestExchange final : public SaslExchange {
   Step MakeChallenge() {
     std::string random_bytes(kNonceBytes, '\0');
     CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(random_bytes.data()), kNonceBytes) == 1);
-    nonce_ = HexDigits(random_bytes);
+    nonce_ = HexBytes(random_bytes);
     return {R"(realm="zk-sasl-md5",nonce=")" + nonce_ + R"(",charset=utf-8,algorithm=md5-sess)", std::nullopt};
   }
 
@@ -105,8 +105,8 @@ class DigestExchange final : public SaslExchange {
     std::string a1 = Md5(login) + ":" + nonce_ + ":" + directives["cnonce"];
     if (directives.contains("authzid")) a1 += ":" + directives["authzid"];
     const std::string a2 = method + directives["digest-uri"];
-    return HexDigits(
-        Md5(HexDigits(Md5(a1)) + ":" + nonce_ + ":00000001:" + directives["cnonce"] + ":auth:" + HexDigits(Md5(a2))));
+    return HexBytes(
+        Md5(HexBytes(Md5(a1)) + ":" + nonce_ + ":00000001:" + directives["cnonce"] + ":auth:" + HexBytes(Md5(a2))));
   }
 
   const std::shared_ptr<const PasswordsByUser> passwords_;

@@ -1,9 +1,10 @@
 #include "monitor/health/diagnosis.h"
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 #include <utility>
+
+#include "base/hex.h"
 
 namespace quorate::server::health {
 
@@ -37,8 +38,7 @@ std::string ClusterHealth::NameOf(ReplicaId member) const {
   if (const HealthReport* report = FindReport(member)) return report->name;
   if (const MemberStatus* peer = best_report().FindMember(member); peer != nullptr && !peer->name.empty())
     return peer->name;
-  char hex[16];
-  return {hex, std::to_chars(hex, hex + sizeof hex, member.value, 16).ptr};
+  return Hex(member.value);
 }
 
 bool ClusterHealth::IsLocalCluster() const {

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -15,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/hex.h"
 #include "base/version.h"
 #include "env/posix/sync_times.h"
 #include "frontend/etcd/http/http_endpoints.h"
@@ -48,10 +48,7 @@ class Numbers {
 
 // `name`="hexadecimal id", as etcd's labels say members.
 std::string LabelOf(const char* name, ReplicaId id) {
-  char hex[16];
-  const auto [end, error] = std::to_chars(hex, hex + sizeof hex, id.value, 16);
-  static_cast<void>(error);
-  return std::string(name).append("=\"").append(hex, end).append("\"");
+  return std::string(name).append("=\"").append(Hex(id.value)).append("\"");
 }
 
 void AddServer(const MetricsSources& sources, Exposition* out) {

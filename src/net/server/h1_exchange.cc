@@ -1,11 +1,10 @@
 #include "net/server/h1_exchange.h"
 
-#include <array>
 #include <boost/beast/http/status.hpp>
-#include <charconv>
 #include <string_view>
 #include <utility>
 
+#include "base/hex.h"
 #include "net/http/grpc_server.h"
 #include "net/server/h1_server_session.h"
 
@@ -15,10 +14,7 @@ namespace {
 namespace http = boost::beast::http;
 
 std::string ChunkHead(std::size_t length) {
-  std::array<char, 2 * sizeof length> digits;
-  const auto [end, error] = std::to_chars(digits.begin(), digits.end(), length, 16);
-  static_cast<void>(error);
-  return std::string(digits.data(), end) + "\r\n";
+  return Hex(length) + "\r\n";
 }
 
 }  // namespace

@@ -1,7 +1,5 @@
 #include "node/config/config.h"
 
-#include <openssl/sha.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -9,6 +7,7 @@
 
 #include "base/codec.h"
 #include "base/quantities.h"
+#include "base/sha256.h"
 #include "frontend/json/writer.h"
 #include "node/config/compaction_flags.h"
 #include "node/config/consul_settings.h"
@@ -41,10 +40,8 @@ constexpr std::string_view kNoPort = "none";
 
 // The first 63 bits of a SHA-256: never 0, and positive as a signed number too.
 std::uint64_t Hash63(std::string_view text) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
   std::uint64_t id = 0;
-  for (int i = 0; i < 8; ++i) id = id << 8 | digest[static_cast<std::size_t>(i)];
+  for (const unsigned char byte : Sha256::Of(text).substr(0, 8)) id = id << 8 | byte;
   id &= ~(1ull << 63);
   return id == 0 ? 1 : id;
 }

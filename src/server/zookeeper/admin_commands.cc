@@ -5,7 +5,8 @@
 #include <charconv>
 #include <concepts>
 
-#include "frontend/json/writer.h"
+#include "base/hex.h"
+#include "base/json_string.h"
 #include "server/zookeeper/four_letter_words.h"
 #include "server/zookeeper/monitor_metrics.h"
 
@@ -14,9 +15,7 @@ namespace {
 
 // In this file, the values of Fields are already encoded as JSON.
 std::string Json(std::string_view text) {
-  std::string out;
-  frontend::json::AppendString(text, &out);
-  return out;
+  return JsonString(text, JsonEscaping::kGo);
 }
 
 // Prints integers as signed, as Java does. A session id may therefore be negative.
@@ -161,7 +160,7 @@ Fields ZabFields(ServerInfo& info) {
   return {{"myid", Json(info.ensemble().OwnId())},
           {"is_leader", Json(info.State() == "leader")},
           {"voting", Json(!info.OwnLine().observer)},
-          {"last_zxid", Json(std::string("0x").append(ToHex(info.zxid())))},
+          {"last_zxid", Json(std::string("0x").append(Hex(info.zxid())))},
           {"zab_epoch", Json(info.zxid() >> 32)},
           {"zab_counter", Json(info.zxid() & UINT32_MAX)},
           {"zabstate", Json(info.cluster().leader ? "broadcast" : "election")}};
@@ -236,7 +235,7 @@ constexpr auto kAdminCommands = std::to_array<AdminCommand>({
      }},
     {{"last_snapshot", "lsnp"},
      [](ServerInfo&) {
-       return Fields{{"zxid", Json(ToHex(UINT64_MAX))}, {"timestamp", "-1"}};
+       return Fields{{"zxid", Json(Hex(UINT64_MAX))}, {"timestamp", "-1"}};
      }},
     {{"leader", "lead"}, LeaderFields},
     {{"monitor", "mntr"},

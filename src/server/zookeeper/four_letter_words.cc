@@ -4,6 +4,7 @@
 #include <array>
 #include <sstream>
 
+#include "base/hex.h"
 #include "coord/znode/paths.h"
 #include "server/zookeeper/monitor_metrics.h"
 
@@ -21,15 +22,14 @@ std::string SanitizePath(std::string_view path) {
 
 void PrintSession(const ServerInfo::Client& client, std::ostream& out) {
   const frontend::zookeeper::ConnectionStats& traffic = client.traffic;
-  out << ",sid=0x" << ToHex(client.session) << ",lop=" << client.last_operation << ",est=" << client.established_ms
+  out << ",sid=0x" << Hex(client.session) << ",lop=" << client.last_operation << ",est=" << client.established_ms
       << ",to=" << client.timeout_ms;
   if (traffic.xid >= 0 || client.last_operation != "NA") {  // The handshake counts as xid 0.
-    out << ",lcxid=0x" << ToHex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
+    out << ",lcxid=0x" << Hex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
   }
-  out << ",lzxid=0x" << ToHex(static_cast<std::uint64_t>(traffic.zxid))
-      << ",lresp=" << WholeMs(traffic.last_response_ns) << ",llat=" << WholeMs(traffic.latency_ns.last)
-      << ",minlat=" << WholeMs(traffic.latency_ns.min) << ",avglat=" << client.average_ms
-      << ",maxlat=" << WholeMs(traffic.latency_ns.max);
+  out << ",lzxid=0x" << Hex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << WholeMs(traffic.last_response_ns)
+      << ",llat=" << WholeMs(traffic.latency_ns.last) << ",minlat=" << WholeMs(traffic.latency_ns.min)
+      << ",avglat=" << client.average_ms << ",maxlat=" << WholeMs(traffic.latency_ns.max);
 }
 
 void PrintClients(const ServerInfo& info, bool with_sessions, std::ostream& out) {
@@ -51,13 +51,13 @@ void PrintServer(const ServerInfo& info, bool with_clients, std::ostream& out) {
   out << "Latency min/avg/max: " << WholeMs(traffic.latency_ns.min) << '/' << AverageMs(traffic.latency_ns) << '/'
       << WholeMs(traffic.latency_ns.max) << "\nReceived: " << traffic.received << "\nSent: " << traffic.sent
       << "\nConnections: " << load.connections << "\nOutstanding: " << load.outstanding << "\nZxid: 0x"
-      << ToHex(info.zxid()) << "\nMode: " << info.State() << "\nNode count: " << info.ZnodeCount() << '\n';
+      << Hex(info.zxid()) << "\nMode: " << info.State() << "\nNode count: " << info.ZnodeCount() << '\n';
   if (info.State() == "leader") out << "Proposal sizes last/min/max: -1/-1/-1\n";  // Not measured.
 }
 
 void PrintPaths(const PathsBySession& sessions, std::string_view id_suffix, std::ostream& out) {
   for (const auto& [session, paths] : sessions) {
-    out << "0x" << ToHex(session) << id_suffix << '\n';
+    out << "0x" << Hex(session) << id_suffix << '\n';
     for (const std::string_view path : paths) out << '\t' << SanitizePath(path) << '\n';
   }
 }
@@ -69,7 +69,7 @@ void PrintDump(ServerInfo& info, std::ostream& out) {
   for (const ServerInfo::Client& client : clients) timeouts[client.session] = client.timeout_ms;
   out << "SessionTracker dump:\nGlobal Sessions(" << info.tree().sessions().size() << "):\n";
   for (const auto& [session, password] : info.tree().sessions()) {
-    out << "0x" << ToHex(session.value);
+    out << "0x" << Hex(session.value);
     if (timeouts.contains(session.value)) out << '\t' << timeouts[session.value] << "ms";
     out << '\n';
   }
@@ -78,7 +78,7 @@ void PrintDump(ServerInfo& info, std::ostream& out) {
   PrintPaths(ephemerals, ":", out);
   out << "Connections dump:\nConnections Sets (1)/(" << clients.size() << "):\n";
   for (const ServerInfo::Client& client : clients) {
-    out << "\tip: /" << client.peer << " sessionId: 0x" << ToHex(client.session) << '\n';
+    out << "\tip: /" << client.peer << " sessionId: 0x" << Hex(client.session) << '\n';
   }
 }
 
@@ -114,7 +114,7 @@ void PrintWatchesBySession(ServerInfo& info, std::ostream& out) {
 void PrintWatchesByPath(ServerInfo& info, std::ostream& out) {
   for (const auto& [path, sessions] : info.WatchesByPath()) {
     out << SanitizePath(path) << '\n';
-    for (const std::uint64_t session : sessions) out << "\t0x" << ToHex(session) << '\n';
+    for (const std::uint64_t session : sessions) out << "\t0x" << Hex(session) << '\n';
   }
   out << '\n';
 }

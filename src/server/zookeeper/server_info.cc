@@ -94,11 +94,6 @@ std::string AverageMs(const frontend::zookeeper::SampleStats& ns) {
   return text;
 }
 
-std::string ToHex(std::uint64_t number) {
-  std::array<char, 16> digits{};
-  return {digits.data(), std::to_chars(digits.begin(), digits.end(), number, 16).ptr};
-}
-
 std::uint64_t ServerInfo::Directory::Bytes() const {
   std::uint64_t bytes = 0;
   std::error_code error, size_error;

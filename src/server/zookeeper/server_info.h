@@ -25,7 +25,6 @@ inline std::uint64_t WholeMs(std::uint64_t ns) {
   return ns / 1'000'000;
 }
 std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // Formatted as in Java: "0.0", "1.25".
-std::string ToHex(std::uint64_t number);                            // Without the prefix "0x".
 
 class ServerInfo {
  public:

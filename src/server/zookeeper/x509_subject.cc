@@ -6,7 +6,7 @@
 #include <array>
 #include <string_view>
 
-#include "frontend/sasl/hex.h"
+#include "base/hex.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -50,7 +50,7 @@ std::string FormatAttribute(const X509_NAME_ENTRY* entry) {
   int length = has_keyword ? ASN1_STRING_to_UTF8(&bytes, value) : -1;
   if (length >= 0) return name + "=" + EscapeAttributeValue(TakeFromOpenssl(bytes, length));
   length = i2d_ASN1_PRINTABLE(value, &bytes);
-  return name + "=#" + HexDigits(TakeFromOpenssl(bytes, length));
+  return name + "=#" + HexBytes(TakeFromOpenssl(bytes, length));
 }
 
 }  // namespace

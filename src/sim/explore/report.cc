@@ -2,25 +2,10 @@
 #include <iomanip>
 #include <sstream>
 
+#include "base/json_string.h"
 #include "sim/explore/explorer.h"
 
 namespace quorate::sim::explore {
-namespace {
-
-std::string Quoted(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    if (c == '\n') {
-      out += "\\n";
-    } else if (static_cast<unsigned char>(c) >= ' ') {
-      out += c;
-    }
-  }
-  return out + "\"";
-}
-
-}  // namespace
 
 std::string Json(const Exploration& exploration) {
   std::ostringstream out;
@@ -30,11 +15,12 @@ std::string Json(const Exploration& exploration) {
       << ",\"messages\":" << exploration.messages << ",\"audited\":" << exploration.audited
       << ",\"memory_bytes\":" << exploration.memory_bytes << ",\"milliseconds\":" << exploration.milliseconds;
   if (exploration.violation) {
-    out << ",\"violation\":{\"checker\":" << Quoted(exploration.violation->checker)
-        << ",\"message\":" << Quoted(exploration.violation->message) << "}";
+    out << ",\"violation\":{\"checker\":" << JsonString(exploration.violation->checker)
+        << ",\"message\":" << JsonString(exploration.violation->message) << "}";
   }
   out << ",\"trace\":[";
-  for (std::size_t i = 0; i < exploration.trace.size(); ++i) out << (i == 0 ? "" : ",") << Quoted(exploration.trace[i]);
+  for (std::size_t i = 0; i < exploration.trace.size(); ++i)
+    out << (i == 0 ? "" : ",") << JsonString(exploration.trace[i]);
   out << "]}";
   return out.str();
 }

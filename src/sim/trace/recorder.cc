@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "base/json_string.h"
 #include "sim/trace/describe.h"
 #include "sim/trace/page.h"
 
@@ -13,26 +14,6 @@ constexpr std::uint64_t kNotYet = UINT64_MAX;
 
 std::uint8_t Small(ReplicaId id) {
   return static_cast<std::uint8_t>(std::min<std::uint64_t>(id.value, 255));
-}
-
-// JSON that may stand inside a <script> element: no "</" and no "<!--".
-void AppendQuoted(std::string_view text, std::string* out) {
-  constexpr char kHex[] = "0123456789abcdef";
-  out->push_back('"');
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out->push_back('\\');
-      out->push_back(c);
-    } else if (c == '\n') {
-      out->append("\\n");
-    } else if (byte < ' ' || byte >= 0x7f || c == '<') {
-      out->append("\\u00").append({kHex[byte >> 4], kHex[byte & 15]});
-    } else {
-      out->push_back(c);
-    }
-  }
-  out->push_back('"');
 }
 
 void AppendNumber(std::uint64_t number, std::string* out) {
@@ -149,12 +130,12 @@ void Recorder::OnViolation(std::uint64_t now, const Violation& violation) {
 
 std::string Recorder::Data(const std::string& title, std::uint64_t now) const {
   std::string out = "{\"title\":";
-  AppendQuoted(title, &out);
+  AppendJsonString(title, JsonEscaping::kGo, &out);
   out.append(",\"protocol\":");
-  AppendQuoted(ProtocolName(protocol_), &out);
+  AppendJsonString(ProtocolName(protocol_), JsonEscaping::kGo, &out);
   out.append(",\"end\":").append(std::to_string(now / 1000)).append(",\"texts\":[");
   for (const std::string& text : texts_) {
-    AppendQuoted(text, &out);
+    AppendJsonString(text, JsonEscaping::kGo, &out);
     out.push_back(',');
   }
   CloseList(&out);

@@ -48,7 +48,7 @@ TEST_F(FairMuxTest, MessagesOfOneTurnShareAFrame) {
   mux.Send(kPeer, GroupId(8), "bc");
   executor.RunDue();
   ASSERT_EQ(frames.size(), 1U);
-  EXPECT_EQ(Hex(frames[0]), "630400070101610801026263");
+  EXPECT_EQ(HexBytes(frames[0]), "630400070101610801026263");
 }
 
 TEST_F(FairMuxTest, LargeMessageDelaysOnlyItsOwnQueue) {

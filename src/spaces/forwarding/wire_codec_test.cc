@@ -16,10 +16,10 @@ void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank =
   const auto round_trip = [&blank](const std::string& bytes) {
     const Bytes message(bytes);
     Value decoded = blank;
-    return WireCodec(message).Get(&decoded) ? Hex(Encode(decoded)) : "refused";
+    return WireCodec(message).Get(&decoded) ? HexBytes(Encode(decoded)) : "refused";
   };
   const std::string bytes = Encode(value);
-  EXPECT_EQ(Hex(bytes), hex);
+  EXPECT_EQ(HexBytes(bytes), hex);
   EXPECT_EQ(round_trip(bytes), hex);
   for (std::size_t offset = 0; offset < bytes.size(); ++offset) {
     EXPECT_EQ(round_trip(bytes.substr(0, offset)), "refused");

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/bug.h"
+#include "base/hex.h"
 #include "base/prefix.h"
 #include "txn/sql/fields.h"
 #include "txn/sql/names.h"
@@ -36,13 +37,6 @@ std::string OpenKey(const std::string& id, std::uint32_t attempt) {
   return LedgerKey("open/") + id + "/" + TwoDigits(attempt);
 }
 
-std::string Hex(std::uint64_t number) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text(16, '0');
-  for (std::size_t i = text.size(); i-- > 0; number >>= 4) text[i] = kDigits[number & 15];
-  return text;
-}
-
 std::string Join(const std::vector<std::string>& words) {
   std::string all;
   for (const std::string& word : words) all += (all.empty() ? "" : ",") + word;
@@ -59,7 +53,7 @@ std::vector<std::string> Split(std::string_view list) {
 }
 
 std::string EncodeIdentity(const LedgerIdentity& identity) {
-  return "id=" + identity.service + " cluster=" + Hex(identity.cluster) +
+  return "id=" + identity.service + " cluster=" + Hex(identity.cluster, 16) +
          " restored=" + std::to_string(identity.restore_revision);
 }
 
@@ -200,12 +194,13 @@ bool IdentifyCall::OnResponse(const StoreResponse& response) {
       identity_.mod_revision = response.revision;
       return false;
     }
-    BuildWrite({Hex(random_), response.cluster, 0, 0});
+    BuildWrite({Hex(random_, 16), response.cluster, 0, 0});
     return true;
   }
   std::optional<LedgerIdentity> found = ParseIdentity(response.values);
   if (!found) {  // The key was deleted in the meantime or has a foreign value. Create a new identity.
-    BuildWrite({Hex(random_), response.cluster, 0, response.values.empty() ? 0 : response.values.front().mod_revision});
+    BuildWrite(
+        {Hex(random_, 16), response.cluster, 0, response.values.empty() ? 0 : response.values.front().mod_revision});
     return true;
   }
   if (found->cluster != response.cluster && !QUORATE_BUG(txn_restored_store_trusted)) {

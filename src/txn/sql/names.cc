@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "base/base64.h"
+#include "base/hex.h"
 
 namespace quorate::txn {
 namespace {
@@ -51,10 +52,7 @@ bool IsDatabaseName(std::string_view name) {
 std::string DigestOf(std::string_view content) {
   std::uint64_t hash = 14695981039346656037u;  // FNV-1a
   for (const char byte : content) hash = (hash ^ static_cast<unsigned char>(byte)) * 1099511628211u;
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text(16, '0');
-  for (std::size_t i = text.size(); i-- > 0; hash >>= 4) text[i] = kDigits[hash & 15];
-  return text;
+  return Hex(hash, 16);
 }
 
 std::string XaGlobalId(const BranchName& branch) {

@@ -16,6 +16,7 @@
 
 #include "backup/etcd/state.h"
 #include "backup/restore/restore_spaces.h"
+#include "base/hex.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
@@ -117,7 +118,7 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
     std::fprintf(stderr, "warning: this is the space default alone. --all-spaces saves these too: %s\n",
                  server::AbbreviateNames(others).c_str());
   }
-  const std::string hash = replica::SnapshotDigestText(saved.digest());
+  const std::string hash = HexBytes(saved.digest());
   if (arguments.connection.json) {
     JsonObject line;
     line.Add("file", path).Add("bytes", saved.offset()).Add("sha256", hash);
@@ -267,7 +268,7 @@ int ShowStatus(const StatusArguments& arguments) {
   const Result<SeenFile> seen = etcds ? ReadEtcdFile(arguments.file, &count) : ReadOurFile(arguments.file, &count);
   if (!seen.ok()) return Fail("snapshot status", seen.status());
   const replica::SnapshotHeader& header = seen->header;
-  const std::string hash = replica::SnapshotDigestText(seen->digest);
+  const std::string hash = HexBytes(seen->digest);
   const bool timed = header.created_wall_ns != 0;  // etcd's files do not say it
   const std::string made = timed ? FormatTime(header.created_wall_ns) : "-";
   if (arguments.json) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/hex.h"
 #include "base/quantities.h"
 #include "cli/common/json.h"
 #include "cli/common/lease_id.h"
@@ -54,7 +55,7 @@ std::string GuardsText(const v1::Lock& lock) {
 
 JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
   JsonObject out;
-  out.AddBytes("lock", lock).Add("ticket", ticket.ticket()).Add("session", LeaseHex(ticket.session()));
+  out.AddBytes("lock", lock).Add("ticket", ticket.ticket()).Add("session", Hex(ticket.session()));
   out.Add("token", ticket.token()).Add("mode", EnumToKebabCase(v1::LockMode_Name(ticket.mode())));
   out.Add("places", std::uint64_t{ticket.places()}).AddBytes("owner", ticket.owner()).AddBytes("user", ticket.user());
   out.Add("age_ms", ticket.age_ms()).Add("ttl_ms", ticket.ttl_ms()).Add("ttl_left_ms", ticket.ttl_left_ms());
@@ -93,8 +94,8 @@ std::map<std::string, std::vector<LockEdge>> GroupEdgesByActor(const v1::ListLoc
     for (const v1::Lock& lock : list.locks()) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
         if (ticket.ticket() == 0) continue;  // A Consul lock, which has no queue.
-        actors[ticket.thread() != 0 ? "thread " + Hex(ticket.thread()) : "session " + LeaseHex(ticket.session())]
-            .push_back({&lock, &ticket});
+        actors[ticket.thread() != 0 ? "thread " + Hex(ticket.thread()) : "session " + Hex(ticket.session())].push_back(
+            {&lock, &ticket});
       }
     }
   }

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/hex.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/lease_id.h"
@@ -168,7 +169,7 @@ int AcquireTicket(const LocksArguments& given) {
   return CallLocks<v1::TicketResponse>(
       arguments, client::path::kLocksAcquire, Effect::kWrite, request, [&](const auto& response) {
         const v1::Ticket& ticket = response.ticket();
-        const std::string handle = std::to_string(ticket.ticket()) + "@" + LeaseHex(ticket.session());
+        const std::string handle = std::to_string(ticket.ticket()) + "@" + Hex(ticket.session());
         return PrintJsonOrText(arguments, JsonObject().Add("token", ticket.token()).Add("ticket", handle),
                                std::to_string(ticket.token()) + " " + handle);
       });

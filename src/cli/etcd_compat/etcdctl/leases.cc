@@ -4,6 +4,7 @@
 #include <string>
 #include <thread>
 
+#include "base/hex.h"
 #include "cli/common/lease_id.h"
 #include "cli/data/lease_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
@@ -36,7 +37,7 @@ int ShowLease(const Invocation& call, const Result<Response>& response, SimplePr
 }
 
 std::string LeaseLabel(std::int64_t lease) {
-  return "lease " + LeaseHex16(lease);
+  return "lease " + Hex(lease, 16);
 }
 
 int ShowRenewal(const Invocation& call, const Result<etcdserverpb::LeaseKeepAliveResponse>& renewed) {
@@ -110,7 +111,7 @@ int ListLeases(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const auto print_simple = [](const auto& leases) {
       PrintLine("found " + std::to_string(leases.leases_size()) + " leases");
-      for (const auto& lease : leases.leases()) PrintLine(LeaseHex16(lease.id()));
+      for (const auto& lease : leases.leases()) PrintLine(Hex(lease.id(), 16));
     };
     return ShowLease(call, client.LeaseLeases(), print_simple, kExitBadConnection);
   });

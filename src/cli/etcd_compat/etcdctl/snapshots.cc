@@ -12,6 +12,7 @@
 #include "backup/etcd/reader.h"
 #include "backup/restore/restore.h"
 #include "base/crc32c.h"
+#include "base/hex.h"
 #include "base/quantities.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/common/fields.h"
@@ -54,8 +55,7 @@ std::string Decimal(std::uint64_t number) {
 }
 
 int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
-  char hash[9];
-  std::snprintf(hash, sizeof hash, "%x", summary.hash);
+  const std::string hash = Hex(summary.hash);
   const std::string revision = std::to_string(summary.revision);
   const std::vector<std::string> row{hash, revision, Decimal(summary.keys), SizeText(summary.bytes)};
   if (format == "simple") {

@@ -4,6 +4,7 @@
 #include <set>
 #include <type_traits>
 
+#include "base/sha256.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
 
@@ -84,7 +85,7 @@ void WriteGrants(Output& out, const auto& store, const Grants& grants) {
 
 template <class Record>
 Output& EndAcl(Output& out, const Record& record) {
-  return out.Base64("Hash", Sha256Of(record.id + std::to_string(record.modify_index))).Indexes(record).End();
+  return out.Base64("Hash", Sha256::Of(record.id + std::to_string(record.modify_index))).Indexes(record).End();
 }
 
 Output& WriteAcl(Output& out, const auto&, const Policy& policy, Detail detail) {

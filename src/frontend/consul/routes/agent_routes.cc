@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/hex.h"
+#include "base/sha256.h"
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
@@ -261,7 +263,7 @@ Status GetAgentService(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
   Output plain, out;
   WriteAgentJson(plain, *service);
-  const std::string hash = HexOf(Sha256Of(plain.Take()).substr(0, 8));
+  const std::string hash = HexBytes(Sha256::Of(plain.Take()).substr(0, 8));
   if (call.request["hash"] == hash && call.WaitForChange({TopicOf(TopicKind::kService, service->name)})) return {};
   call.AddHeader("X-Consul-ContentHash", hash);
   WriteAgentJson(out, *service, hash);

@@ -6,6 +6,8 @@
 #include <array>
 #include <charconv>
 
+#include "base/hex.h"
+#include "base/sha256.h"
 #include "frontend/consul/options.h"
 #include "frontend/consul/text_util.h"
 
@@ -60,8 +62,10 @@ std::string WriteArchive(const Archive& archive) {
   std::string tar;
   AppendFile("meta.json", archive.meta, &tar);
   AppendFile("state.bin", archive.state, &tar);
-  AppendFile("SHA256SUMS",
-             HexOf(Sha256Of(archive.meta)) + "  meta.json\n" + HexOf(Sha256Of(archive.state)) + "  state.bin\n", &tar);
+  AppendFile(
+      "SHA256SUMS",
+      HexBytes(Sha256::Of(archive.meta)) + "  meta.json\n" + HexBytes(Sha256::Of(archive.state)) + "  state.bin\n",
+      &tar);
   tar.resize(tar.size() + 2 * kBlock);
   z_stream stream{};
   deflateInit2(&stream, Z_NO_COMPRESSION, Z_DEFLATED, kGzipWindow, MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY);
@@ -90,7 +94,7 @@ std::optional<Archive> ReadArchive(std::string_view file) {
     offset += kBlock + RoundUpToBlock(size);
   }
   for (const std::string* part : {&archive.meta, &archive.state}) {
-    if (sums.find(HexOf(Sha256Of(*part))) == sums.npos) return std::nullopt;
+    if (sums.find(HexBytes(Sha256::Of(*part))) == sums.npos) return std::nullopt;
   }
   return archive;
 }

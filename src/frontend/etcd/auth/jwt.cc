@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/json_string.h"
 #include "base/quantities.h"
 #include "env/posix/file_bytes.h"
 #include "env/posix/pem_file.h"
@@ -180,13 +181,6 @@ const google::protobuf::Value* Field(const google::protobuf::Struct& from, const
                                      google::protobuf::Value::KindCase kind) {
   const auto found = from.fields().find(name);
   return found == from.fields().end() || found->second.kind_case() != kind ? nullptr : &found->second;
-}
-
-std::string JsonText(const std::string& text) {
-  google::protobuf::Value value;
-  value.set_string_value(text);
-  std::string json;
-  return google::protobuf::util::MessageToJsonString(value, &json).ok() ? json : std::string();
 }
 
 Result<std::string> ReadFile(const std::string& path) {
@@ -375,10 +369,10 @@ void JwtTokens::Assign(const coord::RequestContext&, const std::string& user, st
   Result<std::string> answer = Status(StatusCode::kUnknown, "auth: token signing attempted with verify-only key");
   if (keys_->can_sign()) {
     const std::int64_t expires = wall_seconds_() + static_cast<std::int64_t>(keys_->ttl_seconds());
-    const std::string space = space_ == GroupId(1) ? "" : R"(,"space":)" + JsonText(std::to_string(space_.value));
+    const std::string space = space_ == GroupId(1) ? "" : R"(,"space":)" + JsonString(std::to_string(space_.value));
     std::string token = ToBase64Url(R"({"alg":")" + keys_->method() + R"(","typ":"JWT"})") + "." +
                         ToBase64Url(R"({"exp":)" + std::to_string(expires) + R"(,"revision":)" +
-                                    std::to_string(auth_revision) + space + R"(,"username":)" + JsonText(user) + "}");
+                                    std::to_string(auth_revision) + space + R"(,"username":)" + JsonString(user) + "}");
     token += "." + ToBase64Url(keys_->Sign(token));
     answer = std::move(token);
   }

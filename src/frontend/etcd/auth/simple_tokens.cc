@@ -1,24 +1,17 @@
 #include "frontend/etcd/auth/simple_tokens.h"
 
-#include <openssl/sha.h>
-
-#include <array>
 #include <charconv>
 #include <optional>
 #include <utility>
 #include <variant>
+
+#include "base/sha256.h"
 
 namespace quorate::frontend::etcd {
 namespace {
 
 constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 constexpr std::size_t kSecretLetters = 16;
-
-std::string Digest(std::string_view secret) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(), digest.data());
-  return std::string(digest.begin(), digest.end());
-}
 
 struct Parts {
   std::string_view secret;
@@ -38,7 +31,7 @@ std::optional<Parts> Parse(std::string_view token) {
 coord::Credential SimpleTokens::Show(std::string_view token) {
   const std::optional<Parts> parts = Parse(token);
   if (!parts) return coord::InvalidToken();
-  return coord::TokenCredential{parts->index, Digest(parts->secret)};
+  return coord::TokenCredential{parts->index, Sha256::Of(parts->secret)};
 }
 
 void SimpleTokens::Assign(const coord::RequestContext& context, const std::string& user, std::uint64_t auth_revision,
@@ -47,7 +40,7 @@ void SimpleTokens::Assign(const coord::RequestContext& context, const std::strin
   while (secret.size() < kSecretLetters) secret += kLetters[wiring_.random.Below(kLetters.size())];
   coord::RequestContext as = context;
   as.who = coord::Identity{{}, auth_revision};
-  const coord::AssignToken assign{user, Digest(secret), wiring_.options.auth.token_ttl_ms};
+  const coord::AssignToken assign{user, Sha256::Of(secret), wiring_.options.auth.token_ttl_ms};
   wiring_.backend.Propose(as, coord::Command{{}, assign},
                           [secret, done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
                             if (!outcome.ok()) return done(outcome.status());

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/utf8.h"
 #include "coord/lock/errors.h"
-#include "frontend/json/utf8.h"
 #include "net/http/grpc.h"
 
 namespace quorate::frontend::etcd {
@@ -23,7 +23,7 @@ std::string_view TrimBlanks(std::string_view text) {
 // The text is later returned in protobuf string fields, which must be valid UTF-8.
 std::string DecodeToValidUtf8(std::string_view encoded) {
   std::string text;
-  json::AppendValidUtf8(net::PercentDecode(encoded), &text);
+  AppendValidUtf8(net::PercentDecode(encoded), &text);
   return text;
 }
 

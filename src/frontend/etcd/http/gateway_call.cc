@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/json_string.h"
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/errors.h"
 #include "frontend/json/reader.h"
@@ -65,7 +66,7 @@ std::string ErrorLine(const Status& status) {
   const HttpStatus http = HttpStatusOf(status.code());
   std::string line = "{\"error\":{\"grpc_code\":" + std::to_string(static_cast<int>(status.code())) +
                      ",\"http_code\":" + std::to_string(http.code) + ",\"message\":";
-  json::AppendString(status.message(), &line);
+  AppendJsonString(status.message(), JsonEscaping::kGo, &line);
   return line + ",\"http_status\":\"" + http.text + "\"}}";
 }
 
@@ -97,7 +98,7 @@ net::HttpResponse ErrorResponse(const Status& status) {
   response.status = HttpStatusOf(status.code()).code;
   response.content_type = kJson;
   std::string message;
-  json::AppendString(status.message(), &message);
+  AppendJsonString(status.message(), JsonEscaping::kGo, &message);
   response.body = "{\"error\":" + message + ",\"message\":" + message +
                   ",\"code\":" + std::to_string(static_cast<int>(status.code()));
   if (const std::optional<bool> run = MayHaveRun(status)) {

@@ -1,10 +1,9 @@
 #include "frontend/etcd/recipes/acquisition.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/prefix.h"
 #include "etcd/kv.pb.h"
 
@@ -17,10 +16,7 @@ constexpr const char* kTxn = "/etcdserverpb.KV/Txn";
 constexpr const char* kRange = "/etcdserverpb.KV/Range";
 
 std::string KeyOf(const std::string& prefix, std::int64_t lease) {
-  std::array<char, 16> digits;
-  const auto [end, error] = std::to_chars(digits.begin(), digits.end(), static_cast<std::uint64_t>(lease), 16);
-  static_cast<void>(error);
-  return prefix + std::string(digits.begin(), end);
+  return prefix + Hex(lease);
 }
 
 void CompareCreation(const std::string& key, Revision revision, etcdserverpb::TxnRequest* txn) {

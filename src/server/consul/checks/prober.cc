@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "base/utf8.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
 #include "frontend/consul/parse.h"
-#include "frontend/json/utf8.h"
 #include "net/client/http_client.h"
 #include "server/consul/checks/grpc_health.h"
 #include "server/consul/checks/network_policy.h"
@@ -143,7 +143,7 @@ class Prober::ProbeImpl final : public Probe {
   }
   void Finish(const char* status, std::string_view output) {
     CheckResult result{status, ""};
-    frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &result.output);
+    AppendValidUtf8(output.substr(0, kProbeOutputBytes), &result.output);
     if (const Done done = std::exchange(done_, nullptr)) done(std::move(result));
   }
 

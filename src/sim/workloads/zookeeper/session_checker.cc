@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/hex.h"
 #include "sim/core/scheduler.h"
 
 namespace quorate::sim::zookeeper {
@@ -11,13 +12,6 @@ namespace {
 
 // At most this much of the gap between two responses counts as time served, because the member may have been paused.
 constexpr std::uint64_t kServedGapMaxNs = 100 * kMillisecond;
-
-std::string ToHex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const unsigned char byte : bytes) text += {kDigits[byte / 16], kDigits[byte % 16]};
-  return text;
-}
 
 }  // namespace
 
@@ -84,7 +78,7 @@ Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::
     expected = ExpectedResponse(request, write->written);
   }
   if (answer == expected) return std::nullopt;
-  return violation("zk-answer", "with " + ToHex(answer) + "; expected: " + ToHex(expected));
+  return violation("zk-answer", "with " + HexBytes(answer) + "; expected: " + HexBytes(expected));
 }
 
 // A member may serve an unrenewed session for two thirds of its timeout. The client needs the last third to find

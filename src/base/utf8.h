@@ -1,4 +1,4 @@
-// UTF-8 a character at a time. Used within frontend/. Thread rule: plain functions.
+// UTF-8 a character at a time. Thread rule: plain functions.
 #pragma once
 
 #include <cstddef>
@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace quorate::frontend::json {
+namespace quorate {
 
 inline constexpr std::uint32_t kReplacementCharacter = 0xfffd;
 
@@ -22,4 +22,4 @@ void AppendUtf8(std::uint32_t code, std::string* out);
 // Every byte that belongs to no character becomes kReplacementCharacter.
 void AppendValidUtf8(std::string_view text, std::string* out);
 
-}  // namespace quorate::frontend::json
+}  // namespace quorate

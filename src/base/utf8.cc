@@ -1,6 +1,6 @@
-#include "frontend/json/utf8.h"
+#include "base/utf8.h"
 
-namespace quorate::frontend::json {
+namespace quorate {
 namespace {
 
 constexpr std::uint32_t kCodeMax = 0x10ffff;
@@ -57,4 +57,4 @@ void AppendValidUtf8(std::string_view text, std::string* out) {
   }
 }
 
-}  // namespace quorate::frontend::json
+}  // namespace quorate
