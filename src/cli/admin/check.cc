@@ -17,8 +17,8 @@
 
 #include "base/prefix.h"
 #include "cli/admin/commands.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"
-#include "cli/common/http_get.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/data/kv_requests.h"

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "cli/admin/commands.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/program_name.h"
 
 namespace quorate::cli {
@@ -135,25 +136,9 @@ void Spawn(const LocalArguments& arguments, LocalNode* node) {
 
 // One HTTP exchange with the member's own health endpoint.
 bool IsHealthy(int port) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  timeval limit{2, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<std::uint16_t>(port));
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  std::string answer;
-  if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) {
-    const std::string request = "GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
-    char buffer[1024];
-    if (::send(fd, request.data(), request.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(request.size())) {
-      for (ssize_t n = 0; (n = ::recv(fd, buffer, sizeof buffer, 0)) > 0;)
-        answer.append(buffer, static_cast<std::size_t>(n));
-    }
-  }
-  ::close(fd);
-  return answer.starts_with("HTTP/1.1 200");
+  const Result<net::HttpReply> reply =
+      SendHttp({"127.0.0.1", static_cast<std::uint16_t>(port)}, {"GET", "/health", ""}, 2);
+  return reply.ok() && reply->status == 200;
 }
 
 // Notices nodes that ended; false when none is left.

@@ -14,8 +14,8 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"
-#include "cli/common/http_get.h"
 #include "cli/common/json.h"
 #include "cli/common/table.h"
 #include "monitor/health/diagnosis.h"
@@ -69,7 +69,7 @@ std::vector<std::pair<std::string, double>> AskReactors(const client::Endpoint& 
 
 std::vector<server::health::HealthReport> AskVitals(const client::Endpoint& endpoint) {
   const std::string answer = HttpGet(endpoint, "/vitals").value_or("");
-  return server::health::DecodeHealthReports(HttpBody(answer)).value_or(std::vector<server::health::HealthReport>());
+  return server::health::DecodeHealthReports(answer).value_or(std::vector<server::health::HealthReport>());
 }
 
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {

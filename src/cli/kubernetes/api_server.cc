@@ -5,7 +5,7 @@
 #include <fstream>
 #include <utility>
 
-#include "cli/common/http_get.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/json.h"
 #include "env/posix/tls_context.h"
 #include "frontend/json/scanner.h"
@@ -79,28 +79,21 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
                                            const std::string& body) const {
   const Result<std::string> token = ReadFirstWord(token_file_);
   if (!token.ok()) return token.status();
-  const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();
-  // HTTP/1.0 avoids a chunked response.
-  std::string request = method + " " + path + " HTTP/1.0\r\nHost: " + host + "\r\nAuthorization: Bearer " + *token +
-                        "\r\nUser-Agent: quorate\r\nAccept: application/json\r\n";
-  if (!body.empty()) {
-    request += "Content-Type: application/merge-patch+json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n";
-  }
-  const Result<std::string> response = HttpAsk(endpoint_, request + "\r\n" + body);
-  const std::string error_prefix = "the API server at " + host;
-  if (!response.ok()) return Status::Unavailable(error_prefix + ": " + response.status().message());
-  const std::size_t header_end = response->find("\r\n\r\n");
-  if (header_end == std::string::npos) return Status::Unavailable(error_prefix + ": incomplete response");
-  const std::string code = response->substr(response->find(' ') + 1, 3);
-  std::string content = response->substr(header_end + 4);
-  ObjectFields fields = ParseJsonObject(content);
-  if (code != "200") {
-    return Status(code == "409" ? StatusCode::kAborted : StatusCode::kUnavailable,
-                  error_prefix + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
+  net::HttpHeaders headers{
+      {"authorization", "Bearer " + *token}, {"user-agent", "quorate"}, {"accept", "application/json"}};
+  if (!body.empty()) headers.emplace_back("content-type", "application/merge-patch+json");
+  Result<net::HttpReply> reply = SendHttp(endpoint_, {method, path, body, std::move(headers)});
+  const std::string error_prefix = "the API server at " + endpoint_.ToString();
+  if (!reply.ok()) return Status::Unavailable(error_prefix + ": " + reply.status().message());
+  ObjectFields fields = ParseJsonObject(reply->body);
+  if (reply->status != 200) {
+    return Status(reply->status == 409 ? StatusCode::kAborted : StatusCode::kUnavailable,
+                  error_prefix + " refuses " + method + " " + path + ": " +
+                      JsonString(std::to_string(reply->status) + " " + fields["message"]));
   }
   // A truncated response must not be mistaken for an empty record.
   if (!fields.contains("metadata")) return Status::Unavailable(error_prefix + ": incomplete response");
-  return content;
+  return std::move(reply->body);
 }
 
 Result<StatefulSetScale> ApiServer::ReadScale() const {

@@ -1,6 +1,7 @@
 #include "net/client/http_client.h"
 
 #include <algorithm>
+#include <boost/asio/local/stream_protocol.hpp>
 #include <utility>
 
 #include "env/posix/tcp_dial.h"
@@ -73,19 +74,19 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     Result<std::string> bytes = SerializeRequest(request, pool_->server);
     if (!bytes.ok()) return deadline_.Set(0, [this, status = bytes.status()] { Finish(status); });
     output_ = *std::move(bytes);
-    deadline_.Set(limits.timeout_ns, [this] { Fail("no answer in time"); });
+    deadline_.Set(limits.timeout_ns, [this] { Fail(kHttpTimeoutMessage); });
     stream_ = pool_->TakeIdle();
     if (stream_ != nullptr) return StartIo();
+    const std::string socket_path = env::SocketPathOf(pool_->server.host);
+    if (pool_->server.port == 0 && !socket_path.empty()) return ConnectToUnixSocket(socket_path);
     dial_ = env::TcpDial::Start(
         pool_->reactor.context(), pool_->executor, pool_->server, limits.connect_timeout_ns,
         [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string& error) {
-          if (outcome != env::TcpDial::Outcome::kConnected) return Fail(error);
-          stream_ = std::make_unique<TcpStream>(pool_->reactor, std::move(socket));
-          if (pool_->tls)
-            stream_ = TlsStream::Dial(pool_->reactor, std::move(stream_), *pool_->tls, pool_->server.host);
-          StartIo();
+          outcome == env::TcpDial::Outcome::kConnected ? OnConnected(std::move(socket)) : Fail(error);
         });
   }
+
+  Call::Progress progress() const { return progress_; }
 
   void Cancel() {
     done_ = nullptr;
@@ -95,8 +96,22 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   }
 
  private:
+  void ConnectToUnixSocket(const std::string& path) {
+    const auto socket = std::make_shared<boost::asio::local::stream_protocol::socket>(pool_->reactor.context());
+    socket->async_connect(path, [self = shared_from_this(), socket](const boost::system::error_code& error) {
+      if (self->done_) error ? self->Fail(error.message()) : self->OnConnected(std::move(*socket));
+    });
+  }
+
+  void OnConnected(boost::asio::generic::stream_protocol::socket socket) {
+    stream_ = std::make_unique<TcpStream>(pool_->reactor, std::move(socket));
+    if (pool_->tls) stream_ = TlsStream::Dial(pool_->reactor, std::move(stream_), *pool_->tls, pool_->server.host);
+    StartIo();
+  }
+
   // Reads and writes concurrently, because a server may reject a request before it has read the body.
   void StartIo() {
+    progress_ = Call::Progress::kConnected;
     stream_->WaitWritable(shared_from_this());
     stream_->WaitReadable(shared_from_this());
   }
@@ -117,6 +132,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
       parser_.OnEof();
       return Fail(stream_->failure().empty() ? "the connection was closed" : stream_->failure());
     }
+    if (result.bytes > 0) progress_ = Call::Progress::kReceiving;
     if (const Status parsed = parser_.Parse({buffer.data(), result.bytes}); !parsed.ok()) return Fail(parsed.message());
     if (!parser_.done()) return stream_->WaitReadable(shared_from_this());
     if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
@@ -145,6 +161,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   std::unique_ptr<Stream> stream_;
   std::string output_;
   std::size_t sent_ = 0;
+  Call::Progress progress_ = Call::Progress::kConnecting;
 };
 
 HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server,
@@ -154,6 +171,7 @@ HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort 
 std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, const Limits& limits, Done done) {
   struct Handle final : Call {
     ~Handle() override { exchange->Cancel(); }
+    Progress progress() const override { return exchange->progress(); }
     std::shared_ptr<Exchange> exchange;
   };
   auto call = std::make_unique<Handle>();

@@ -34,6 +34,8 @@ struct HttpReply {
   bool complete = false;  // False if the body exceeded the limit or was cut off.
 };
 
+inline constexpr char kHttpTimeoutMessage[] = "no answer in time";
+
 class HttpClient {
  public:
   struct Limits {
@@ -47,9 +49,14 @@ class HttpClient {
   // Destroying a Call cancels its request.
   class Call {
    public:
+    enum class Progress : std::uint8_t { kConnecting, kConnected, kReceiving };
+
     virtual ~Call() = default;
+    // How far the request has come, or had come when it failed. kConnected includes the TLS handshake.
+    virtual Progress progress() const = 0;
   };
 
+  // `server` is a TCP address, or a Unix socket in the form "unix://PATH" with port 0.
   HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server, std::shared_ptr<env::TlsContext> tls);
 
   // Sends `request`. Sets the Content-Length header, and adds a Host header if there is none.

@@ -4,8 +4,9 @@
 #include <set>
 #include <utility>
 
+#include "base/quantities.h"
 #include "cli/admin/doctor/gather.h"
-#include "cli/common/http_get.h"
+#include "cli/common/blocking_http.h"
 
 namespace quorate::cli::doctor {
 namespace {
@@ -19,22 +20,23 @@ ProbeResult FetchHealthReports(const std::string& url, bool user_specified, Conn
   connection.space.clear();
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(connection);
   if (!endpoints.ok()) return {url, user_specified, Kind::kNoResponse, endpoints.status().message()};
-  const Result<std::string> response = HttpGet(endpoints->front(), "/vitals", connection.timeout_seconds);
-  if (!response.ok()) {
-    const bool tls = response.status().code() == StatusCode::kUnauthenticated;
-    return {url, user_specified, tls ? Kind::kTlsError : Kind::kNoResponse, response.status().message()};
+  const Result<net::HttpReply> reply = SendHttp(endpoints->front(), {"GET", "/vitals", ""}, connection.timeout_seconds);
+  if (!reply.ok()) {
+    Kind kind = Kind::kNoResponse;
+    if (reply.status().code() == StatusCode::kUnauthenticated) kind = Kind::kTlsError;
+    if (reply.status().code() == StatusCode::kDataLoss) kind = Kind::kUnknownServer;
+    return {url, user_specified, kind, reply.status().message()};
   }
-  const std::string_view body = HttpBody(*response);
+  const std::string_view body = Trim(reply->body);
   if (auto reports = health::DecodeHealthReports(body))
     return {url, user_specified, Kind::kHealthReport, "", *std::move(reports)};
   const std::string excerpt(body.substr(0, kExcerptBytesMax));
-  if (response->starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
-  if (response->starts_with("HTTP/1.1 421"))
+  if (reply->status == 503) return {url, user_specified, Kind::kStarting, excerpt};
+  if (reply->status == 421)
     return {url, user_specified, Kind::kUnknownServer, excerpt};  // Rejected by --host-whitelist.
   if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
     return {url, user_specified, Kind::kTlsError, excerpt};
-  return {url, user_specified, Kind::kUnknownServer,
-          response->substr(0, std::min(response->find('\r'), kExcerptBytesMax))};
+  return {url, user_specified, Kind::kUnknownServer, "HTTP/1.1 " + reply->status_text.substr(0, kExcerptBytesMax)};
 }
 
 // Returns the client URLs of the members that have not responded to a probe themselves.
@@ -106,7 +108,7 @@ void ProbePeerPorts(double timeout_seconds, LocalMember* local) {
     if (member.id == local->report.id) continue;
     probes.push_back(std::async(std::launch::async, [&member, timeout_seconds] {
       const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
-      const Status status = peer.ok() ? Knock(peer->front(), timeout_seconds) : peer.status();
+      const Status status = peer.ok() ? ProbePort(peer->front(), timeout_seconds) : peer.status();
       member.reachable = status.ok();
       member.problem = status.message();
     }));

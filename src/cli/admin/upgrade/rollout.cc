@@ -6,7 +6,7 @@
 #include <memory>
 #include <tuple>
 
-#include "cli/common/http_get.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/stable_hash.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/output.h"
 #include "env/posix/text_file.h"
 
@@ -11,13 +12,6 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr std::size_t kErrorBodyBytesMax = 500;
-
-Result<std::shared_ptr<env::TlsContext>> ForHttp1(const std::shared_ptr<env::TlsContext>& tls) {
-  if (tls == nullptr) return tls;
-  env::TlsOptions options = tls->options();
-  options.http = false;  // Otherwise ALPN would negotiate HTTP/2.
-  return env::TlsContext::Open(std::move(options));
-}
 
 }  // namespace
 
@@ -38,7 +32,7 @@ Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string&
   RETURN_IF_ERROR(endpoints.status());
   for (const client::Endpoint& endpoint : *endpoints) {
     if (endpoint.port == 0) return Status::InvalidArgument(endpoint.ToString() + " is not HOST:PORT");
-    const auto tls = ForHttp1(endpoint.tls);
+    const auto tls = TlsForHttp1(endpoint.tls);
     RETURN_IF_ERROR(tls.status());
     clients_.emplace_back(reactor_, executor_, env::HostPort{endpoint.host, endpoint.port}, *tls);
   }
