@@ -8,6 +8,8 @@
 #include <span>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate {
 namespace {
 
@@ -21,11 +23,11 @@ constexpr std::array<Unit, 9> kDurationUnits{{{"ns", 1},
                                               {"us", 1'000},
                                               {"µs", 1'000},  // U+00B5 here, U+03BC below. Go accepts both.
                                               {"μs", 1'000},
-                                              {"ms", 1'000'000},
-                                              {"s", kNsPerSecond},
-                                              {"m", 60 * kNsPerSecond},
-                                              {"h", 3'600 * kNsPerSecond},
-                                              {"d", 86'400 * kNsPerSecond}}};
+                                              {"ms", kMillisecond},
+                                              {"s", kSecond},
+                                              {"m", 60 * kSecond},
+                                              {"h", 3'600 * kSecond},
+                                              {"d", 86'400 * kSecond}}};
 // "M" and "G" are omitted, because programs disagree on whether they are decimal or binary.
 constexpr std::array<Unit, 15> kSizeUnits{{{"", 1},
                                            {"B", 1},
@@ -142,7 +144,7 @@ Result<std::uint64_t> ParseBytes(std::string_view text) {
 }
 
 std::string FormatTime(std::int64_t wall_ns) {
-  const std::time_t seconds = wall_ns / static_cast<std::int64_t>(kNsPerSecond);
+  const std::time_t seconds = wall_ns / static_cast<std::int64_t>(kSecond);
   std::tm parts{};
   gmtime_r(&seconds, &parts);
   char text[32];

@@ -12,8 +12,6 @@
 
 namespace quorate {
 
-inline constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
-
 // Removes spaces, tabs and line endings at both ends.
 std::string_view Trim(std::string_view text);
 // Splits at commas, trims each part, and drops empty parts: "a, b," yields "a" and "b".

@@ -6,11 +6,10 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/time_units.h"
 
 namespace quorate {
 namespace {
-
-constexpr std::uint64_t kSecond = kNsPerSecond;
 
 TEST(QuantitiesTest, ParsesGoDurationsAndRejectsMalformedOnes) {
   const std::pair<const char*, std::uint64_t> cases[] = {{"72h0m0s", 259'200 * kSecond},

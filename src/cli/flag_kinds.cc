@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/flag_info.h"
 
 namespace quorate::cli {
@@ -45,15 +46,15 @@ constexpr FlagsOfKind kFlagsByKind[] = {
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
 // integer. Returns an error message, or an empty string on success.
 std::string ConvertToSeconds(std::string& text, bool whole_seconds) {
-  const Result<std::uint64_t> time = ParseDuration(text, kNsPerSecond);
+  const Result<std::uint64_t> time = ParseDuration(text, kSecond);
   if (!time.ok()) return time.status().message();
-  if (*time % kNsPerSecond == 0) {
-    text = std::to_string(*time / kNsPerSecond);
+  if (*time % kSecond == 0) {
+    text = std::to_string(*time / kSecond);
   } else if (whole_seconds) {
     return "\"" + text + "\" is not a whole number of seconds";
   } else {
     char number[64];
-    std::snprintf(number, sizeof number, "%.9f", static_cast<double>(*time) / kNsPerSecond);
+    std::snprintf(number, sizeof number, "%.9f", static_cast<double>(*time) / kSecond);
     text = number;
   }
   return {};

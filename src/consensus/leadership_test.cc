@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "base/time_units.h"
 #include "consensus/core.h"
 #include "consensus/raft/messages.h"
 

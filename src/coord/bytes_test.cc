@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "base/testing/golden_bytes.h"
+#include "base/time_units.h"
 #include "coord/machine_test_util.h"
 
 namespace quorate::coord {

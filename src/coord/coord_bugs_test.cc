@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/machine_test_util.h"
 
 namespace quorate::coord {

@@ -4,6 +4,7 @@
 
 #include <sstream>
 
+#include "base/time_units.h"
 #include "coord/command_testing.h"
 #include "coord/errors.h"
 #include "coord/machine_test_util.h"

@@ -8,6 +8,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/time_units.h"
 #include "coord/consul/change_feed.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
@@ -29,7 +30,6 @@ namespace {
 constexpr int kReadAttemptsMax = 100;
 constexpr std::size_t kExpectedMax = 128;        // what more would fetch is gone from the cache before it is used
 constexpr std::uint64_t kRetryNs = 100'000'000;  // after a read that failed
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kSparingShare = 10;
 constexpr std::uint64_t kSparingPatience = 60;
 constexpr std::uint64_t kTokenPatience = 10;  // tokens alone need cluster time less exactly than leases do
@@ -110,7 +110,7 @@ class GroupMachine final : public Machine {
   }
   std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const override {
     const std::uint64_t now_ns = state_->cluster_time.known();
-    return token.deadline_ns > now_ns ? (token.deadline_ns - now_ns) / kNsPerMs : 0;
+    return token.deadline_ns > now_ns ? (token.deadline_ns - now_ns) / kMillisecond : 0;
   }
   std::uint64_t size_bytes() const override {
     return keyspace().size_bytes() + state_->znodes.bytes() + consul_.bytes();

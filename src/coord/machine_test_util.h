@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/command.h"
 #include "coord/machine.h"
 #include "coord/tables.h"
@@ -20,8 +21,6 @@
 #include "store/state_hash.h"
 
 namespace quorate::coord {
-
-inline constexpr std::uint64_t kSecond = 1'000'000'000;
 
 inline std::string Numbered(std::string prefix, std::int64_t number) {
   prefix += std::to_string(number);

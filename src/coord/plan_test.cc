@@ -11,6 +11,7 @@
 #include <string>
 #include <variant>
 
+#include "base/time_units.h"
 #include "coord/command_testing.h"
 #include "coord/machine_test_util.h"
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/testing/cost.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
 #include "coord/lock/deadlocks.h"

@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/machine_test_util.h"
 
 namespace quorate::coord {

@@ -1,9 +1,11 @@
 #include "env/pacer.h"
 
+#include "base/time_units.h"
+
 namespace quorate::env {
 
 void Pacer::Charge(const std::shared_ptr<State>& state, std::uint64_t begin_ns) {
-  constexpr std::uint64_t kSliceNs = 5'000'000;
+  constexpr std::uint64_t kSliceNs = 5 * kMillisecond;
   state->used_ns += state->clock.MonotonicNs() - begin_ns;
   if (state->used_ns < kSliceNs || std::exchange(state->yielding, true)) return;
   state->executor.After(0, [state] { Resume(state); });

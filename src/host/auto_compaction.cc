@@ -3,17 +3,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::host {
 namespace {
 
 constexpr std::uint64_t kMinuteNs = 60'000'000'000;
-constexpr std::uint64_t kHourNs = 60 * kMinuteNs;
 constexpr std::uint64_t kRevisionModeIntervalNs = 5 * kMinuteNs;
 constexpr std::uint64_t kSamplesOfARetention = 100;  // so a revision goes at most a hundredth of its time late
 
 std::uint64_t Interval(const CompactionPolicy& policy) {
   if (policy.mode == CompactionPolicy::Mode::kRevision) return kRevisionModeIntervalNs;
-  return std::min(policy.retention, kHourNs);
+  return std::min(policy.retention, kHour);
 }
 
 }  // namespace

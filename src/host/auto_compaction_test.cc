@@ -4,10 +4,11 @@
 
 #include <vector>
 
+#include "base/time_units.h"
+
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kMinute = 60'000'000'000;
 using Mode = CompactionPolicy::Mode;
 
 // A store that writes ten revisions a minute, looked at every ten seconds.

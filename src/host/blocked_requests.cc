@@ -3,15 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/txn/participant.h"
 
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kBlockedPollIntervalNs = 20'000'000;
+constexpr std::uint64_t kBlockedPollIntervalNs = 20 * kMillisecond;
 // A request that a reservation blocks is retried after this time, because only a command removes an expired
 // reservation.
-constexpr std::uint64_t kClaimRetryNs = 250'000'000;
+constexpr std::uint64_t kClaimRetryNs = 250 * kMillisecond;
 
 }  // namespace
 

@@ -12,6 +12,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/machine.h"
 #include "coord/txn/messages.h"
 #include "env/clock.h"
@@ -23,7 +24,7 @@ class BlockedRequests {
  public:
   static constexpr std::size_t kRequestsMax = 1'024;
   static constexpr std::uint64_t kBytesMax = 32 << 20;
-  static constexpr std::uint64_t kTimeoutNs = 4'000'000'000;  // Below etcdctl's timeout of 5 s.
+  static constexpr std::uint64_t kTimeoutNs = 4 * kSecond;  // Below etcdctl's timeout of 5 s.
 
   struct Request {
     std::vector<coord::cross_space::AttemptId> blockers;

@@ -3,13 +3,13 @@
 
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "host/member_testing.h"
 
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kHour = 3600 * kSecond;
 constexpr std::uint32_t kNewest = coord::kFeatureLevelMax;
 
 struct UpgradedCluster {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/probe.h"
+#include "base/time_units.h"
 #include "consensus/quorum/quorum.h"
 #include "coord/errors.h"
 #include "coord/txn/errors.h"
@@ -39,8 +40,8 @@ Status FromFate(replica::Fate fate) {
   return Status::Internal("no such fate");
 }
 
-constexpr std::uint64_t kRemovalPollIntervalNs = 20'000'000;
-constexpr std::uint64_t kLevelPollIntervalNs = 20'000'000;
+constexpr std::uint64_t kRemovalPollIntervalNs = 20 * kMillisecond;
+constexpr std::uint64_t kLevelPollIntervalNs = 20 * kMillisecond;
 constexpr int kLevelPollsMax = 100;    // 2 s, below etcdctl's timeout of 5 s.
 constexpr int kRemovalPollsMax = 200;  // 4 s, below the same timeout.
 

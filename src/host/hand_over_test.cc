@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "host/member_testing.h"
 
 namespace quorate::host {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/watch.h"
 #include "host/member_testing.h"
 

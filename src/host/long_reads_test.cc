@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "host/member_testing.h"
 
 namespace quorate::host {

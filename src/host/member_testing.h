@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/machine.h"
 #include "env/clock.h"
 #include "env/disk_testing.h"
@@ -20,7 +21,6 @@
 
 namespace quorate::host {
 
-inline constexpr std::uint64_t kSecond = 1'000'000'000;
 inline constexpr std::int64_t kQuota = 100'000;
 inline constexpr ReplicaId kSelf(1);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "base/time_units.h"
 #include "coord/session/expiry.h"
 #include "coord/znode/leaderless.h"
 
@@ -10,7 +11,6 @@ namespace quorate::host {
 namespace {
 
 constexpr std::size_t kTicksToAcknowledge = 3;
-constexpr std::uint64_t kGraceNsPerMs = 1'000'000;
 
 }  // namespace
 
@@ -39,7 +39,7 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
   const auto hold_back = [&](std::int64_t id) {
     const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
     if (!timeout_ms) return false;
-    if (held_back_.insert(id).second) unconfirmed_.push_back({id, *timeout_ms * kGraceNsPerMs, group.decided().Next()});
+    if (held_back_.insert(id).second) unconfirmed_.push_back({id, *timeout_ms * kMillisecond, group.decided().Next()});
     return true;
   };
   // A command that becomes empty is still proposed. It is the entry that the members must acknowledge, and the next

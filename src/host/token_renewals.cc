@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kBatchDelayNs = 1'000'000'000;
-constexpr std::uint64_t kNsPerTenthOfMs = 100'000;
+constexpr std::uint64_t kBatchDelayNs = kSecond;
+constexpr std::uint64_t kNsPerTenthOfMs = kMillisecond / 10;
 
 }  // namespace
 

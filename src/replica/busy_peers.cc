@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "consensus/quorum/quorum.h"
 
 namespace quorate::replica {
@@ -23,7 +24,7 @@ bool BusyPeers::TakeNotices(ReplicaId peer) {
 }
 
 bool BusyPeers::WaitsForLeader(ReplicaId leader) {
-  constexpr std::uint64_t kSilenceMaxNs = 10'000'000'000;
+  constexpr std::uint64_t kSilenceMaxNs = 10 * kSecond;
   const std::uint64_t silent_ticks = now_ticks_ - peers_[leader].message_tick;
   return TakeNotices(leader) && !leader_resigned_ && silent_ticks > options_.core.heartbeat_ticks &&
          silent_ticks * options_.tick_ns < kSilenceMaxNs;

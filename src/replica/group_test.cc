@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 #include "env/memory_disk.h"
 #include "replica/group_testing.h"
@@ -20,8 +21,6 @@
 
 namespace quorate::replica {
 namespace {
-
-constexpr std::uint64_t kSecond = 1'000'000'000;
 
 // Every call becomes a task that does nothing once the member's life is over.
 class LifeExecutor final : public env::Executor {

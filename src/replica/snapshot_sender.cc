@@ -7,14 +7,14 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::replica {
 namespace {
 
 constexpr std::uint64_t kTickNs = 10'000'000;
-constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
 // A member that refused, or a state that could not be opened, is not asked again at once.
-constexpr std::uint64_t kFailureDelayNs = kNsPerSecond;
+constexpr std::uint64_t kFailureDelayNs = kSecond;
 
 }  // namespace
 
@@ -284,12 +284,12 @@ bool SnapshotSender::TakeTokens(std::uint64_t bytes) {
   const std::uint64_t burst = std::max(options_.rate_bytes / 10, options_.frame_bytes);
   const std::lock_guard lock(bucket_->mutex);
   const std::uint64_t now = clock_.MonotonicNs();
-  const std::uint64_t passed = std::min(now - bucket_->filled_at_ns, kNsPerSecond);
+  const std::uint64_t passed = std::min(now - bucket_->filled_at_ns, kSecond);
   // Kept in units of bytes per billionth of a second, so that nothing is lost between two ticks.
-  bucket_->available = std::min(bucket_->available + passed * options_.rate_bytes, burst * kNsPerSecond);
+  bucket_->available = std::min(bucket_->available + passed * options_.rate_bytes, burst * kSecond);
   bucket_->filled_at_ns = now;
-  if (bucket_->available < bytes * kNsPerSecond) return false;
-  bucket_->available -= bytes * kNsPerSecond;
+  if (bucket_->available < bytes * kSecond) return false;
+  bucket_->available -= bytes * kSecond;
   return true;
 }
 

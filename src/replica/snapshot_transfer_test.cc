@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/memory_disk.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_receiver.h"
@@ -22,8 +23,6 @@ namespace {
 
 using ::testing::HasSubstr;
 
-constexpr std::uint64_t kMillisecond = 1'000'000;
-constexpr std::uint64_t kSecond = 1'000'000'000;
 constexpr std::uint64_t kBallot = 9;
 
 // Carries encoded messages between members in order, a millisecond each way; what is under way when a link goes down is

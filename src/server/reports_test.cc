@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "base/log_setup.h"
+#include "base/time_units.h"
 #include "env/memory_disk.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
@@ -24,7 +25,6 @@ namespace quorate::server {
 namespace {
 
 using host::kQuota;
-using host::kSecond;
 using host::kSelf;
 using host::TestMember;
 using testing::HasSubstr;

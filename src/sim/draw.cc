@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/time_units.h"
 #include "sim/core/protocols.h"
 
 namespace quorate::sim {

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/check_hook.h"
 #include "base/probe.h"
+#include "base/time_units.h"
 #include "sim/draw.h"
 #include "sim/faults/churn.h"
 #include "sim/faults/nemesis.h"

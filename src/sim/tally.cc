@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/probe.h"
+#include "base/time_units.h"
 #include "sim/core/scheduler.h"
 
 namespace quorate::sim {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "spaces/forwarding/pinning_backend.h"
 #include "spaces/forwarding/space_backend.h"
@@ -15,7 +16,7 @@ namespace {
 
 // For this long after startup, Resolve waits for the space table to become current. After that it uses the local table
 // as it is, so that serializable reads work without a quorum.
-constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
+constexpr std::uint64_t kCurrentTableWaitNs = 2 * kSecond;
 
 }  // namespace
 

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 #include "store/engine_memory/memory_engine.h"
 #include "store/image_reader.h"
@@ -13,8 +14,6 @@ namespace quorate::store {
 namespace {
 
 using testing::ElementsAre;
-
-constexpr std::uint64_t kMs = 1'000'000;
 
 class WriteBufferTest : public testing::Test {
  protected:
@@ -58,19 +57,19 @@ class WriteBufferTest : public testing::Test {
   MemoryEngineHooks hooks_;
   std::unique_ptr<MemoryEngine> engine_;
   std::unique_ptr<WriteBuffer> buffer_;
-  std::uint64_t delay_ns_ = kMs;
+  std::uint64_t delay_ns_ = kMillisecond;
   bool fail_ = false;
   std::vector<std::uint64_t> written_;
 };
 
 TEST_F(WriteBufferTest, ABatchGoesDownWhenItIsFullAndCarriesItsIndex) {
   Add(2);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_TRUE(written_.empty());
   Add(3);
   Add(4);
   EXPECT_EQ(buffer_->flushed(), LogIndex(0));
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_THAT(written_, ElementsAre(2));
   EXPECT_EQ(buffer_->flushed(), LogIndex(2));
   EXPECT_FALSE(Has(2)) << "nothing recent is kept here";
@@ -81,13 +80,13 @@ TEST_F(WriteBufferTest, ABatchGoesDownWhenItIsFullAndCarriesItsIndex) {
 TEST_F(WriteBufferTest, BatchesGoOneAtATimeAndInOrderAndAFailedOneAgain) {
   for (Revision revision = 2; revision < 8; ++revision) Add(revision);
   fail_ = true;
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   // The one under way was begun before the disk was full.
   EXPECT_THAT(written_, ElementsAre(2, 4));
   EXPECT_EQ(buffer_->flushed(), LogIndex(2));
-  executor_.RunFor(600 * kMs);
+  executor_.RunFor(600 * kMillisecond);
   fail_ = false;
-  executor_.RunFor(1'200 * kMs);
+  executor_.RunFor(1'200 * kMillisecond);
   EXPECT_EQ(buffer_->flushed(), LogIndex(6));
   EXPECT_EQ(written_.back(), 6u);
   EXPECT_EQ(buffer_->backlog_bytes(), 0u);
@@ -103,19 +102,19 @@ TEST_F(WriteBufferTest, FlushTellsWhenAllOfItIsDurableOrThatItFailed) {
   Add(2);
   buffer_->Flush(tell);
   Add(3);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_THAT(told, ElementsAre(true, true));
   EXPECT_EQ(buffer_->flushed(), LogIndex(1));
   fail_ = true;
   buffer_->Flush(tell);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_THAT(told, ElementsAre(true, true, false));
   fail_ = false;
-  executor_.RunFor(1'000 * kMs);
+  executor_.RunFor(1'000 * kMillisecond);
   EXPECT_EQ(buffer_->flushed(), LogIndex(2)) << "tried again all the same";
   buffer_->Commit(LogIndex(3));  // an entry without writes
   buffer_->Flush(tell);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_EQ(buffer_->flushed(), LogIndex(3));
 }
 
@@ -123,16 +122,16 @@ TEST_F(WriteBufferTest, WhoWaitsForTheBacklogIsCalledOnceItIsBelow) {
   for (Revision revision = 2; revision < 8; ++revision) Add(revision, std::string(1'000, 'v'));
   int ready = 0;
   buffer_->WhenBelow(3'000, [&] { ++ready; });
-  executor_.RunFor(1 * kMs);
+  executor_.RunFor(1 * kMillisecond);
   EXPECT_EQ(ready, 0);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_EQ(ready, 1);
 }
 
 TEST_F(WriteBufferTest, TheRecentPastIsFoundUpToItsBound) {
   Open({.batch_records = 2, .recent_bytes = 5'000});
   for (Revision revision = 2; revision < 12; ++revision) Add(revision, std::string(1'000, 'v'));
-  executor_.RunFor(100 * kMs);
+  executor_.RunFor(100 * kMillisecond);
   EXPECT_EQ(buffer_->backlog_bytes(), 0u);
   EXPECT_LE(buffer_->bytes(), 5'000u);
   EXPECT_TRUE(Has(11));
@@ -152,7 +151,7 @@ TEST_F(WriteBufferTest, AnImageIsOfOneMomentWhateverGoesDownLater) {
   buffer_->Insert(Table::kMeta, "a", Bytes(std::string("1")));
   Add(2);
   Add(3);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   Add(4);
   buffer_->Replace(Table::kMeta, "a", "1", Bytes(std::string("2")));
   buffer_->Insert(Table::kMeta, "b", Bytes(std::string("1")));
@@ -162,7 +161,7 @@ TEST_F(WriteBufferTest, AnImageIsOfOneMomentWhateverGoesDownLater) {
   Add(5);
   Add(6);
   buffer_->Drop({{{2, 0}, false}}, {}, 1, 7);
-  executor_.RunFor(100 * kMs);
+  executor_.RunFor(100 * kMillisecond);
   EXPECT_EQ(image.applied, LogIndex(4));
   EXPECT_THAT(Rows(image, Table::kKv), ElementsAre("2", "3", "4"));
   EXPECT_THAT(Rows(image, Table::kMeta), ElementsAre("a=2", "b=1"));
@@ -174,14 +173,14 @@ TEST_F(WriteBufferTest, TheHashIsThatOfTheRowsAndOfWhatWasDroppedAndSurvives) {
   buffer_->Insert(Table::kMeta, "a", Bytes(std::string("1")));
   Add(2);
   Add(3);
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   const std::uint64_t hash = buffer_->local().hash;
   const Bytes record = EncodePut("k", "v", 2, 2, 1, 0);
   const std::uint64_t dropped = RecordHash(Table::kKv, EncodeRecordKey({2, 0}), EncodeRow(record));
   buffer_->Drop({{{2, 0}, false}}, {}, 1, dropped);
   EXPECT_EQ(buffer_->local().hash, hash);
   buffer_->Flush([](const Status&) {});
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   Open({});
   EXPECT_EQ(buffer_->local().hash, hash);
   EXPECT_EQ(buffer_->local().dropped_hash, dropped);
@@ -192,11 +191,11 @@ TEST_F(WriteBufferTest, AStoppedBufferWritesNothingUntilItResumes) {
   for (Revision revision = 2; revision < 6; ++revision) Add(revision);
   bool stopped = false;
   buffer_->Stop([&] { stopped = true; });
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_TRUE(stopped);
   EXPECT_EQ(buffer_->flushed(), LogIndex(2)) << "the one under way ends";
   buffer_->Resume();
-  executor_.RunFor(10 * kMs);
+  executor_.RunFor(10 * kMillisecond);
   EXPECT_EQ(buffer_->flushed(), LogIndex(4));
 }
 
@@ -210,7 +209,7 @@ TEST_F(WriteBufferBug, AppliedIndexApart) {
   SelectBug("store_applied_index_apart");
   Add(2);
   Add(3);
-  executor_.RunFor(kMs);
+  executor_.RunFor(kMillisecond);
   executor_.RunDue();
   Open({});
   EXPECT_EQ(buffer_->flushed(), LogIndex(2));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/time_units.h"
 #include "wal/archive.h"
 #include "wal/format.h"
 #include "wal/log_testing.h"

@@ -8,6 +8,7 @@
 #include <system_error>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/disk_faults_testing.h"
 #include "wal/log_testing.h"
 
@@ -21,7 +22,6 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 
 constexpr GroupId kGroup(1);
-constexpr std::uint64_t kSecond = 1'000'000'000;
 constexpr std::uint64_t kEntries = 30;
 
 bool IsFull(int error) {

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "wal/archive.h"
 #include "wal/format.h"
 #include "wal/log_testing.h"
@@ -25,7 +26,7 @@ class GroupsTest : public testing::Test {
     consensus::SnapshotMeta meta;
     meta.last = LogIndex(last);
     log_->Release(group, meta, LogIndex(keep_from));
-    executor_.RunFor(1'000'000'000);
+    executor_.RunFor(kSecond);
   }
   // Fills about `segments` segments with entries of group 1, and releases them all.
   void FillSegments(int segments) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 
+#include "base/time_units.h"
 #include "wal/archive.h"
 #include "wal/format.h"
 #include "wal/log_testing.h"
@@ -23,7 +24,6 @@ using testing::IsEmpty;
 
 constexpr GroupId kGroup(1);
 constexpr GroupId kQuiet(2);
-constexpr std::uint64_t kSecond = 1'000'000'000;
 
 class SettableClock final : public env::Clock {
  public:

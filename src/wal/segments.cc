@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::wal {
 
 Status Segments::CreateFirst() {
@@ -149,7 +151,6 @@ Status Segments::GiveUpReserve() {
 }
 
 Retention Segments::RetentionNow() const {
-  constexpr std::uint64_t kSecond = 1'000'000'000;
   if (options_.retention_ns == 0) return {};
   return {static_cast<std::uint64_t>(options_.clock->WallNs()) / kSecond,
           std::max<std::uint64_t>(options_.retention_ns / kSecond, 1)};

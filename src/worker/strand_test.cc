@@ -9,13 +9,14 @@
 #include <thread>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 
 namespace quorate::worker {
 namespace {
 
-constexpr std::uint64_t kTimeoutNs = 60'000'000'000;
+constexpr std::uint64_t kTimeoutNs = kMinute;
 
 class TestWorker {
  public:

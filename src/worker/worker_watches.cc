@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::worker {
 namespace {
 
-constexpr std::uint64_t kPollIntervalNs = 50'000'000;
+constexpr std::uint64_t kPollIntervalNs = 50 * kMillisecond;
 
 }  // namespace
 

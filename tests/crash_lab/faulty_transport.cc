@@ -9,20 +9,20 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "spaces/replicas/peer_router.h"
 
 namespace quorate::crash_lab {
 namespace {
 
-constexpr std::uint64_t kMs = 1'000'000;
 constexpr std::uint64_t kDelayedPerMillion = 20'000;
-constexpr std::uint64_t kDelayMaxNs = 5 * kMs;
+constexpr std::uint64_t kDelayMaxNs = 5 * kMillisecond;
 constexpr std::uint64_t kLostPerMillion = 1'000;
 constexpr std::uint64_t kDoubledPerMillion = 3'000;
 constexpr std::uint64_t kResetPerMillion = 250;
 constexpr std::uint64_t kResetAfterUpPerMillion = 300'000;
 constexpr std::uint64_t kResetAfterDownPerMillion = 200'000;
-constexpr std::uint64_t kResetSoonNs = 200 * kMs;
+constexpr std::uint64_t kResetSoonNs = 200 * kMillisecond;
 
 enum Kind : std::uint8_t { kData = 1, kReset = 2, kAnswer = 3 };
 

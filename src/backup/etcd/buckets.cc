@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "coord/auth/records.h"
 #include "coord/consul/restore.h"
 #include "coord/time/cluster_time.h"
@@ -19,7 +20,6 @@ using store::Table;
 
 constexpr std::size_t kRevisionBytes = 17;  // two numbers of eight bytes, and '_' between them
 constexpr char kTombstoneMark = 't';
-constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
 constexpr std::uint64_t kMsPerSecond = 1'000;
 
 std::string EncodeLease(std::string_view id, const coord::SessionRecord& session, std::uint64_t now_ns) {
@@ -27,7 +27,7 @@ std::string EncodeLease(std::string_view id, const coord::SessionRecord& session
   leasepb::Lease lease;
   lease.set_id(static_cast<std::int64_t>(Reader(id).GetOrdered64()));
   lease.set_ttl(static_cast<std::int64_t>((session.ttl_ms + kMsPerSecond - 1) / kMsPerSecond));
-  lease.set_remainingttl(static_cast<std::int64_t>(std::max<std::uint64_t>(1, left_ns / kNsPerSecond)));
+  lease.set_remainingttl(static_cast<std::int64_t>(std::max<std::uint64_t>(1, left_ns / kSecond)));
   return lease.SerializeAsString();
 }
 

@@ -5,6 +5,7 @@
 
 #include "backup/etcd/buckets.h"
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "coord/auth/records.h"
 #include "coord/cluster/feature_level.h"
 #include "coord/cluster/types.h"
@@ -26,7 +27,6 @@ using replica::SnapshotRow;
 using store::Table;
 
 constexpr std::size_t kRowsBytes = 1 << 20;  // that are given out at once
-constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
 constexpr std::uint64_t kMsPerSecond = 1'000;
 
 constexpr std::uint8_t Number(Table table) {
@@ -103,7 +103,7 @@ Status EtcdState::ReadLeases() {
     const std::int64_t left = lease.remainingttl() > 0 ? lease.remainingttl() : lease.ttl();
     coord::SessionRecord session;
     session.ttl_ms = static_cast<std::uint64_t>(lease.ttl()) * kMsPerSecond;
-    session.deadline_ns = static_cast<std::uint64_t>(left) * kNsPerSecond;
+    session.deadline_ns = static_cast<std::uint64_t>(left) * kSecond;
     Put(Number(Table::kSession), std::string(key), coord::EncodeSession(session));
     return Status::Ok();
   });
@@ -197,8 +197,7 @@ Status EtcdState::ReadConsul() {
 // The file has their sessions as leases, or no longer. They become sessions again, so that their ephemerals end.
 Status EtcdState::ReadZnodes() {
   constexpr std::uint64_t kSeconds = 40;  // ZooKeeper's longest time-out, unless it is told otherwise
-  const coord::SessionRecord session{coord::SessionRecord::Kind::kNative, kSeconds * kMsPerSecond,
-                                     kSeconds * kNsPerSecond};
+  const coord::SessionRecord session{coord::SessionRecord::Kind::kNative, kSeconds * kMsPerSecond, kSeconds * kSecond};
   return file_->Walk(kZnodeBucket, [&](std::string_view, std::string_view both) {
     Reader in(both);
     const std::string key(in.GetBytes());

@@ -13,6 +13,7 @@
 
 #include "backup/restore/restore_source.h"
 #include "backup/restore/scratch_directory.h"
+#include "base/time_units.h"
 #include "coord/space/space_table.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
@@ -30,7 +31,7 @@ namespace fs = std::filesystem;
 
 constexpr GroupId kSystemGroup{1};
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
-constexpr std::int64_t kMinuteNs = 60'000'000'000;
+constexpr std::int64_t kMinuteNs = kMinute;  // Signed, like wall-clock times.
 
 // Copies a keyspace. Table files are immutable, so they are hard-linked where possible to save disk space.
 Status CloneKeyspace(const std::string& from, const std::string& to) {

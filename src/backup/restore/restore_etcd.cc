@@ -12,8 +12,8 @@
 #include "backup/etcd/etcd_requests.h"
 #include "backup/etcd/state.h"
 #include "base/codec.h"
-#include "base/quantities.h"
 #include "base/sha256.h"
+#include "base/time_units.h"
 #include "coord/session/record.h"
 #include "frontend/etcd/auth/passwords.h"
 #include "store/engine.h"
@@ -27,7 +27,6 @@ using etcd_file::EtcdState;
 using replica::SnapshotRow;
 
 constexpr std::size_t kSaltBytes = 16;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 
 // The salt is deterministic, so that all members that restore the same log reach the same state.
 std::string HashLoggedPassword(const std::string& password, std::uint64_t cluster, std::uint64_t index, int cost) {
@@ -55,8 +54,8 @@ class LeaseCheckpoints {
       const auto remaining = remaining_seconds_.find(static_cast<std::int64_t>(Reader(row.key).GetOrdered64()));
       std::optional<coord::SessionRecord> session = coord::DecodeSession(row.value.view());
       if (remaining == remaining_seconds_.end() || !session) continue;
-      session->deadline_ns = remaining->second > 0 ? static_cast<std::uint64_t>(remaining->second) * kNsPerSecond
-                                                   : session->ttl_ms * kNsPerMs;
+      session->deadline_ns = remaining->second > 0 ? static_cast<std::uint64_t>(remaining->second) * kSecond
+                                                   : session->ttl_ms * kMillisecond;
       const Bytes changed(coord::EncodeSession(*session));
       hash_delta += store::RecordHash(store::Table::kSession, row.key, changed.view()) -
                     store::RecordHash(store::Table::kSession, row.key, row.value.view());

@@ -32,6 +32,8 @@
 #include <new>
 #include <ostream>
 
+#include "base/time_units.h"
+
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define QUORATE_COST_IS_MEASURED 0
 #else
@@ -63,7 +65,7 @@ inline thread_local std::int64_t live_bytes = 0;
 inline std::int64_t ThreadCpuNanos() {
   timespec now{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return now.tv_sec * 1'000'000'000 + now.tv_nsec;
+  return now.tv_sec * kSecond + now.tv_nsec;
 }
 
 // Some sandboxes advance the CPU clock in ticks of milliseconds, whatever clock_getres() says.

@@ -12,7 +12,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/quantities.h"
 #include "cli/admin/commands.h"
 #include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"

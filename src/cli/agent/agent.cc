@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cli/agent/local_node.h"
 #include "cli/agent/node_heartbeat.h"
 #include "cli/agent/proxy.h"
@@ -64,7 +65,7 @@ class Agent {
         reactor_(executor.context()),
         signals_(executor.context(), SIGINT, SIGTERM, SIGHUP),
         servers_(executor, reactor_),
-        heartbeat_(executor, servers_, config_.node, static_cast<std::uint64_t>(arguments.ttl_seconds * kNsPerSecond)),
+        heartbeat_(executor, servers_, config_.node, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond)),
         checks_(reactor_, executor, config_.networks, servers_, state),
         registrar_(servers_, checks_, state),
         proxy_(servers_, checks_,
@@ -86,12 +87,12 @@ class Agent {
       if (status.code() == StatusCode::kAlreadyExists) return status;
       if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok())
         LogWarn(last_logged_error_);
-      executor_.RunUntil([this] { return stop_requested_ || !pending_reloads_.empty(); }, kNsPerSecond);
+      executor_.RunUntil([this] { return stop_requested_ || !pending_reloads_.empty(); }, kSecond);
       if (stop_requested_) break;
     }
     service_manager.NotifyStopping();
     listener_.Drain([this] { drained_ = true; });
-    executor_.RunUntil([this] { return drained_; }, kNsPerSecond);
+    executor_.RunUntil([this] { return drained_; }, kSecond);
     listener_.Close();
     return Status::Ok();
   }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "frontend/consul/text_util.h"
@@ -14,7 +15,7 @@ namespace {
 using coord::consul::Lower;
 
 constexpr std::size_t kLocalProbesMax = 256;
-constexpr std::uint64_t kReportIntervalNs = 60 * kNsPerSecond;
+constexpr std::uint64_t kReportIntervalNs = 60 * kSecond;
 
 }  // namespace
 

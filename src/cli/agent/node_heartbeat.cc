@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cli/agent/local_checks.h"
 #include "cli/common/json.h"
 #include "frontend/consul/input.h"
@@ -14,7 +15,7 @@ namespace {
 
 constexpr std::uint64_t kHeartbeatsPerTtl = 5;
 // Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
-constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kNsPerSecond;
+constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kSecond;
 
 }  // namespace
 

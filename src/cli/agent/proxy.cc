@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "net/http/grpc.h"
 #include "net/http/header_fields.h"
@@ -11,8 +12,8 @@
 namespace quorate::cli::consul {
 namespace {
 
-constexpr std::uint64_t kForwardTimeoutNs = 60 * kNsPerSecond;
-constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kNsPerSecond;  // The longest blocking query, plus its jitter.
+constexpr std::uint64_t kForwardTimeoutNs = 60 * kSecond;
+constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kSecond;  // The longest blocking query, plus its jitter.
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
     "te",         "transfer-encoding", "upgrade", "x-quorate-node"};

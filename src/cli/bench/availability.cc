@@ -13,9 +13,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/bench/load.h"
 #include "cli/bench/read_back.h"
-#include "cli/bench/seconds.h"
 #include "cli/bench/server_link.h"
 #include "cli/common/json.h"
 #include "net/reactor.h"
@@ -102,7 +102,7 @@ class WriteRun {
   struct Connection {
     Connection(WriteRun& owner, std::size_t number)
         : run(owner),
-          link(owner.reactor_, owner.options_.endpoints, number, Nanoseconds(owner.options_.timeout_seconds),
+          link(owner.reactor_, owner.options_.endpoints, number, SecondsToNs(owner.options_.timeout_seconds),
                [this] { SendWaiting(); }) {}
     void SendWaiting() {
       while (!waiting.empty() && run.Send(waiting.front(), link)) waiting.pop_front();
@@ -139,7 +139,7 @@ class WriteRun {
 
   void GiveUpWaiting(Connection& connection, std::uint64_t now) {
     while (!connection.waiting.empty() &&
-           now - report_.writes[connection.waiting.front()].intended_ns >= Nanoseconds(options_.timeout_seconds)) {
+           now - report_.writes[connection.waiting.front()].intended_ns >= SecondsToNs(options_.timeout_seconds)) {
       Settle(connection.waiting.front(), WriteOutcome::kNeverSent);
       connection.waiting.pop_front();
     }
@@ -153,7 +153,7 @@ class WriteRun {
     auto operation = std::make_unique<Operation>(*this, index);
     const std::uint64_t now = Reactor::NowNs();
     if (link.Unary(client::path::kPut, request.SerializeAsString(), operation.get(),
-                   Nanoseconds(options_.timeout_seconds)) == nullptr) {
+                   SecondsToNs(options_.timeout_seconds)) == nullptr) {
       return false;
     }
     static_cast<void>(operation.release());  // Done deletes it
@@ -180,7 +180,7 @@ class WriteRun {
   }
 
   void ArmFault() {
-    fault_timer_.expires_after(std::chrono::nanoseconds(Nanoseconds(options_.fault_at_seconds)));
+    fault_timer_.expires_after(std::chrono::nanoseconds(SecondsToNs(options_.fault_at_seconds)));
     fault_timer_.async_wait([this](const boost::system::error_code& error) {
       if (error) return;
       fault_ns_ = Reactor::NowNs();
@@ -200,7 +200,7 @@ class WriteRun {
       if (fault_ns_ == 0 || gap.end_ns < fault_ns_) continue;
       if (after_fault == nullptr || gap.length_ns() > after_fault->length_ns()) after_fault = &gap;
     }
-    report_.gaps = FindGaps(report_.writes, report_.begin_ns, end, Nanoseconds(options_.gap_seconds));
+    report_.gaps = FindGaps(report_.writes, report_.begin_ns, end, SecondsToNs(options_.gap_seconds));
     if (after_fault != nullptr) report_.fault_to_end_of_gap_ns = after_fault->end_ns - fault_ns_;
     report_.reused_revisions = CountReusedRevisions(report_.writes);
     report_.order_violations = CountOrderViolations(report_.writes);
@@ -294,7 +294,7 @@ Result<AvailabilityReport> RunAvailability(const AvailabilityOptions& options) {
       expected.push_back({key, LoadValue(key, options.value_bytes), write.revision});
   }
   const ReadBackReport read =
-      RunReadBack(options.endpoints, expected, Nanoseconds(options.verify_seconds),
+      RunReadBack(options.endpoints, expected, SecondsToNs(options.verify_seconds),
                   [&](const ReadRecord& record) { history.Read(expected[record.index].key, record); });
   report->lost = read.lost;
   report->stale = read.stale;

@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/load.h"
@@ -165,7 +166,7 @@ class DtxLoad {
     measuring_ = true;
     run_for(Seconds(options_.seconds));
     measuring_ = false;
-    report_.seconds = static_cast<double>(net::Reactor::NowNs() - start_ns) / 1e9;
+    report_.seconds = NsToSeconds(net::Reactor::NowNs() - start_ns);
     const Result<WindowUsage> usage = window.End();
     if (usage.ok()) static_cast<WindowUsage&>(report_) = *usage;
     return usage.status();

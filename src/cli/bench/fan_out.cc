@@ -8,10 +8,10 @@
 #include <memory>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/load.h"
-#include "cli/bench/seconds.h"
 #include "cli/bench/stamp.h"
 #include "net/reactor.h"
 
@@ -98,7 +98,7 @@ class FanOutRun {
   }
 
   void After(double seconds, std::function<void()> then) {
-    timer_.expires_after(std::chrono::nanoseconds(Nanoseconds(seconds)));
+    timer_.expires_after(std::chrono::nanoseconds(SecondsToNs(seconds)));
     timer_.async_wait([then = std::move(then)](const boost::system::error_code& error) {
       if (!error) then();
     });

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "net/reactor.h"
@@ -22,7 +23,6 @@ constexpr std::string_view kPrefix = "bench-lease/";
 constexpr std::string_view kPrefixEnd = "bench-lease0";
 constexpr std::string_view kCalmKey = "bench-calm";
 constexpr std::uint64_t kPaceNs = 1'000'000;
-constexpr double kSecond = 1e9;
 
 std::size_t IndexOf(std::string_view key) {
   std::size_t index = 0;

@@ -10,8 +10,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/bench/latency_histogram.h"
-#include "cli/bench/seconds.h"
 #include "cli/bench/server_link.h"
 #include "net/reactor.h"
 
@@ -125,10 +125,10 @@ class LoadRun {
   void BeginLoad() {
     phase_ = Phase::kLoad;
     for (const auto& connection : connections_) connection->Start();
-    At(Nanoseconds(options_.warmup_seconds), [this] {
+    At(SecondsToNs(options_.warmup_seconds), [this] {
       if (Status begun = window_.usage.Begin(options_.pids); !begun.ok()) return Fail(std::move(begun));
       window_.begin_ns = Reactor::NowNs();
-      At(Nanoseconds(options_.seconds), [this] { EndWindow(); });
+      At(SecondsToNs(options_.seconds), [this] { EndWindow(); });
     });
   }
 
@@ -251,7 +251,7 @@ void LoadRun::Slot::Begin() {
   floor_ = run_.FloorOf(*this);
   begun_ns_ = Reactor::NowNs();
   busy_ = connection_.link.Unary(put_ ? client::path::kPut : client::path::kRange, run_.RequestOf(*this), this,
-                                 Nanoseconds(run_.options_.timeout_seconds)) != nullptr;
+                                 SecondsToNs(run_.options_.timeout_seconds)) != nullptr;
   if (!busy_ && run_.phase_ == Phase::kFill) run_.fill_.again.push_back(key_);
 }
 

@@ -9,6 +9,7 @@
 #include <random>
 #include <string>
 
+#include "base/time_units.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/server_link.h"
 #include "etcd/v3lock.pb.h"
@@ -17,16 +18,12 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::uint64_t kLockConnectTimeoutNs = 2'000'000'000;
-constexpr std::uint64_t kLockStallTimeoutNs = 60'000'000'000;
+constexpr std::uint64_t kLockConnectTimeoutNs = 2 * kSecond;
+constexpr std::uint64_t kLockStallTimeoutNs = kMinute;
 constexpr double kLockRetryDelaySeconds = 0.02;
 constexpr double kLeaseMarginSeconds = 3600;
 // If waiting acquires filled a member's limit of calls per connection, no release could get through.
 constexpr std::size_t kClientsPerConnMax = 4'000;
-
-std::uint64_t InNs(double seconds) {
-  return static_cast<std::uint64_t>(seconds * 1e9);
-}
 
 // State shared by all clients.
 struct LockLoadContext {
@@ -150,7 +147,7 @@ class Contender final : public net::ClientCallHandler {
     load_.failure = end.status;
   }
   void RunAfter(double seconds, Continuation next) {
-    timer_.expires_after(std::chrono::nanoseconds(InNs(seconds)));
+    timer_.expires_after(std::chrono::nanoseconds(SecondsToNs(seconds)));
     timer_.async_wait([this, next](const boost::system::error_code& error) {
       if (!error) (this->*next)();
     });
@@ -189,7 +186,8 @@ Status ContendUntil(LockLoadContext& load, Predicate done) {
 }
 
 Status ContendFor(LockLoadContext& load, double seconds) {
-  return ContendUntil(load, [end = net::Reactor::NowNs() + InNs(seconds)] { return net::Reactor::NowNs() >= end; });
+  return ContendUntil(load,
+                      [end = net::Reactor::NowNs() + SecondsToNs(seconds)] { return net::Reactor::NowNs() >= end; });
 }
 
 }  // namespace
@@ -219,7 +217,7 @@ Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options) {
   RETURN_IF_ERROR(ContendFor(load, options.seconds));
   load.measuring = false;
   LockLoadReport& report = load.report;
-  report.seconds = static_cast<double>(net::Reactor::NowNs() - start_ns) / 1e9;
+  report.seconds = NsToSeconds(net::Reactor::NowNs() - start_ns);
   const Result<WindowUsage> usage = window.End();
 
   // Let every client finish its current acquire. If the server has lost a waiter, this times out.

@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "node/config/config_file.h"
 #include "node/config/secrets.h"
@@ -60,7 +61,7 @@ void AppendGroupHeading(const FlagSpec& spec, std::string_view* group, std::stri
 }
 
 std::string FormatMilliseconds(std::uint64_t ns) {
-  return std::to_string(ns / 1'000'000) + "ms";
+  return std::to_string(NsToMs(ns)) + "ms";
 }
 
 // Returns the value of a flag that was not set, which can depend on other flags. Returns an empty string if it has

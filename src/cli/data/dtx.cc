@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
@@ -46,7 +47,7 @@ Result<LedgerConnection> ConnectToLedger(const DtxArguments& arguments) {
 }
 
 std::string FormatTimeOrDash(std::uint64_t ms) {
-  return ms == 0 ? "-" : FormatTime(static_cast<std::int64_t>(ms) * 1'000'000);
+  return ms == 0 ? "-" : FormatTime(MsToNs(static_cast<std::int64_t>(ms)));
 }
 
 void PrintLedgerEntry(const txn::Entry& entry, bool json) {

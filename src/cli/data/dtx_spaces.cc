@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/data/endpoint_print.h"
@@ -87,7 +88,7 @@ int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& argumen
 }
 
 void PrintIntentLocks(const v1::HeldPart& part, bool json) {
-  const std::string since = FormatTime(part.since_ms() * 1'000'000);
+  const std::string since = FormatTime(MsToNs(part.since_ms()));
   const std::vector<std::string> spaces(part.spaces().begin(), part.spaces().end());
   std::vector<JsonObject> keys;
   std::string lines;
@@ -108,8 +109,8 @@ void PrintIntentLocks(const v1::HeldPart& part, bool json) {
 
 int RunCrossSpaceTransaction(DtxRunArguments arguments) {
   const Result<std::uint64_t> limit_ns =
-      ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kNsPerSecond);
-  if (!limit_ns.ok() || *limit_ns < kNsPerSecond || *limit_ns > 3'600 * kNsPerSecond) {
+      ParseDuration(arguments.time_limit.empty() ? "30" : arguments.time_limit, kSecond);
+  if (!limit_ns.ok() || *limit_ns < kSecond || *limit_ns > 3'600 * kSecond) {
     return FailToRun("dtx run", "--limit must be from 1 to 3600 seconds");
   }
   Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps_file, {}, arguments.space);
@@ -121,7 +122,7 @@ int RunCrossSpaceTransaction(DtxRunArguments arguments) {
   Result<client::StoreAccess> store = MakeStoreAccess(arguments);
   if (!store.ok()) return FailToRun("dtx run", store.status().message());
   if (!arguments.space.empty()) MoveCredentialsToSteps(arguments.space, &*store, &*steps);
-  client::SpaceTxnClient spaces(*store, steps->spaces, *limit_ns / 1'000'000);
+  client::SpaceTxnClient spaces(*store, steps->spaces, NsToMs(*limit_ns));
   return RunSpaceSteps(spaces, arguments);
 }
 

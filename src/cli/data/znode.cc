@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/input.h"
 #include "cli/common/interrupt.h"
 #include "cli/common/json.h"
@@ -118,7 +119,7 @@ Status StatZnode(const ZnodeArguments& arguments, Client& client) {
   }
   const auto hex = [](std::int64_t number) { return "0x" + Hex(static_cast<std::uint64_t>(number)); };
   const auto time = [](std::int64_t ms) {
-    return FormatTime(std::clamp<std::int64_t>(ms, 0, INT64_MAX / 1'000'000) * 1'000'000);
+    return FormatTime(MsToNs(std::clamp<std::int64_t>(ms, 0, NsToMs(INT64_MAX))));
   };
   PrintLine("created   " + time(stat.ctime) + ", zxid " + hex(stat.czxid));
   PrintLine("written   " + time(stat.mtime) + ", zxid " + hex(stat.mzxid));

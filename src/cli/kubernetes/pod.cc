@@ -3,6 +3,7 @@
 #include <csignal>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::cli::kubernetes {
 namespace {
@@ -23,7 +24,7 @@ TerminationSignal::TerminationSignal() {
 
 void TerminationSignal::WaitFor(std::chrono::milliseconds timeout) {
   const sigset_t set = OnlySigterm();
-  const timespec limit{timeout.count() / 1000, timeout.count() % 1000 * 1'000'000};
+  const timespec limit{timeout.count() / 1000, MsToNs(timeout.count() % 1000)};
   if (sigtimedwait(&set, nullptr, &limit) == SIGTERM) requested_ = true;
 }
 

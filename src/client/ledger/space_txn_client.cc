@@ -5,10 +5,12 @@
 #include <thread>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::client {
 namespace {
 
-constexpr std::uint64_t kRetryDelayNs = 100'000'000;
+constexpr std::uint64_t kRetryDelayNs = 100 * kMillisecond;
 
 std::uint64_t SteadyNs() {
   return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
@@ -17,7 +19,7 @@ std::uint64_t SteadyNs() {
 }  // namespace
 
 SpaceTxnClient::SpaceTxnClient(StoreAccess store, std::vector<dtx::Steps::SpaceSteps> spaces, std::uint64_t limit_ms)
-    : store_(std::move(store)), spaces_(std::move(spaces)), deadline_ns_(SteadyNs() + limit_ms * 1'000'000) {}
+    : store_(std::move(store)), spaces_(std::move(spaces)), deadline_ns_(SteadyNs() + limit_ms * kMillisecond) {}
 
 Result<v1::RunResponse> SpaceTxnClient::Run(const std::string& id, bool classic) {
   v1::RunRequest request;

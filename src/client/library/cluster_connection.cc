@@ -5,13 +5,15 @@
 #include <functional>
 #include <utility>
 
+#include "base/time_units.h"
 #include "client/library/wire.h"
 #include "client/paths.h"
 
 namespace quorate::client {
 namespace {
 
-constexpr std::uint64_t kBackoffNs = 100'000'000;  // After the first failed round. Doubles with each further round.
+constexpr std::uint64_t kBackoffNs =
+    100 * kMillisecond;  // After the first failed round. Doubles with each further round.
 constexpr std::size_t kBackoffDoublingsMax = 4;
 constexpr std::uint64_t kIdleCheckFactor = 5;  // Liveness checks are less frequent if only streams are open.
 

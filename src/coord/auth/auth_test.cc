@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/time_units.h"
 #include "coord/machine_backend.h"
 #include "coord/machine_test_util.h"
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 
 namespace quorate::coord {
 namespace {
@@ -10,7 +11,6 @@ namespace {
 using store::Table;
 
 constexpr std::uint8_t kFormatVersion = 1;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 // What a member may ask for: more would overflow the clock, or outlive everybody.
 constexpr std::uint64_t kTtlMaxMs = std::uint64_t{365} * 86'400 * 1'000;
 
@@ -55,7 +55,7 @@ void Tokens::Assign(LogIndex index, const AssignToken& request, std::uint64_t no
   Expire(now_ns);
   if (tokens_.size() >= kTokensMax) Erase(tokens_.find(deadlines_.begin()->second));
   Token token{request.user, request.secret_digest, std::min(request.ttl_ms, kTtlMaxMs), 0};
-  token.deadline_ns = now_ns + token.ttl_ms * kNsPerMs;
+  token.deadline_ns = now_ns + token.ttl_ms * kMillisecond;
   tables_.Insert(Table::kToken, KeyOf(index), Bytes(Encode(token)));
   deadlines_.insert({token.deadline_ns, index});
   tokens_.emplace(index, std::move(token));
@@ -66,7 +66,7 @@ TokensResponse Tokens::Renew(const RenewTokens& request, std::uint64_t now_ns) {
     const Found found = tokens_.find(index);
     if (found == tokens_.end() || found->second.deadline_ns <= now_ns) continue;
     Token& token = found->second;
-    const std::uint64_t deadline_ns = now_ns + token.ttl_ms * kNsPerMs;
+    const std::uint64_t deadline_ns = now_ns + token.ttl_ms * kMillisecond;
     if (deadline_ns == token.deadline_ns) continue;
     const std::string before = Encode(token);
     deadlines_.erase({token.deadline_ns, index});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "coord/consul/store.h"
 
 namespace quorate::coord::consul {
@@ -15,7 +16,6 @@ void VisitLocks(const Store& store, std::string_view from, const std::function<b
 }
 
 void AddHolder(const Store& store, std::uint64_t now_ns, LockInfo* lock) {
-  constexpr std::uint64_t kMs = 1'000'000;
   if (!lock->name.starts_with(kLockPrefix)) return;
   const Entry* entry = store.Find<Entry>(lock->name.substr(kLockPrefix.size()));
   const Session* session = entry == nullptr ? nullptr : store.Find<Session>(Lower(entry->session));
@@ -25,9 +25,9 @@ void AddHolder(const Store& store, std::uint64_t now_ns, LockInfo* lock) {
   holder.lock = lock->name;
   holder.owner = "session " + session->id + " on " + session->node;
   if (!session->name.empty() && session->name.size() <= kLockTextBytesMax) holder.owner += " (" + session->name + ")";
-  holder.ttl_ms = 2 * session->ttl_ns / kMs;
+  holder.ttl_ms = 2 * session->ttl_ns / kMillisecond;
   const Timer* expiry = store.Find<Timer>(TimerName(TimerKind::kSession, KeyOf(*session)));
-  if (expiry != nullptr && expiry->due_ns > now_ns) holder.ttl_left_ms = (expiry->due_ns - now_ns) / kMs;
+  if (expiry != nullptr && expiry->due_ns > now_ns) holder.ttl_left_ms = (expiry->due_ns - now_ns) / kMillisecond;
 }
 
 }  // namespace quorate::coord::consul

@@ -2,12 +2,13 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/consul/transaction.h"
 
 namespace quorate::coord::consul {
 namespace {
 
-constexpr std::uint64_t kLockDelayMaxNs = 60'000'000'000;
+constexpr std::uint64_t kLockDelayMaxNs = kMinute;
 
 }  // namespace
 

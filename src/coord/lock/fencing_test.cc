@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/lock/locks_testing.h"
 
 namespace quorate::coord {

@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/lock/errors.h"
 
 namespace quorate::coord {
 namespace {
 
-constexpr std::uint64_t kMillisecondNs = 1'000'000;
 constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years. A longer wait could overflow cluster time.
 constexpr std::size_t kExpiredWaitsMax = 500;            // Per command.
 
@@ -99,7 +99,7 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   if (grant_now) {
     new_ticket.token = NextToken(new_ticket.lock);
   } else if (request.wait_ms != 0) {
-    new_ticket.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecondNs;
+    new_ticket.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecond;
   }
   ticket_rows_.Put(OrderedNumber(new_ticket.id), nullptr, new_ticket);
   const Ticket& stored = tickets_.emplace_hint(tickets_.end(), id, std::move(new_ticket))->second;
@@ -300,7 +300,7 @@ std::vector<const Ticket*> Locks::TicketsOfSession(std::int64_t session) const {
 
 TicketInfo Locks::Info(const Ticket& ticket, std::uint64_t now_ns) const {
   const auto ms_between = [](std::uint64_t from, std::uint64_t to) {
-    return to > from ? (to - from) / kMillisecondNs : 0;
+    return to > from ? (to - from) / kMillisecond : 0;
   };
   const SessionRecord& session = sessions_.record(ticket.session);
   const std::uint64_t wait_left_ms = std::max<std::uint64_t>(ms_between(now_ns, ticket.wait_until_ns), 1);

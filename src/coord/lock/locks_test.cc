@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/testing/golden_bytes.h"
+#include "base/time_units.h"
 #include "coord/lock/errors.h"
 #include "coord/lock/locks_testing.h"
 #include "coord/lock/used_calls.h"

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/machine_test_util.h"
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/command.h"
 #include "coord/lock/deadlocks.h"
 
@@ -15,8 +16,9 @@ namespace quorate::coord {
 
 class LockPeriodicTasks {
  public:
-  static constexpr std::uint64_t kSearchIntervalNs = 250'000'000;
-  static constexpr std::uint64_t kPausePerTicketNs = 20'000;  // Keeps the search at a few percent of the time.
+  static constexpr std::uint64_t kSearchIntervalNs = 250 * kMillisecond;
+  static constexpr std::uint64_t kPausePerTicketNs =
+      20 * kMicrosecond;  // Keeps the search at a few percent of the time.
 
   // Appends the commands that are due to `due`. `now_ns` is cluster time.
   void AddDue(const Locks& locks, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due) {

@@ -1,6 +1,7 @@
 // Tests that the etcd and lock APIs cannot use a ZooKeeper session from kPrivateSessionsLevel on.
 #include "coord/session/ownership.h"
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/machine_test_util.h"
 

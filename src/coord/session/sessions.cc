@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 
 namespace quorate::coord {
@@ -12,8 +13,6 @@ namespace {
 
 using store::Table;
 
-constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kMsPerSecond = 1'000;
 constexpr std::uint64_t kSequenceLeap = std::uint64_t{1} << 32;  // more commands than can be under way
 
@@ -25,7 +24,7 @@ std::string EncodeId(std::int64_t lease) {
 
 // A lease's longest TTL is below 2^63 ns, so this cannot overflow while cluster time is below 290 years.
 std::uint64_t DeadlineAfter(std::uint64_t now_ns, std::uint64_t ttl_ms) {
-  return now_ns + ttl_ms * kNsPerMs;
+  return now_ns + ttl_ms * kMillisecond;
 }
 
 std::int64_t Number(SessionId id) {
@@ -253,7 +252,7 @@ std::optional<LeaseInfo> Sessions::Find(std::int64_t lease, bool with_keys, std:
   info.id = lease;
   info.granted_ttl = static_cast<std::int64_t>(session.ttl_ms / kMsPerSecond);
   if (session.deadline_ns > now_ns) {
-    info.remaining_ttl = static_cast<std::int64_t>((session.deadline_ns - now_ns) / kNsPerSecond);
+    info.remaining_ttl = static_cast<std::int64_t>((session.deadline_ns - now_ns) / kSecond);
   }
   if (with_keys) {
     for (const Owners::iterator owner : session.keys) info.keys.push_back(owner->first);

@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/machine_test_util.h"
 #include "coord/session/expiry.h"
@@ -15,8 +16,6 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
-
-constexpr std::uint64_t kMs = 1'000'000;
 
 consensus::Leadership Leads(bool leads) {
   consensus::Leadership leadership;
@@ -323,7 +322,7 @@ TEST_F(LeaseTest, IdleTimeIsLoggedOnceASecondWhileThereAreLeases) {
   m_->OnLeadership(Leads(true), 100 * kSecond);
   ApplyAsLeader(LeaseGrantRequest{1, 60}, 100 * kSecond);
   std::size_t commands = 0;
-  for (int tick = 1; tick <= 50; ++tick) commands += ApplyDue(100 * kSecond + tick * 100 * kMs);
+  for (int tick = 1; tick <= 50; ++tick) commands += ApplyDue(100 * kSecond + tick * 100 * kMillisecond);
   EXPECT_EQ(commands, 5u);
   EXPECT_EQ(m_->Lease(1, false)->remaining_ttl, 55);
 }
@@ -365,7 +364,8 @@ TEST_F(LeaseTest, ExpiriesComeInBoundedCommands) {
   for (std::int64_t id = 1; id <= leases; ++id) m_.Apply(LeaseGrantRequest{id, 2});
   std::vector<std::int64_t> expired;
   std::size_t calls = 0;
-  for (std::uint64_t now = 2 * kSecond; expired.size() < static_cast<std::size_t>(leases); now += kMs, ++calls) {
+  for (std::uint64_t now = 2 * kSecond; expired.size() < static_cast<std::size_t>(leases);
+       now += kMillisecond, ++calls) {
     ASSERT_LE(calls, leases / Expiry::kLeasesMax);
     const std::vector<Command> due = m_->Due(now);
     EXPECT_LE(due.size(), 1u);
@@ -477,7 +477,7 @@ TEST_F(SessionTest, EndsWithItsKeysWhenClosedOrExpiredAndIsNoLease) {
   EXPECT_TRUE(m_.Apply(CloseSessionRequest{kSession}).status.ok());
   EXPECT_EQ(m_.Value("of7"), "(none)");
   EXPECT_EQ(m_.Value("of8"), "v");
-  EXPECT_EQ(ApplyDue(501 * kMs), 1u);
+  EXPECT_EQ(ApplyDue(501 * kMillisecond), 1u);
   EXPECT_EQ(m_.Value("of8"), "(none)");
   EXPECT_EQ(m_->LastSequence(SessionId(8)), std::nullopt);
 }
@@ -485,10 +485,11 @@ TEST_F(SessionTest, EndsWithItsKeysWhenClosedOrExpiredAndIsNoLease) {
 TEST_F(SessionTest, RenewalsComeInBatchesAndSayWhoIsStillAlive) {
   m_->OnLeadership(Leads(true), 0);
   m_.OpenSession(kSession, 500);
-  const CommandOutcome outcome = ApplyAsLeader(RenewSessionsRequest{{kSession, SessionId(9), kSession}}, 400 * kMs);
+  const CommandOutcome outcome =
+      ApplyAsLeader(RenewSessionsRequest{{kSession, SessionId(9), kSession}}, 400 * kMillisecond);
   EXPECT_THAT(std::get<RenewSessionsResponse>(outcome.body).alive, ElementsAre(kSession, kSession));
-  EXPECT_EQ(ApplyDue(800 * kMs), 0u);
-  EXPECT_EQ(ApplyDue(901 * kMs), 1u);
+  EXPECT_EQ(ApplyDue(800 * kMillisecond), 0u);
+  EXPECT_EQ(ApplyDue(901 * kMillisecond), 1u);
 }
 
 TEST_F(SessionTest, ATtlOutOfRangeIsRefused) {

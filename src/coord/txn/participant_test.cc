@@ -2,6 +2,7 @@
 // outcomes.
 #include "coord/txn/participant.h"
 
+#include "base/time_units.h"
 #include "coord/command_testing.h"
 #include "coord/lock/locks_testing.h"
 #include "coord/txn/precheck.h"
@@ -323,13 +324,12 @@ TEST_F(ParticipantTest, RowsAndActionsMatchGoldenBytes) {
 }
 
 TEST_F(ParticipantTest, RetryOfBlockedWriteDoesNotExtendTheTimeInWhichPreparesOvertakeIt) {
-  constexpr std::uint64_t kMillisecondNs = 1'000'000;
   Prepare(1, {MakePut("hot")});
   EXPECT_EQ(Refusal(MakePut("hot")), Reason::kHeld);
-  m_.time_ns += 40 * kMillisecondNs;
+  m_.time_ns += 40 * kMillisecond;
   EXPECT_EQ(Refusal(MakePut("hot")), Reason::kHeld);
   // Prepares may overtake the write for 50 ms, counted from its first refusal.
-  m_.time_ns += 20 * kMillisecondNs;
+  m_.time_ns += 20 * kMillisecond;
   ApplyAction(1);
   EXPECT_EQ(Refusal(MakePart(MakeSpec(2), MakeTxn({MakePut("hot")}))), Reason::kHeld);
   EXPECT_EQ(Refusal(MakePut("hot")), Reason::kNone);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/rows.h"
 #include "coord/tables.h"
@@ -12,8 +13,8 @@ namespace {
 
 // A reservation takes effect after this delay. Strict FIFO order would leave the keys idle for a round trip whenever
 // they pass to another requester.
-constexpr std::uint64_t kActivationDelayNs = 50'000'000;
-constexpr std::uint64_t kReservationTtlNs = 500'000'000;
+constexpr std::uint64_t kActivationDelayNs = 50 * kMillisecond;
+constexpr std::uint64_t kReservationTtlNs = 500 * kMillisecond;
 constexpr std::uint64_t kGateMsMax = 60'000;
 constexpr std::size_t kReservationsMax = 256;
 constexpr std::size_t kReservationBytesMax = 32 << 10;
@@ -81,7 +82,7 @@ void Reservations::DropExpired(std::uint64_t now_ns) {
 Status Reservations::CloseGate(std::uint64_t gate, std::uint64_t now_ns, std::uint64_t duration_ms) {
   if (by_name_.size() >= 2 * kReservationsMax) return errors::TooManyRequests();
   Put(kGateName + OrderedNumber(gate),
-      {NextSerial(now_ns), now_ns, now_ns + std::min(duration_ms, kGateMsMax) * 1'000'000});
+      {NextSerial(now_ns), now_ns, now_ns + std::min(duration_ms, kGateMsMax) * kMillisecond});
   return {};
 }
 

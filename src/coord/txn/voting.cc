@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/execution.h"
 #include "coord/txn/dry_run.h"
 #include "coord/txn/errors.h"
@@ -90,7 +91,7 @@ Result<Vote> PrepareNewPart(AttemptSpec spec, const PreparePart& part, const Exe
   if (QUORATE_BUG(across_one_id_at_two_members)) locks.pop_back();
   Intent intent{.state = vote.state,
                 .index = run.index,
-                .since_ms = run.envelope.wall_time_ns / 1'000'000,
+                .since_ms = NsToMs(run.envelope.wall_time_ns),
                 .locks = std::move(locks),
                 .success = BranchToStore(std::move(success), spec),
                 .failure = BranchToStore(std::move(failure), spec)};

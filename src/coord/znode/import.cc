@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/lock/errors.h"
 #include "coord/znode/commands.h"
 #include "coord/znode/digest.h"
@@ -13,7 +14,6 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::uint64_t kBuiltInZnodes = 4;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr Revision kImportedRevisionMax = Revision{1} << 62;
 
 Status CheckStep(const ImportZnodes& step, const ZnodeTree& tree) {
@@ -60,7 +60,7 @@ void PutImported(const ImportedZnode& imported, const Execution& run) {
                    .acl = tree.Intern(imported.acl),
                    .owner = stat.ephemeral_owner,
                    .ttl_ms = imported.ttl_ms,
-                   .written_ms = run.now_ns() / kNsPerMs,
+                   .written_ms = run.now_ns() / kMillisecond,
                    .null_data = imported.null_data,
                    .data = imported.data};
   tree.Put(imported.path, node);

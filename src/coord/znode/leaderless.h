@@ -6,11 +6,13 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/time_units.h"
+
 namespace quorate::coord {
 
 // The timeout is long enough for one or two elections.
 constexpr std::uint64_t ZnodeLeaderlessTimeoutNs(std::uint64_t election_ns) {
-  return std::max<std::uint64_t>(1'500'000'000, 5 * election_ns);
+  return std::max<std::uint64_t>(1'500 * kMillisecond, 5 * election_ns);
 }
 
 }  // namespace quorate::coord

@@ -2,10 +2,11 @@
 
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::coord {
 namespace {
 
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::size_t kRenewalBatch = 2'000;
 constexpr std::size_t kScanBatchBytes = 32 << 10;  // The total length of the paths that one AddDue call examines.
 
@@ -15,7 +16,7 @@ bool IsReapable(const ZnodeTree& tree, std::string_view path, std::uint64_t now_
   const std::optional<Znode> node = tree.Find(path);
   if (!node || tree.importing() || !tree.ChildrenOf(path).empty()) return false;
   if (node->lifetime == Lifetime::kContainer) return tree.CountsOf(path, *node).created != 0;
-  return node->lifetime == Lifetime::kTtl && now_ns / kNsPerMs > node->written_ms + node->ttl_ms;
+  return node->lifetime == Lifetime::kTtl && now_ns / kMillisecond > node->written_ms + node->ttl_ms;
 }
 
 void ZnodePeriodicTasks::Reset(std::uint64_t monotonic_ns) {
@@ -33,7 +34,7 @@ std::vector<Command> ZnodePeriodicTasks::RenewSessionsAfterElection(const ZnodeT
   for (const auto& [id, password] : tree.sessions()) {
     if (!sessions.LastSequence(id)) continue;
     const SessionRecord& session = sessions.record(static_cast<std::int64_t>(id.value));
-    if (session.deadline_ns >= *leader_since_ns_ + session.ttl_ms * kNsPerMs) continue;
+    if (session.deadline_ns >= *leader_since_ns_ + session.ttl_ms * kMillisecond) continue;
     if (count++ % kRenewalBatch == 0) renewals.push_back({Envelope{}, RenewSessionsRequest{}});
     std::get<RenewSessionsRequest>(renewals.back().body).ids.push_back(id);
   }

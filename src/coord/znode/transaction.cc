@@ -7,12 +7,11 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {
 namespace {
-
-constexpr std::int64_t kNsPerMs = 1'000'000;
 
 // Counters wrap around, as Java's int does in ZooKeeper.
 std::int32_t WrappingIncrement(std::int32_t counter) {
@@ -210,8 +209,8 @@ bool ZnodeTransaction::IsFenced(std::string_view path) {
 
 void ZnodeTransaction::StampModified(Znode* node) const {
   node->mzxid = zxid_;
-  node->mtime = run_.envelope.wall_time_ns / kNsPerMs;
-  node->written_ms = run_.now_ns() / kNsPerMs;
+  node->mtime = NsToMs(run_.envelope.wall_time_ns);
+  node->written_ms = NsToMs(run_.now_ns());
 }
 
 void ZnodeTransaction::RecordEvent(ZnodeEvent::Type type, std::string_view path, const Znode& node) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/command_testing.h"
 #include "coord/errors.h"
 #include "coord/machine_test_util.h"

@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 
@@ -14,7 +15,6 @@ namespace quorate::env {
 namespace {
 
 constexpr std::uint64_t kLimitNs = 30'000'000'000;
-constexpr std::uint64_t kMs = 1'000'000;
 
 TEST(AsioExecutorTest, RunsPostedTasksInOrderAndNotInsidePost) {
   AsioExecutor executor;
@@ -30,7 +30,7 @@ TEST(AsioExecutorTest, RunsPostedTasksInOrderAndNotInsidePost) {
 }
 
 // On a machine that stands still while timers are armed, their times change places.
-constexpr std::uint64_t kArmedSoonEnoughNs = 8 * kMs;
+constexpr std::uint64_t kArmedSoonEnoughNs = 8 * kMillisecond;
 
 TEST(AsioExecutorTest, TimersRunInTheOrderOfTheirTimesAndNotBefore) {
   AsioExecutor executor;
@@ -41,15 +41,15 @@ TEST(AsioExecutorTest, TimersRunInTheOrderOfTheirTimesAndNotBefore) {
     seen.clear();
     const std::uint64_t start = clock.MonotonicNs();
     std::uint64_t last_at = 0;
-    executor.After(30 * kMs, [&] {
+    executor.After(30 * kMillisecond, [&] {
       seen += "c";
       last_at = clock.MonotonicNs();
     });
-    executor.After(10 * kMs, [&] { seen += "b"; });
+    executor.After(10 * kMillisecond, [&] { seen += "b"; });
     executor.After(0, [&] { seen += "a"; });
     armed_in = clock.MonotonicNs() - start;
     ASSERT_TRUE(executor.RunUntil([&] { return seen.size() == 3; }, kLimitNs));
-    EXPECT_GE(last_at - start, 30 * kMs);
+    EXPECT_GE(last_at - start, 30 * kMillisecond);
   }
   EXPECT_EQ(seen, "abc");
 }
@@ -61,7 +61,7 @@ TEST(AsioExecutorTest, ACancelledTimerDoesNotRunEvenWhenItIsDueTogetherWithTheOn
   executor.After(0, [&] { executor.Cancel(second); });
   second = executor.After(1, [&] { ran = true; });
   bool over = false;
-  executor.After(5 * kMs, [&] { over = true; });
+  executor.After(5 * kMillisecond, [&] { over = true; });
   EXPECT_TRUE(executor.RunUntil([&] { return over; }, kLimitNs));
   EXPECT_FALSE(ran);
   executor.Cancel(second);  // past
@@ -79,9 +79,9 @@ TEST(AsioExecutorTest, AnEarlierTimerArmedLaterRunsFirst) {
   while (armed_in > kArmedSoonEnoughNs) {
     seen.clear();
     const std::uint64_t start = clock.MonotonicNs();
-    executor.After(20 * kMs, [&] { seen += "b"; });
+    executor.After(20 * kMillisecond, [&] { seen += "b"; });
     executor.Post([&] {
-      executor.After(kMs, [&] { seen += "a"; });
+      executor.After(kMillisecond, [&] { seen += "a"; });
       armed_in = clock.MonotonicNs() - start;
     });
     ASSERT_TRUE(executor.RunUntil([&] { return seen.size() == 2; }, kLimitNs));
@@ -93,19 +93,19 @@ TEST(AsioExecutorTest, ManyTimersArmedAndCancelled) {
   AsioExecutor executor;
   int ran = 0;
   for (int i = 0; i < 2000; ++i) {
-    const TimerId id = executor.After(static_cast<std::uint64_t>(i % 7) * kMs, [&] { ++ran; });
+    const TimerId id = executor.After(static_cast<std::uint64_t>(i % 7) * kMillisecond, [&] { ++ran; });
     if (i % 2 == 0) executor.Cancel(id);
   }
   EXPECT_TRUE(executor.RunUntil([&] { return ran == 1000; }, kLimitNs));
   bool over = false;
-  executor.After(10 * kMs, [&] { over = true; });
+  executor.After(10 * kMillisecond, [&] { over = true; });
   EXPECT_TRUE(executor.RunUntil([&] { return over; }, kLimitNs));
   EXPECT_EQ(ran, 1000);
 }
 
 TEST(AsioExecutorTest, RunUntilGivesUpAtItsLimit) {
   AsioExecutor executor;
-  EXPECT_FALSE(executor.RunUntil([] { return false; }, kMs));
+  EXPECT_FALSE(executor.RunUntil([] { return false; }, kMillisecond));
 }
 
 TEST(AsioExecutorTest, PostAndStopWorkFromAnotherThread) {

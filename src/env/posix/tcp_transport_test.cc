@@ -16,6 +16,7 @@
 
 #include "base/codec.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/peer_frame.h"
@@ -24,7 +25,6 @@ namespace quorate::env {
 namespace {
 
 constexpr std::uint64_t kLimitNs = 600'000'000'000;
-constexpr std::uint64_t kMs = 1'000'000;
 
 // Notes what a transport reports and checks the rules every listener relies on.
 class Recorder : public TransportListener {
@@ -244,7 +244,7 @@ class TcpTransportTest : public ::testing::Test {
  private:
   // Raw sockets make no event of their own in the loop, so conditions on them are looked at every millisecond.
   void Poll() {
-    poll_ = executor_.After(kMs, [this] { Poll(); });
+    poll_ = executor_.After(kMillisecond, [this] { Poll(); });
   }
   TimerId poll_ = 0;
   std::uint64_t attempt_ = 0;
@@ -603,7 +603,7 @@ TEST_F(TcpTransportTest, AHandshakeInSingleBytesIsUnderstood) {
   const PeerFrameHeader header = EncodePeerFrameHeader(PeerFrameKind::kHello, 1, hello);
   for (const char c : std::string(header.data(), header.size()) + hello) {
     slow.Send(std::string(1, c));
-    Until([] { return false; }, kMs);
+    Until([] { return false; }, kMillisecond);
   }
   EXPECT_TRUE(Until([&] { return slow.Got(PeerFrameKind::kWelcome); }));
 }
@@ -635,7 +635,7 @@ TEST_F(TcpTransportTest, GarbageIsCountedAndDisturbsNobody) {
 TEST_F(TcpTransportTest, AHandshakeThatStopsHalfWayTimesOut) {
   Node a;
   TcpTransportOptions options = OptionsOf(1);
-  options.handshake_timeout_ns = 100 * kMs;
+  options.handshake_timeout_ns = 100 * kMillisecond;
   OpenAlone(a, options);
   RawClient silent(a.transport->port());
   RawClient half(a.transport->port());
@@ -652,7 +652,7 @@ TEST_F(TcpTransportTest, APeerThatAcceptsAndSaysNothingIsDialledAgain) {
   RawListener mute;
   Node a;
   TcpTransportOptions options = OptionsOf(1);
-  options.handshake_timeout_ns = 100 * kMs;
+  options.handshake_timeout_ns = 100 * kMillisecond;
   Open(a, options);
   ASSERT_TRUE(a.transport->SetPeers({{ReplicaId(2), mute.address()}}).ok());
   a.transport->Start(&a.recorder);
@@ -705,7 +705,7 @@ TEST_F(TcpTransportTest, APeerThatDoesNotReadLosesItsLinkAtTheQueueCap) {
   LinkUp(a, deaf, HelloOfNode2());
   for (int i = 0; i < 4000 && a.recorder.downs == 0; ++i) {
     a.Send(2, std::string(64 << 10, 'x'));
-    if (i % 8 == 0) Until([] { return false; }, kMs);
+    if (i % 8 == 0) Until([] { return false; }, kMillisecond);
   }
   ASSERT_TRUE(Until([&] { return a.recorder.downs == 1; }));
   EXPECT_EQ(a.transport->counters().queue_overflows, 1u);
@@ -757,7 +757,7 @@ TEST_F(TcpTransportTest, HoweverOftenLinksAreCutBothEndsAgreeOnOneAgain) {
   Node b;
   TcpTransportOptions options_a = OptionsOf(1);
   TcpTransportOptions options_b = OptionsOf(2);
-  options_a.reconnect_min_ns = options_b.reconnect_min_ns = kMs / 10;
+  options_a.reconnect_min_ns = options_b.reconnect_min_ns = kMillisecond / 10;
   OpenPair(a, b, options_a, options_b);
   for (int round = 0; round < 60; ++round) {
     Node& cutter = round % 2 == 0 ? a : b;
@@ -772,7 +772,7 @@ TEST_F(TcpTransportTest, HoweverOftenLinksAreCutBothEndsAgreeOnOneAgain) {
       return !a.recorder.frames.empty() && !b.recorder.frames.empty() && a.recorder.frames.back() == ping &&
              b.recorder.frames.back() == ping;
     })) << round;
-    for (int turn = 0; turn < round % 5; ++turn) Until([] { return false; }, kMs / 20);
+    for (int turn = 0; turn < round % 5; ++turn) Until([] { return false; }, kMillisecond / 20);
   }
   EXPECT_EQ(a.transport->counters().bad_frames + b.transport->counters().bad_frames, 0u);
   EXPECT_LE(a.recorder.ups, 61) << "one cut costs one link, not a series of them";
@@ -815,7 +815,7 @@ TEST_F(TcpTransportTest, DestroyingATransportInTheMiddleOfEverythingCallsNobody)
   {
     Node a;
     OpenPair(a, b, OptionsOf(1), OptionsOf(2));
-    for (int turn = 0; turn < 3; ++turn) Until([] { return false; }, kMs / 20);
+    for (int turn = 0; turn < 3; ++turn) Until([] { return false; }, kMillisecond / 20);
     a.Send(2, "perhaps");
   }
   EXPECT_TRUE(Until([&] { return b.recorder.refused >= 1; }));

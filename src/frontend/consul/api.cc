@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <map>
 
+#include "base/time_units.h"
 #include "frontend/consul/call.h"
 #include "frontend/etcd/http/query.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kTickNs = kNsPerSecond, kStartupTickNs = 20'000'000;
-constexpr std::uint64_t kIsolationTimeoutNs = 5 * kNsPerSecond;
+constexpr std::uint64_t kTickNs = kSecond, kStartupTickNs = 20 * kMillisecond;
+constexpr std::uint64_t kIsolationTimeoutNs = 5 * kSecond;
 constexpr std::size_t kCachedPathsMax = 16'384;
 constexpr std::size_t kRoutePathBytesMax = 48;
 

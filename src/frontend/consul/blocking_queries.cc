@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 
 namespace quorate::frontend::consul {
 
@@ -61,7 +62,7 @@ void BlockingQueries::Wake(Waiter* waiter) {
 }
 
 void BlockingQueries::RunWokenWaiters() {
-  constexpr std::uint64_t kTimeSliceNs = 2'000'000;
+  constexpr std::uint64_t kTimeSliceNs = 2 * kMillisecond;
   const std::uint64_t end_ns = group_.clock.MonotonicNs() + kTimeSliceNs;
   while (!woken_.empty()) {
     Waiter* waiter = woken_.front();

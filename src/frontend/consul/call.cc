@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/consul/check_tags.h"
 
 namespace quorate::frontend::consul {
@@ -227,7 +228,7 @@ void Call::AddHeader(const char* name, std::string value) {
 void Call::AddLeaderHeaders() {
   const std::uint64_t leaderless_ns = api.leaderless_ns();
   AddHeader("X-Consul-Knownleader", leaderless_ns == 0 ? "true" : "false");
-  AddHeader("X-Consul-Lastcontact", std::to_string(leaderless_ns / 1'000'000));
+  AddHeader("X-Consul-Lastcontact", std::to_string(NsToMs(leaderless_ns)));
 }
 
 void Call::AddIndexHeaders(Index index) {
@@ -235,7 +236,7 @@ void Call::AddIndexHeaders(Index index) {
   AddHeader("X-Consul-Index", std::to_string(index));
   AddLeaderHeaders();
   if (request.cached) AddHeader("X-Cache", cache_hit_ ? "HIT" : "MISS");
-  if (cache_hit_) AddHeader("Age", std::to_string(api.leaderless_ns() / kNsPerSecond));
+  if (cache_hit_) AddHeader("Age", std::to_string(api.leaderless_ns() / kSecond));
 }
 
 Status Call::SendJson(std::string json, int status) {

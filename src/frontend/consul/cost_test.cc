@@ -5,6 +5,7 @@
 #include <list>
 #include <map>
 
+#include "base/time_units.h"
 #include "coord/consul/check_tags.h"
 #include "coord/consul/indexes.h"
 #include "frontend/consul/api_testing.h"
@@ -351,7 +352,7 @@ Cost CostOfApplying(std::size_t n, const Operations& operations) {
     all.push_back(Op(Verb::kLock, Entry{id, id, 0, id}));
   }
   EXPECT_TRUE(server.Apply(all).failures.empty());
-  server.member.clock.now_ns += host::kSecond;
+  server.member.clock.now_ns += kSecond;
   return MeasureCost([&] { EXPECT_TRUE(server.Apply(operations).failures.empty()); });
 }
 

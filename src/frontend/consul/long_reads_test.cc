@@ -3,6 +3,7 @@
 
 #include <list>
 
+#include "base/time_units.h"
 #include "coord/consul/check_tags.h"
 #include "coord/consul/indexes.h"
 #include "frontend/consul/api_testing.h"
@@ -136,7 +137,7 @@ TEST_F(ConsulLongReadTest, LongInvalidPatternIsStillRefused) {
 }
 
 TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
-  server.clock.step_ns = 1'000'000;
+  server.clock.step_ns = kMillisecond;
   for (int client = 0; client < 100; ++client) server.Open(&exchanges.emplace_back(), "GET kv/?keys&stale");
   TestExchange small;
   server.Open(&small, "GET kv/absent?stale");

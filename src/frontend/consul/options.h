@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "coord/consul/records.h"
 
 namespace quorate::frontend::consul {
@@ -27,8 +28,8 @@ struct Options {
   std::string node;  // This member's name.
   std::string address = "127.0.0.1";
   Pairs node_meta;
-  std::uint64_t session_ttl_min_ns = 10 * kNsPerSecond;
-  std::uint64_t deregister_after_min_ns = 60 * kNsPerSecond;
+  std::uint64_t session_ttl_min_ns = 10 * kSecond;
+  std::uint64_t deregister_after_min_ns = 60 * kSecond;
   std::uint64_t value_bytes_max = 512 << 10;
   std::uint64_t txn_bytes_max = 512 << 10;
   std::uint64_t txn_operations_max = 128;

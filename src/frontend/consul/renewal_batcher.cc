@@ -3,15 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/consul/store.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kBatchDelayPerRenewalNs = 2'000'000, kBatchDelayNsMax = 16'000'000;
+constexpr std::uint64_t kBatchDelayPerRenewalNs = 2 * kMillisecond, kBatchDelayNsMax = 16 * kMillisecond;
 // Add also allows an eighth of the TTL, because local cluster time lags.
-constexpr std::uint64_t kMarginNs = 2 * kNsPerSecond;
-constexpr std::uint64_t kShortTtlNs = kNsPerSecond;
+constexpr std::uint64_t kMarginNs = 2 * kSecond;
+constexpr std::uint64_t kShortTtlNs = kSecond;
 constexpr std::size_t kBatchBytesMax = 512 << 10;
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
 #include "frontend/etcd/http/query.h"
@@ -10,8 +11,8 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kDefaultWaitNs = 300 * kNsPerSecond;
-constexpr std::uint64_t kWaitMaxNs = 600 * kNsPerSecond;
+constexpr std::uint64_t kDefaultWaitNs = 300 * kSecond;
+constexpr std::uint64_t kWaitMaxNs = 600 * kSecond;
 constexpr std::size_t kParametersMax = 256;
 
 // Rejects other namespaces and partitions, so that a client that names one never gets the data of the default one.

@@ -11,6 +11,7 @@
 #include "base/codec.h"
 #include "base/hex.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "frontend/json/scanner.h"
 
 namespace quorate::frontend::consul {
@@ -52,34 +53,36 @@ std::string FormatGoDuration(std::uint64_t ns) {
   const auto format_in = [ns](std::uint64_t unit, const char* name) {
     return std::to_string(ns / unit) + Fraction(ns, unit) + name;
   };
-  if (ns != 0 && ns < kNsPerSecond)
-    return ns < 1'000 ? format_in(1, "ns") : ns < 1'000'000 ? format_in(1'000, "µs") : format_in(1'000'000, "ms");
-  const std::uint64_t seconds = ns / kNsPerSecond;
+  if (ns != 0 && ns < kSecond)
+    return ns < kMicrosecond   ? format_in(1, "ns")
+           : ns < kMillisecond ? format_in(kMicrosecond, "µs")
+                               : format_in(kMillisecond, "ms");
+  const std::uint64_t seconds = ns / kSecond;
   std::string text = seconds >= 3600 ? std::to_string(seconds / 3600) + "h" : "";
   if (seconds >= 60) text += std::to_string(seconds / 60 % 60) + "m";
-  return text + std::to_string(seconds % 60) + Fraction(ns, kNsPerSecond) + "s";
+  return text + std::to_string(seconds % 60) + Fraction(ns, kSecond) + "s";
 }
 
 // Returns 0 for any time before 1970, because Go's zero time means "not set".
 std::optional<std::int64_t> ParseTime(const std::string& text) {
-  constexpr auto kSecond = static_cast<std::int64_t>(kNsPerSecond);
+  constexpr auto kSignedSecond = static_cast<std::int64_t>(kSecond);
   std::tm date{}, zone{};
   const char* at = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &date);
   if (at == nullptr) return std::nullopt;
   std::int64_t ns = 0;
   if (*at == '.') {
-    for (std::int64_t unit = kSecond / 10; std::isdigit(static_cast<unsigned char>(*++at)) != 0; unit /= 10)
+    for (std::int64_t unit = kSignedSecond / 10; std::isdigit(static_cast<unsigned char>(*++at)) != 0; unit /= 10)
       ns += (*at - '0') * unit;
   }
   at = strptime(at, "%z", &zone);
   const std::int64_t seconds = timegm(&date) - zone.tm_gmtoff;
-  if (at == nullptr || *at != '\0' || seconds >= INT64_MAX / kSecond) return std::nullopt;
-  return seconds < 0 ? 0 : seconds * kSecond + ns;
+  if (at == nullptr || *at != '\0' || seconds >= INT64_MAX / kSignedSecond) return std::nullopt;
+  return seconds < 0 ? 0 : seconds * kSignedSecond + ns;
 }
 
 std::string FormatRfc3339Nano(std::int64_t wall_ns) {
   std::string text = FormatTime(wall_ns);
-  return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kNsPerSecond));
+  return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kSecond));
 }
 
 std::string UuidOf(std::string_view bytes) {

@@ -2,14 +2,14 @@
 
 #include <algorithm>
 
-#include "base/quantities.h"
 #include "base/stable_hash.h"
+#include "base/time_units.h"
 
 namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::size_t kBucketCount = 4096;
-constexpr std::uint64_t kBurstNs = kNsPerSecond;
+constexpr std::uint64_t kBurstNs = kSecond;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ bool AmplificationLimiter::Allows(const net::IpAddress& destination, std::uint64
 
 void AmplificationLimiter::Charge(const net::IpAddress& destination, std::size_t bytes, std::uint64_t now_ns) {
   if (IsTrusted(destination)) return;
-  const std::uint64_t cost_ns = bytes * kNsPerSecond / settings_.rate_bytes;
+  const std::uint64_t cost_ns = bytes * kSecond / settings_.rate_bytes;
   std::uint64_t& bucket = buckets_[BucketIndex(destination)];
   bucket = std::max(bucket, now_ns) + cost_ns;
   global_bucket_ = std::max(global_bucket_, now_ns) + cost_ns / kNetworksAtFullRate;

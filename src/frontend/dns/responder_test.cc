@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/quantities.h"
+#include "base/time_units.h"
 #include "frontend/dns/directory_testing.h"
 
 namespace quorate::frontend::dns {
@@ -32,12 +32,12 @@ class ResponderTest : public ::testing::Test {
   Responder responder_{settings_, directory_, 1};
   const std::string query_ = MakeQuery("web.service.consul", Type::kSrv, 65'535);
   std::string response_;
-  std::uint64_t now_ns_ = 1000 * kNsPerSecond;
+  std::uint64_t now_ns_ = 1000 * kSecond;
 };
 
 TEST_F(ResponderTest, FloodFromOneNetworkIsLimitedToConfiguredRate) {
   std::size_t amplified = 0;
-  for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20)
+  for (int host = 0; host < 200; ++host, now_ns_ += kSecond / 20)
     amplified += AmplifiedBytes("192.0.2." + std::to_string(host), 50);
   EXPECT_NEAR(amplified, 11 * settings_.rate_bytes, settings_.udp_bytes);  // Ten seconds plus a one-second burst.
 }

@@ -4,6 +4,7 @@
 
 #include "base/closest_match.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "env/posix/text_file.h"
 #include "frontend/dns/message.h"
 #include "net/http/header_fields.h"
@@ -17,12 +18,12 @@ constexpr std::uint64_t kDatagramBytesMax = 65'000;
 constexpr std::uint64_t kRateBytesMax = 1 << 30;
 
 Result<std::uint32_t> ParseTtl(std::string_view text) {
-  const Result<std::uint64_t> duration_ns = ParseDuration(text, kNsPerSecond);
+  const Result<std::uint64_t> duration_ns = ParseDuration(text, kSecond);
   RETURN_IF_ERROR(duration_ns.status());
-  if (*duration_ns % kNsPerSecond != 0 || *duration_ns / kNsPerSecond > INT32_MAX) {
+  if (*duration_ns % kSecond != 0 || *duration_ns / kSecond > INT32_MAX) {
     return Status::InvalidArgument("a TTL must be in whole seconds and below 68 years");
   }
-  return static_cast<std::uint32_t>(*duration_ns / kNsPerSecond);
+  return static_cast<std::uint32_t>(*duration_ns / kSecond);
 }
 
 Result<std::string> ParseDomain(std::string_view text) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
@@ -198,7 +199,7 @@ TEST(FrontendOnWorkerTest, FullStreamDoesNotBlockOthersAndIsPolledAgain) {
   EXPECT_EQ(quick.sent.size(), 21u);
   EXPECT_EQ(slow.sent.size(), 1u);
   slow.room = true;  // OnWritable is deliberately not called.
-  server.worker_executor.Advance(1'000'000'000);
+  server.worker_executor.Advance(kSecond);
   server.RunUntilIdle();
   std::size_t bytes = 0;
   for (const std::string& message : slow.sent) bytes += message.size();

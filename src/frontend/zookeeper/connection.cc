@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/znode/acls.h"
 #include "frontend/zookeeper/reads.h"
@@ -20,8 +21,8 @@ constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;           // Reads between writes are answered even if the output is full.
 constexpr std::uint64_t kRequestOverheadBytes = 512;  // Counted in addition to a request's body.
-constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // Limits a handshake, and draining after Close.
-constexpr std::size_t kReplyCodeOffset = 16;                    // After the length, xid and zxid.
+constexpr std::uint64_t kUnattachedTimeoutNs = 10 * kSecond;  // Limits a handshake, and draining after Close.
+constexpr std::size_t kReplyCodeOffset = 16;                  // After the length, xid and zxid.
 constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
 // The four-letter words whose responses grow with the number of connections, watches or ephemerals.
@@ -380,7 +381,7 @@ void Connection::Drop() {
 
 bool Connection::IsTimedOut(std::uint64_t now_ns) const {
   return !attached_ &&
-         now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
+         now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * kMillisecond : kUnattachedTimeoutNs);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
@@ -15,11 +16,10 @@
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 // An active session is renewed this many times per timeout, and at least once per second. It may therefore expire up to
 // one renewal interval late.
 constexpr std::uint64_t kRenewalsPerTimeout = 8;
-constexpr std::uint64_t kRenewalIntervalMaxNs = 1'000'000'000;
+constexpr std::uint64_t kRenewalIntervalMaxNs = kSecond;
 
 bool PasswordMatches(const coord::ZnodeTree& tree, SessionId session, std::string_view password) {
   const auto found = tree.sessions().find(session);
@@ -134,7 +134,7 @@ void Connection::SendSessionExpired(const ConnectRequest& handshake) {
 // the client to connect to another member.
 void Connection::ScheduleRenewal() {
   if (!attached_ || last_activity_ns_ < next_renewal_ns_) return;
-  const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
+  const std::uint64_t timeout_ns = timeout_ms_ * kMillisecond;
   next_renewal_ns_ =
       std::max(last_activity_ns_, next_renewal_ns_ + std::min(timeout_ns / kRenewalsPerTimeout, kRenewalIntervalMaxNs));
   service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns / 3});

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/testing/cost.h"
+#include "base/time_units.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/port_testing.h"
@@ -305,7 +306,7 @@ TEST(ZooKeeperLongReadsTest, WaitingReaderKeepsSessionAndStalledClientsAreDroppe
   const Connection& last = *port.readers.back().connection;
   for (int seconds = 0; last.output().empty(); ++seconds) {
     ASSERT_LT(seconds, 200);
-    port.AdvanceTime(host::kSecond);
+    port.AdvanceTime(kSecond);
     port.group.ApplyCommand(
         coord::EncodeCommand({{}, coord::ExpireRequest{{static_cast<std::int64_t>(last.session().value)}}}));
     ASSERT_FALSE(last.closed());

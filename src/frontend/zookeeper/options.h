@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time_units.h"
 #include "coord/znode/types.h"
 
 namespace quorate::frontend::zookeeper {
@@ -21,7 +22,7 @@ struct Options {
   std::uint64_t session_timeout_min_ms = 4'000;
   std::uint64_t session_timeout_max_ms = 40'000;
   // Clients stay connected this long without a leader, which allows for an election or two.
-  std::uint64_t leaderless_grace_ns = 1'500'000'000;
+  std::uint64_t leaderless_grace_ns = 1'500 * kMillisecond;
   bool read_only_mode = false;
   bool ttl_nodes = false;
   bool enforce_quotas = false;

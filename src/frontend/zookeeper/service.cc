@@ -5,12 +5,13 @@
 
 #include "base/bug.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/znode/tree.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kServiceTickNs = 100'000'000;
+constexpr std::uint64_t kServiceTickNs = 100 * kMillisecond;
 constexpr std::uint64_t kTicksPerSweep = 20;
 constexpr int kWarningsPerSweep = 4;
 // Long responses wait while a third of the buffer limit is in use. The rest is for the largest response, requests and

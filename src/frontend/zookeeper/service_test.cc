@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "base/time_units.h"
 #include "frontend/zookeeper/port_testing.h"
 
 namespace quorate::frontend::zookeeper {
@@ -28,7 +29,7 @@ std::string Repeat(int count, const std::string& text) {
 
 void ExpectNoLeaks(TestPort& port) {
   port.service.CloseAll();
-  port.AdvanceTime(13 * host::kSecond);
+  port.AdvanceTime(13 * kSecond);
   for (const auto& [name, count] : port.service.accounts()) EXPECT_EQ(count, 0U) << name;
 }
 
@@ -59,9 +60,9 @@ TEST(ZooKeeperServiceTest, FailedRenewalsCloseConnectionBeforeSessionExpires) {
   TestClient client(port);
   port.group.fate = replica::Fate::kTimedOut;
   EXPECT_EQ(ResponseCodes(client.Exchange(ReadFrame(Op::kPing, ""))), "0 ");
-  port.AdvanceTime(host::kSecond);
+  port.AdvanceTime(kSecond);
   EXPECT_FALSE(client.connection->closed());
-  port.AdvanceTime(2 * host::kSecond);
+  port.AdvanceTime(2 * kSecond);
   EXPECT_TRUE(client.connection->closed());
 }
 

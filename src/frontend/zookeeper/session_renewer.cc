@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::frontend::zookeeper {
 namespace {
 
-constexpr std::uint64_t kBatchDelayNs = 20'000'000;
+constexpr std::uint64_t kBatchDelayNs = 20 * kMillisecond;
 constexpr std::size_t kRenewalsMax = 5'000;  // Per command.
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include <numeric>
 #include <system_error>
 
-#include "base/quantities.h"
+#include "base/time_units.h"
 #include "base/version.h"
 #include "coord/space/space_table.h"
 #include "env/posix/sync_times.h"
@@ -16,9 +16,8 @@
 namespace quorate::server::health {
 namespace {
 
-constexpr std::uint64_t kSilenceTimeoutNs = 5 * kNsPerSecond;
+constexpr std::uint64_t kSilenceTimeoutNs = 5 * kSecond;
 constexpr std::size_t kSyncSecondsKept = 60;
-constexpr std::int64_t kNsPerMs = 1'000'000;
 
 // Keeps `since` at the time when `condition` last became true, or unset while it is false.
 void TrackSince(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
@@ -89,7 +88,7 @@ void HealthReporter::Poll(std::uint64_t now_ns) {
 }
 
 void HealthReporter::SampleMetrics(std::uint64_t now_ns) {
-  next_sample_ns_ = now_ns + kNsPerSecond;
+  next_sample_ns_ = now_ns + kSecond;
   const replica::GroupStatus status = sources_.group.status();
   std::int64_t committed = status.commit.value;
   bool mixed = false;
@@ -100,7 +99,7 @@ void HealthReporter::SampleMetrics(std::uint64_t now_ns) {
     // Adopting the peers' value lets it survive a rolling restart. Ignore a time in the future, which comes from a fast
     // clock and would hide later backups.
     const std::int64_t backup_ms = state.report->backup_ms;
-    if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
+    if (backup_ms <= NsToMs(sources_.clock.WallNs())) backup_ms_ = std::max(backup_ms_, backup_ms);
   }
   TrackSince(mixed, now_ns, &mixed_versions_since_ns_);
   lag_.Update(now_ns, committed, status.applied.value);
@@ -131,7 +130,7 @@ bool HealthReporter::IsSilent(const ReportExchange::PeerState& state) const {
 }
 
 std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> since_ns) const {
-  return since_ns ? (sources_.clock.MonotonicNs() - *since_ns) / kNsPerSecond : 0;
+  return since_ns ? (sources_.clock.MonotonicNs() - *since_ns) / kSecond : 0;
 }
 
 std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
@@ -155,8 +154,7 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     const ReportExchange::PeerState& state = found->second;
     status.reachable = state.linked && !IsSilent(state);
     if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
-    status.silent_ms =
-        state.linked && !state.report ? 0 : (sources_.clock.MonotonicNs() - state.last_contact_ns) / kNsPerMs;
+    status.silent_ms = state.linked && !state.report ? 0 : NsToMs(sources_.clock.MonotonicNs() - state.last_contact_ns);
     status.clock_ahead_ms = state.clock_ahead_ms;
   }
   std::stable_sort(statuses.begin(), statuses.end(),
@@ -167,7 +165,7 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
 HealthReport HealthReporter::LocalReport() const {
   const replica::GroupStatus status = sources_.group.status();
   HealthReport report = probe_->latest;
-  report.wall_ms = sources_.clock.WallNs() / kNsPerMs;
+  report.wall_ms = NsToMs(sources_.clock.WallNs());
   report.uptime_seconds = SecondsSince(start_ns_);
   report.members = MemberStatuses();
   report.leader = status.leadership.leader.value_or(ReplicaId());
@@ -179,7 +177,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.installing = status.installing;
   report.mixed_versions_seconds = SecondsSince(mixed_versions_since_ns_);
   FillStoreFields(sources_.backend.machine(), &report);
-  report.backup_ms = std::max(backup_ms_, sources_.meter.saved_wall_ns() / kNsPerMs);
+  report.backup_ms = std::max(backup_ms_, NsToMs(sources_.meter.saved_wall_ns()));
   report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
   report.recovery_problem = sources_.recovery.RecoveryProblem();
   report.database_problems = sources_.recovery.DatabaseProblems();
@@ -189,7 +187,7 @@ HealthReport HealthReporter::LocalReport() const {
     report.sync_mean_us =
         static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
   }
-  report.sync_in_flight_ms = env::SyncUnderWayNs() / kNsPerMs;
+  report.sync_in_flight_ms = NsToMs(env::SyncUnderWayNs());
   for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
     report.connections += thread.metrics.connections_open;
   report.access = sources_.access;

@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "base/time_units.h"
 #include "monitor/health/diagnosis.h"
 #include "monitor/health/health_report_testing.h"
 #include "monitor/health/host_probes.h"
@@ -141,11 +142,10 @@ TEST(HealthReportTest, AnyReportThatDecodesCanBeDiagnosed) {
 
 TEST(LagTrackerTest, LagIsMeasuredFromTheOldestUnappliedCommit) {
   LagTracker lag;
-  for (std::int64_t second = 0; second < 60; ++second)
-    lag.Update(second * kNsPerSecond, 100 * second, 100 * (second - 20));
+  for (std::int64_t second = 0; second < 60; ++second) lag.Update(second * kSecond, 100 * second, 100 * (second - 20));
   EXPECT_EQ(lag.seconds(), 19);
   EXPECT_EQ(lag.entries(), 2000);
-  lag.Update(60 * kNsPerSecond, 6000, 6100);
+  lag.Update(60 * kSecond, 6000, 6100);
   EXPECT_EQ(lag.seconds() + lag.entries(), 0);
 }
 
@@ -158,7 +158,7 @@ struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListe
   void OnLinkRefused(ReplicaId) override {}
   void OnFrame(ReplicaId, LinkId, Bytes) override { forwarded += "frame "; }
   std::uint64_t MonotonicNs() const override { return 0; }
-  std::int64_t WallNs() const override { return (kTestNow - 3) * 1'000'000'000; }
+  std::int64_t WallNs() const override { return (kTestNow - 3) * kSecond; }
   std::vector<Bytes> sent;
   std::string forwarded;
 };

@@ -14,6 +14,7 @@
 #include <deque>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 
 namespace quorate::server::health {
 
@@ -24,7 +25,7 @@ class LagTracker {
       samples_.push_back({now_ns, committed});
     while (!samples_.empty() && samples_.front().committed <= applied) samples_.pop_front();
     entries_ = samples_.empty() ? 0 : std::max(committed, samples_.back().committed) - applied;
-    seconds_ = samples_.empty() ? 0 : static_cast<std::int64_t>((now_ns - samples_.front().at_ns) / kNsPerSecond);
+    seconds_ = samples_.empty() ? 0 : static_cast<std::int64_t>((now_ns - samples_.front().at_ns) / kSecond);
   }
   std::int64_t entries() const { return entries_; }
   std::int64_t seconds() const { return seconds_; }

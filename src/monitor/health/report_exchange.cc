@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
+
 namespace quorate::server::health {
 namespace {
 
@@ -44,7 +46,7 @@ bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   if (!frame.starts_with(kReportFramePrefix) || frame.size() > kReportBytesMax) return false;
   std::optional<std::vector<HealthReport>> reports = DecodeHealthReports(frame.substr(kReportFramePrefix.size()));
   if (!reports || reports->front().id != peer) return false;
-  const std::int64_t ahead_ms = reports->front().wall_ms - clock_.WallNs() / 1'000'000;
+  const std::int64_t ahead_ms = reports->front().wall_ms - NsToMs(clock_.WallNs());
   peers_[peer] = {true, std::move(reports->front()), clock_.MonotonicNs(), std::max<std::int64_t>(ahead_ms, 0)};
   return true;
 }

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <bit>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
-
-constexpr std::uint64_t kSecondNs = 1'000'000'000;
 
 Meter::Latency Summary(const Durations& durations) {
   return {durations.count(), durations.PercentileUs(50), durations.PercentileUs(99)};
@@ -54,15 +54,15 @@ const std::deque<Meter::Second>& Meter::Seconds(std::uint64_t now_ns) {
 }
 
 void Meter::Roll(std::uint64_t now_ns) {
-  if (now_ns < began_ns_ + kSecondNs) return;
+  if (now_ns < began_ns_ + kSecond) return;
   seconds_.push_back({Summary(writes_), Summary(reads_), watches_});
   writes_.Clear();
   reads_.Clear();
-  began_ns_ += kSecondNs;
-  const std::uint64_t quiet = (now_ns - began_ns_) / kSecondNs;
+  began_ns_ += kSecond;
+  const std::uint64_t quiet = (now_ns - began_ns_) / kSecond;
   for (std::uint64_t i = 0; i < std::min<std::uint64_t>(quiet, kSecondsKept); ++i)
     seconds_.push_back({{}, {}, watches_});
-  began_ns_ += quiet * kSecondNs;
+  began_ns_ += quiet * kSecond;
   while (seconds_.size() > kSecondsKept) seconds_.pop_front();
 }
 

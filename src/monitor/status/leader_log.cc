@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <string_view>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kSecondNs = 1'000'000'000;
-constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecondNs;
-constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecondNs;  // Between two messages about one problem.
+constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecond;
+constexpr std::uint64_t kReportIntervalMaxNs = 600 * kSecond;  // Between two messages about one problem.
 
 // With the separators ", " and " and ", returns "a, b and c".
 std::string JoinList(const std::vector<std::string>& parts, std::string_view separator,
@@ -42,7 +43,7 @@ LeaderLog::ProblemTimer::Event LeaderLog::ProblemTimer::Update(std::uint64_t now
 }
 
 std::string LeaderLog::ProblemTimer::duration() const {
-  return std::to_string(duration_ns_ / kSecondNs) + " s";
+  return std::to_string(duration_ns_ / kSecond) + " s";
 }
 
 std::vector<LeaderLog::Line> LeaderLog::Update(std::uint64_t now_ns, const View& view) {

@@ -5,11 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
+
 // Tests the text and the timing of LeaderLog's messages.
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kSecond = 1'000'000'000;
 constexpr ReplicaId kSelf(1);
 
 class LeaderLogTest : public testing::Test {

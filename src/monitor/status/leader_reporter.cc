@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::server {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 // A backlog up to these limits is normal on a busy member, and is not reported.
 constexpr std::uint64_t kBacklogEntriesMax = 20'000;
 constexpr std::uint64_t kBacklogBytesMax = 32 << 20;
-constexpr std::uint64_t kSilenceTimeoutNs = 3'000'000'000;  // Long enough for several elections.
+constexpr std::uint64_t kSilenceTimeoutNs = 3 * kSecond;  // Long enough for several elections.
 
 }  // namespace
 

@@ -4,6 +4,7 @@
 #include <boost/asio/local/stream_protocol.hpp>
 #include <utility>
 
+#include "base/time_units.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
 #include "net/client/h1_response_parser.h"
@@ -14,7 +15,7 @@ namespace quorate::net {
 namespace {
 
 constexpr std::size_t kIdleConnectionsMax = 64;
-constexpr std::uint64_t kIdleTimeoutNs = 30'000'000'000;  // Well below the idle timeouts of servers.
+constexpr std::uint64_t kIdleTimeoutNs = 30 * kSecond;  // Well below the idle timeouts of servers.
 
 bool IsOneWord(std::string_view text) {
   return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time_units.h"
 #include "env/executor.h"
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
@@ -39,8 +40,8 @@ inline constexpr char kHttpTimeoutMessage[] = "no answer in time";
 class HttpClient {
  public:
   struct Limits {
-    std::uint64_t timeout_ns = 10'000'000'000;  // For the whole call.
-    std::uint64_t connect_timeout_ns = 2'000'000'000;
+    std::uint64_t timeout_ns = 10 * kSecond;  // For the whole call.
+    std::uint64_t connect_timeout_ns = 2 * kSecond;
     std::size_t body_bytes = std::size_t{1} << 30;
   };
   // FAILED_PRECONDITION means that nothing was sent, so the caller may try another server. After UNAVAILABLE, the

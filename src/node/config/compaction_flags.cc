@@ -5,14 +5,14 @@
 #include <string_view>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 
 namespace quorate::server {
 namespace {
 
 using host::CompactionPolicy;
 
-constexpr std::uint64_t kHourNs = 3'600'000'000'000;
-constexpr std::uint64_t kRetentionMax = 3650 * 24 * kHourNs;
+constexpr std::uint64_t kRetentionMax = 3650 * 24 * kHour;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ Result<CompactionPolicy> ParseCompactionPolicy(const std::string& mode, const st
     }
     return number == 0 ? CompactionPolicy{} : CompactionPolicy{CompactionPolicy::Mode::kRevision, number};
   }
-  const Result<std::uint64_t> duration = ParseDuration(retention, kHourNs);
+  const Result<std::uint64_t> duration = ParseDuration(retention, kHour);
   if (!duration.ok() || *duration > kRetentionMax) {
     return Status::InvalidArgument("--auto-compaction-retention: \"" + retention +
                                    "\" is neither a number of hours nor a time like 30m or 10h, at most ten years");

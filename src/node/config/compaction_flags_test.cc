@@ -5,14 +5,14 @@
 #include <string>
 #include <utility>
 
+#include "base/time_units.h"
+
 // Tests the parsing of the automatic compaction flags.
 namespace quorate::server {
 namespace {
 
 using host::CompactionPolicy;
 using Mode = CompactionPolicy::Mode;
-
-constexpr std::uint64_t kMinute = 60'000'000'000;
 
 TEST(CompactionPolicyTest, ParsesEtcdFlagValuesAndRejectsInvalidOnes) {
   EXPECT_EQ(*ParseCompactionPolicy("periodic", "0"), CompactionPolicy{});

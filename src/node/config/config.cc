@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/quantities.h"
 #include "base/sha256.h"
+#include "base/time_units.h"
 #include "frontend/json/writer.h"
 #include "node/config/compaction_flags.h"
 #include "node/config/consul_settings.h"
@@ -27,11 +28,10 @@ constexpr std::uint64_t kRequestBytesMax = 16 << 20;  // far below a peer frame,
 constexpr int kTxnOperationsMax = 1 << 16;
 constexpr std::uint64_t kSizeMax = std::uint64_t{1} << 50;
 constexpr std::uint64_t kRateMax = std::uint64_t{8} << 30;  // times a second in nanoseconds fits 64 bits
-constexpr std::uint64_t kTimeMax = 3650 * 86'400 * kNsPerSecond;
-constexpr std::uint64_t kTokenTtlMax = 365 * 86'400 * kNsPerSecond;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
-constexpr std::uint64_t kHeartbeatMin = 10 * kNsPerMs;  // a tick of the protocols
-constexpr std::uint64_t kElectionMax = 50 * kNsPerSecond;
+constexpr std::uint64_t kTimeMax = 3650 * 86'400 * kSecond;
+constexpr std::uint64_t kTokenTtlMax = 365 * 86'400 * kSecond;
+constexpr std::uint64_t kHeartbeatMin = 10 * kMillisecond;  // a tick of the protocols
+constexpr std::uint64_t kElectionMax = 50 * kSecond;
 constexpr std::uint64_t kHeartbeatsOfElection = 5;  // as etcd: a lost heartbeat or two must not look like a dead leader
 constexpr std::string_view kDefaultPeer = "127.0.0.1:2380";
 constexpr std::string_view kDefaultEtcd = "127.0.0.1:2379";
@@ -485,9 +485,9 @@ Status SetRequestLimits(const ServeFlags& flags, ServeConfig* config) {
 }
 
 Status SetAuth(const ServeFlags& flags, ServeConfig* config) {
-  const Result<std::uint64_t> ttl = TimeOf("auth-token-ttl", flags.auth_token_ttl, kNsPerSecond);
+  const Result<std::uint64_t> ttl = TimeOf("auth-token-ttl", flags.auth_token_ttl, kSecond);
   if (!ttl.ok()) return ttl.status();
-  if (*ttl < kNsPerSecond || *ttl > kTokenTtlMax) return FlagError("auth-token-ttl", "from a second to a year");
+  if (*ttl < kSecond || *ttl > kTokenTtlMax) return FlagError("auth-token-ttl", "from a second to a year");
   config->auth_token_ttl_ms = *ttl / 1'000'000;
   const Result<int> cost = ParseNumber("bcrypt-cost", flags.bcrypt_cost, kBcryptCostMin, kBcryptCostMax);
   if (!cost.ok()) return cost.status();
@@ -497,20 +497,20 @@ Status SetAuth(const ServeFlags& flags, ServeConfig* config) {
 }
 
 std::string InMs(std::uint64_t ns) {
-  return std::to_string(ns / kNsPerMs) + "ms";
+  return std::to_string(ns / kMillisecond) + "ms";
 }
 
 // Of the two, the one that is not given goes with the one that is.
 Status SetTiming(const ServeFlags& flags, ServeConfig* config) {
   if (!flags.heartbeat_interval.empty()) {
-    const Result<std::uint64_t> heartbeat = TimeOf("heartbeat-interval", flags.heartbeat_interval, kNsPerMs);
+    const Result<std::uint64_t> heartbeat = TimeOf("heartbeat-interval", flags.heartbeat_interval, kMillisecond);
     if (!heartbeat.ok()) return heartbeat.status();
     if (*heartbeat < kHeartbeatMin) return FlagError("heartbeat-interval", "at least " + InMs(kHeartbeatMin));
     config->heartbeat_ns = *heartbeat;
     config->election_ns = std::max(kDefaultElectionNs, *heartbeat * (kHeartbeatsOfElection + 1));
   }
   if (!flags.election_timeout.empty()) {
-    const Result<std::uint64_t> election = TimeOf("election-timeout", flags.election_timeout, kNsPerMs);
+    const Result<std::uint64_t> election = TimeOf("election-timeout", flags.election_timeout, kMillisecond);
     if (!election.ok()) return election.status();
     if (*election < kHeartbeatsOfElection * kHeartbeatMin) {
       return FlagError("election-timeout", "at least " + InMs(kHeartbeatsOfElection * kHeartbeatMin));

@@ -16,6 +16,7 @@
 #include "base/ids.h"
 #include "base/log_setup.h"
 #include "base/result.h"
+#include "base/time_units.h"
 #include "consensus/core.h"
 #include "coord/cluster/types.h"
 #include "coord/space/types.h"
@@ -171,8 +172,8 @@ std::string SuggestFlag(std::string_view name, std::string_view dashes);
 
 inline constexpr std::uint64_t kDefaultLogKeepBytes = std::uint64_t{256} << 20;
 inline constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;  // Same as etcd.
-inline constexpr std::uint64_t kDefaultHeartbeatNs = 50'000'000;
-inline constexpr std::uint64_t kDefaultElectionNs = 300'000'000;
+inline constexpr std::uint64_t kDefaultHeartbeatNs = 50 * kMillisecond;
+inline constexpr std::uint64_t kDefaultElectionNs = 300 * kMillisecond;
 
 struct ServeConfig {
   std::string name;

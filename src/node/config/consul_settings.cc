@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
 #include "node/config/zookeeper/properties.h"
@@ -19,7 +20,7 @@ void TakeDuration(Properties& properties, const char* key, std::uint64_t* ns) {
   if (!text) return;
   const Result<std::uint64_t> parsed = ParseDuration(*text);
   if (!parsed.ok()) return properties.Refuse(key, parsed.status().message());
-  if (*parsed < kNsPerSecond) return properties.Refuse(key, "must be at least 1s");
+  if (*parsed < kSecond) return properties.Refuse(key, "must be at least 1s");
   *ns = *parsed;
 }
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <random>
 
+#include "base/time_units.h"
 #include "coord/consul/operations.h"
 #include "coord/machine.h"
 #include "env/posix/asio_executor.h"
@@ -15,7 +16,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kBlockTestTimeoutNs = 120'000'000'000;
+constexpr std::uint64_t kBlockTestTimeoutNs = 2 * kMinute;
 constexpr SessionId kZnodeWriter(7);
 
 class OpenKeyspace {
@@ -68,7 +69,7 @@ class OpenKeyspace {
     }
   }
   bool RunUntil(const std::function<bool()>& done) {
-    for (int turn = 0; turn < 12'000 && !done(); ++turn) executor_.RunUntil(done, 10'000'000);
+    for (int turn = 0; turn < 12'000 && !done(); ++turn) executor_.RunUntil(done, 10 * kMillisecond);
     return done();
   }
 

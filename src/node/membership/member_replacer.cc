@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/command.h"
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kFirstWarningDelayNs = 5'000'000'000;
-constexpr std::uint64_t kWarningIntervalNs = 60'000'000'000;
+constexpr std::uint64_t kFirstWarningDelayNs = 5 * kSecond;
+constexpr std::uint64_t kWarningIntervalNs = kMinute;
 constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // Some etcd clients print ids as signed numbers.
 
 }  // namespace

@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/posix/os_random.h"
 #include "host/member_testing.h"
 
 namespace quorate::server {
 namespace {
 
-using host::kSecond;
 using host::TestMember;
 using testing::ElementsAre;
 using testing::HasSubstr;

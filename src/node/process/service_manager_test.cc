@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 
 namespace quorate::server {
@@ -101,7 +102,7 @@ TEST(ServiceManagerTest, WatchdogIsPingedOnlyWhileTheEventLoopRuns) {
   manager.StartWatchdog(executor);
   EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
   EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
-  executor.After(20'000'000, [&] { executor.Stop(); });
+  executor.After(20 * kMillisecond, [&] { executor.Stop(); });
   executor.Run();
   EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
 }

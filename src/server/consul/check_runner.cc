@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/indexes.h"
 #include "monitor/metrics/exposition.h"
@@ -14,7 +15,7 @@ namespace {
 
 using coord::consul::Check;
 
-constexpr std::uint64_t kCheckTickNs = 250'000'000;
+constexpr std::uint64_t kCheckTickNs = 250 * kMillisecond;
 constexpr int kTicksPerHeartbeat = 5;
 constexpr std::size_t kReportBatchBytes = 256 << 10;
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/auth/auth.h"
 #include "coord/znode/tree.h"
 #include "node/config/admin_access.h"
@@ -17,8 +18,8 @@ namespace {
 using health::ListenerAccess;
 using PortProtocol = coord::SpacePort::Wire;
 
-constexpr std::uint64_t kRefreshIntervalNs = 1'000'000'000;
-constexpr std::uint64_t kRefreshIntervalPerReplicaNs = 2'000'000;
+constexpr std::uint64_t kRefreshIntervalNs = kSecond;
+constexpr std::uint64_t kRefreshIntervalPerReplicaNs = 2 * kMillisecond;
 
 // Describes a listener for clients. `address.tls` means the TLS settings of that protocol.
 ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol_kind, const ClientAddress& address) {

@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "base/time_units.h"
 #include "net/reactor.h"
 #include "net/server/listener.h"
 
@@ -9,7 +10,7 @@ namespace quorate::server {
 namespace {
 
 // The ports are bound only after this delay. A fast startup therefore binds them once and drops no connection.
-constexpr std::uint64_t kLongStartNs = 500'000'000;
+constexpr std::uint64_t kLongStartNs = 500 * kMillisecond;
 constexpr std::size_t kProbeConnectionsMax = 16;
 
 }  // namespace

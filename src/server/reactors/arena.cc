@@ -4,13 +4,15 @@
 #include <cstdint>
 #include <string>
 
+#include "base/time_units.h"
+
 // NOLINTNEXTLINE(readability-identifier-naming): defined by jemalloc; null if jemalloc is not linked in
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* fresh, std::size_t size);
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kDecayNs = 1'000'000'000;
+constexpr std::uint64_t kDecayNs = kSecond;
 
 // jemalloc releases an arena's pages only during allocator calls, and an idle worker thread makes none.
 void DecayPeriodically(env::Executor& executor, unsigned arena) {

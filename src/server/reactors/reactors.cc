@@ -6,13 +6,14 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "server/reactors/stall_monitor.h"
 #include "server/reactors/worker_thread.h"
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kSampleIntervalNs = 1'000'000'000;
+constexpr std::uint64_t kSampleIntervalNs = kSecond;
 constexpr double kSaturatedUtilization = 0.9;
 constexpr std::uint64_t kLogAfterSeconds = 10;
 constexpr std::uint64_t kLogIntervalSeconds = 600;
@@ -20,7 +21,7 @@ constexpr std::uint64_t kLogIntervalSeconds = 600;
 std::uint64_t CpuNs(clockid_t clock) {
   timespec time{};
   ::clock_gettime(clock, &time);
-  return static_cast<std::uint64_t>(time.tv_sec * 1'000'000'000 + time.tv_nsec);
+  return time.tv_sec * kSecond + time.tv_nsec;
 }
 
 }  // namespace

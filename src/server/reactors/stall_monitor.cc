@@ -7,6 +7,8 @@
 #include <mutex>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
 
@@ -14,7 +16,7 @@ namespace {
 constexpr std::uint64_t kWorkingShareOfInterval = 50;
 // The probe takes three turns of the loop, like a heartbeat: its timer fires, the core runs, and the socket is written.
 constexpr int kProbeTurns = 3;
-constexpr std::uint64_t kReportedStallMaxNs = 10'000'000'000;
+constexpr std::uint64_t kReportedStallMaxNs = 10 * kSecond;
 
 void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> pending, int turns) {
   if (turns == 0) return pending->store(false);

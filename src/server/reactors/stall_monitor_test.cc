@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 
 namespace quorate::server {
@@ -9,7 +10,7 @@ namespace {
 
 class StallMonitorTest : public ::testing::Test {
  protected:
-  static constexpr std::uint64_t kIntervalNs = 50'000'000;
+  static constexpr std::uint64_t kIntervalNs = 50 * kMillisecond;
 
   // Returns whether the interval counts as stalled.
   bool PassInterval(std::uint64_t working_ns) {
@@ -50,7 +51,7 @@ TEST_F(StallMonitorTest, EndlessStepIsReportedForTenSeconds) {
   for (int step = 0; step < 2; ++step) {
     int notices = 0;
     for (int interval = 0; interval < 1000; ++interval) notices += PassInterval(kIntervalNs) ? 1 : 0;
-    EXPECT_EQ(notices * kIntervalNs, 10'000'000'000u);
+    EXPECT_EQ(notices * kIntervalNs, 10 * kSecond);
     loop_.RunDue();
   }
 }

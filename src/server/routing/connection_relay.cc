@@ -1,5 +1,6 @@
 #include "server/routing/connection_relay.h"
 
+#include "base/time_units.h"
 #include "spaces/forwarding/wire_codec.h"
 
 namespace quorate::server {
@@ -14,7 +15,7 @@ enum class RelayMessage : std::uint8_t {
   kAdvertisedUrls = 5,  // AdvertisedUrls::local()
 };
 
-constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
+constexpr std::uint64_t kDnsQueryTimeoutNs = 2 * kSecond;
 
 }  // namespace
 

@@ -2,12 +2,13 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kHandleRetentionNs = 5'000'000'000;
+constexpr std::uint64_t kHandleRetentionNs = 5 * kSecond;
 
 }  // namespace
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/http/gateway_call.h"
@@ -14,7 +15,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kSweepIntervalNs = 500'000'000;
+constexpr std::uint64_t kSweepIntervalNs = 500 * kMillisecond;
 // An idle frontend stays for this many sweeps, so that it can clean up the locks of clients that have disconnected.
 constexpr int kIdleSweepsMax = 20;
 constexpr std::size_t kSpaceNameMax = 63;

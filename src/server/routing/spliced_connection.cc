@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "net/tls_stream.h"
 #include "server/zookeeper/x509_subject.h"
 
@@ -9,7 +10,7 @@ namespace quorate::server {
 namespace {
 
 // Limits the handshake and routing. It also limits how long a client may stay after the remote end has closed.
-constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;
+constexpr std::uint64_t kSpliceTimeoutNs = 10 * kSecond;
 
 }  // namespace
 

@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kPinTtlNs = 60'000'000'000;
+constexpr std::uint64_t kPinTtlNs = kMinute;
 constexpr std::size_t kBackupsMax = 16;
 
 Status NotPinned() {

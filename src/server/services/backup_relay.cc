@@ -3,10 +3,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kRelayTimeoutNs = 30'000'000'000;
+constexpr std::uint64_t kRelayTimeoutNs = 30 * kSecond;
 
 Writer RelayFrame(BackupRelay::MessageType type, std::uint64_t request_id) {
   Writer out = spaces::PeerRouter::NewFrame(spaces::Channel::kBackups);

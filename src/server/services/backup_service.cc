@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "server/services/backup_pins.h"
 #include "server/services/backup_relay.h"
 #include "server/services/deleted_spaces.h"
@@ -16,12 +17,11 @@ namespace quorate::server {
 namespace {
 
 // Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
-constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
+constexpr std::uint64_t kIntentLockWaitNs = 35 * kSecond;
 // The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // Stored in the lowest two bits of a pin id.
-constexpr std::uint64_t kPinRenewIntervalNs = 5'000'000'000;
+constexpr std::uint64_t kPinRenewIntervalNs = 5 * kSecond;
 
 Status MalformedCall() {
   return Status::InvalidArgument("quorate: the request is malformed");
@@ -176,11 +176,11 @@ class BackupServiceImpl final : public BackupService {
       const bool gate_expired = opened.code() == StatusCode::kAborted;
       if (!gate_expired || closed_ms >= kLongGateMs) return done(opened);
       // This cluster needs more time to pin its spaces.
-      PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kNsPerMs),
+      PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kMillisecond),
                   std::min(3 * closed_ms, kLongGateMs), done);
     };
     const std::uint64_t wait_ms =
-        (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
+        (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kMillisecond;
     transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<spaces::BackupGate>& gate) {
       if (!gate.ok()) return done(gate.status());
       PinEach(parts, [=, this](const Status& pinned) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "coord/txn/messages.h"
 #include "frontend/etcd/services.h"
@@ -18,8 +19,8 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // After this, the client should try another member.
-constexpr std::uint64_t kSizeEstimateTimeoutNs = 1'000'000'000;
+constexpr std::uint64_t kCrossSpaceTimeoutNs = 7 * kSecond;  // After this, the client should try another member.
+constexpr std::uint64_t kSizeEstimateTimeoutNs = kSecond;
 constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 
 // The state of one RPC, until it is answered.

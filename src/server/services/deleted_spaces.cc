@@ -6,14 +6,14 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/quantities.h"
+#include "base/time_units.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr char kDeletedFolder[] = "deleted";
 constexpr std::uint64_t kRetentionMs = 86'400'000;
-constexpr std::uint64_t kPruneIntervalNs = 600 * kNsPerSecond;
+constexpr std::uint64_t kPruneIntervalNs = 600 * kSecond;
 constexpr std::uint64_t kDeletedChunkBytes = 256 << 10;
 
 std::string DeletedPath(const std::string& name) {
@@ -80,7 +80,7 @@ DeletedSpaces::DeletedSpaces(spaces::SpaceManager& manager) : manager_(manager),
 }
 
 std::uint64_t DeletedSpaces::NowMs() const {
-  return static_cast<std::uint64_t>(manager_.context().node.clock.WallNs()) / 1'000'000;
+  return NsToMs(static_cast<std::uint64_t>(manager_.context().node.clock.WallNs()));
 }
 
 void DeletedSpaces::OnTableChanged() {

@@ -2,12 +2,13 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "monitor/metrics/recovery_report.h"
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kScanIntervalNs = 1'000'000'000;
+constexpr std::uint64_t kScanIntervalNs = kSecond;
 constexpr std::size_t kReplicasPerScan = 16;
 constexpr std::size_t kProblemsReported = 10;
 

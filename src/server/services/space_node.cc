@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::server {
 namespace {
@@ -46,7 +47,7 @@ Status SpaceNode::Open() {
   integrity_.RestoreQuarantines();
   if (manager_.replicas().all().empty()) return Status::Ok();
   LogInfo("space replicas opened: " + std::to_string(manager_.replicas().all().size()) + ", in " +
-          std::to_string((deps_.node.clock.MonotonicNs() - start_ns) / 1'000'000) + " ms");
+          std::to_string(NsToMs(deps_.node.clock.MonotonicNs() - start_ns)) + " ms");
   return Status::Ok();
 }
 

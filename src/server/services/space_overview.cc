@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "base/time_units.h"
 #include "monitor/metrics/exposition.h"
 #include "server/services/space_messages.h"
 #include "spaces/manager/space_manager.h"
@@ -11,7 +12,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::size_t kNamedSpacesMax = 20;
-constexpr std::uint64_t kRefreshIntervalNs = 2'000'000'000;
+constexpr std::uint64_t kRefreshIntervalNs = 2 * kSecond;
 
 using ReplicaStats = spaces::Replica::Stats;
 
@@ -89,7 +90,7 @@ const health::Findings& SpaceOverview::Findings() {
   last_refresh_ns_ = context.now_ns();
   manager_.status_collector().Collect({}, [this, &context](const spaces::Reports& reports) {
     findings_ = CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports),
-                            context.node.clock.WallNs() / 1'000'000);
+                            NsToMs(context.node.clock.WallNs()));
   });
   return findings_;
 }

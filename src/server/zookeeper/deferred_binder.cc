@@ -3,12 +3,13 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/znode/tree.h"
 
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kBindRetryNs = 50'000'000;
+constexpr std::uint64_t kBindRetryNs = 50 * kMillisecond;
 constexpr Revision kFirstEpochZxid = Revision{1} << 32;  // An import ends at or above this revision.
 
 }  // namespace

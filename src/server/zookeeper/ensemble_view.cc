@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/znode/feed.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
@@ -15,9 +16,9 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kEnsembleTickNs = 100'000'000;
-constexpr std::uint64_t kEnsemblePollIntervalNs = 500'000'000;
-constexpr std::uint64_t kReconfigGraceNs = 3'000'000'000;
+constexpr std::uint64_t kEnsembleTickNs = 100 * kMillisecond;
+constexpr std::uint64_t kEnsemblePollIntervalNs = 500 * kMillisecond;
+constexpr std::uint64_t kReconfigGraceNs = 3 * kSecond;
 
 env::HostPort PeerAddressOf(const coord::MemberInfo& member) {
   const std::vector<Member> addresses = AddressesOf({member});

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <numeric>
 
+#include "base/time_units.h"
 #include "env/posix/sync_times.h"
 #include "monitor/metrics/exposition.h"
 #include "node/process/descriptors.h"
@@ -96,7 +97,7 @@ std::vector<Metric> CollectMetrics(const ServerInfo& info) {
 std::vector<LatencySummary> CollectSummaries(const ServerInfo& info) {
   const TimeHistogram times = env::ReadSyncTimes();
   const SampleStats syncs{.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
-                          .sum = static_cast<std::uint64_t>(times.sum_seconds() * 1e9)};
+                          .sum = SecondsToNs(times.sum_seconds())};
   return {{"readlatency", "Latency of ZooKeeper reads, in ms.", info.traffic().read_ns},
           {"updatelatency", "Latency of ZooKeeper writes, in ms.", info.traffic().write_ns},
           {"fsynctime", "Duration of log syncs, in ms.", syncs, false}};
@@ -137,7 +138,7 @@ std::string PrometheusText(const ServerInfo& info) {
   for (const LatencySummary& summary : CollectSummaries(info)) {
     out.Head(summary.name, summary.help, "summary");
     out.Sample(summary.name + "_count", "", static_cast<double>(summary.ns.count));
-    out.Sample(summary.name + "_sum", "", static_cast<double>(summary.ns.sum) / 1e6);
+    out.Sample(summary.name + "_sum", "", static_cast<double>(summary.ns.sum) / kMillisecond);
   }
   return out.Take();
 }

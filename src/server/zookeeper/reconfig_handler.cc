@@ -6,16 +6,17 @@
 
 #include "base/log.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "node/config/zookeeper/java_properties.h"
 #include "node/config/zookeeper/settings.h"
 
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::uint64_t kJoinerTtlNs = 15 * kNsPerSecond;
+constexpr std::uint64_t kJoinerTtlNs = 15 * kSecond;
 constexpr std::size_t kJoinersMax = 64;
-constexpr std::uint64_t kStepTimeoutNs = 20 * kNsPerSecond;
-constexpr std::uint64_t kStepRetryNs = 100'000'000;
+constexpr std::uint64_t kStepTimeoutNs = 20 * kSecond;
+constexpr std::uint64_t kStepRetryNs = 100 * kMillisecond;
 
 // Returns nullopt if the list is invalid. If `joiners` is set, the prefix "server." is optional.
 std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) {

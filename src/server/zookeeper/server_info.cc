@@ -9,6 +9,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "base/time_units.h"
 #include "base/version.h"
 #include "host/membership/group_control.h"
 #include "node/directory/keyspace.h"
@@ -88,7 +89,7 @@ Fields CollectEnvironment(const std::string& version) {
 
 std::string AverageMs(const frontend::zookeeper::SampleStats& ns) {
   std::array<char, 32> digits{};
-  const double ms = ns.count == 0 ? 0 : static_cast<double>(ns.sum) / static_cast<double>(ns.count) / 1e6;
+  const double ms = ns.count == 0 ? 0 : static_cast<double>(ns.sum) / static_cast<double>(ns.count) / kMillisecond;
   std::string text(digits.data(), std::to_chars(digits.begin(), digits.end(), ms, std::chars_format::fixed, 4).ptr);
   while (text.ends_with('0') && !text.ends_with(".0")) text.pop_back();
   return text;

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/service.h"
 #include "node/config/zookeeper/settings.h"
@@ -22,7 +23,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 using PathsBySession = std::map<std::uint64_t, std::vector<std::string_view>>;
 
 inline std::uint64_t WholeMs(std::uint64_t ns) {
-  return ns / 1'000'000;
+  return NsToMs(ns);
 }
 std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // Formatted as in Java: "0.0", "1.25".
 

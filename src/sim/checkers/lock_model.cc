@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "coord/lock/fencing.h"
 #include "sim/checkers/model.h"
 #include "sim/core/scheduler.h"

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/time_units.h"
 #include "coord/space/rows.h"
 #include "coord/time/cluster_time.h"
 #include "sim/checkers/consul_model.h"
@@ -20,8 +21,6 @@ using Target = coord::RangeRequest::SortTarget;
 using NestedTxn = std::shared_ptr<const coord::TxnRequest>;
 
 constexpr std::int64_t kMinLeaseTtl = 2;
-constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 
 coord::CommandOutcome Refused(StatusCode code) {
   coord::CommandOutcome outcome;
@@ -291,7 +290,7 @@ coord::CommandOutcome Model::Run(const coord::LeaseGrantRequest& grant) {
   if (leases_.contains(grant.id)) return Refused(StatusCode::kFailedPrecondition);
   Lease& lease = leases_[grant.id];
   lease.ttl = std::max(grant.ttl, kMinLeaseTtl);
-  lease.deadline_ns = time_ns_ + static_cast<std::uint64_t>(lease.ttl) * kNsPerSecond;
+  lease.deadline_ns = time_ns_ + static_cast<std::uint64_t>(lease.ttl) * kSecond;
   return Good(coord::LeaseGrantResponse{grant.id, lease.ttl});
 }
 
@@ -305,7 +304,7 @@ coord::CommandOutcome Model::Run(const coord::LeaseRevokeRequest& revoke) {
 coord::CommandOutcome Model::Run(const coord::LeaseRenewRequest& renew) {
   Lease* lease = FindLease(renew.id);
   if (lease == nullptr) return Good(coord::LeaseRenewResponse{0});
-  lease->deadline_ns = time_ns_ + static_cast<std::uint64_t>(lease->ttl) * kNsPerSecond;
+  lease->deadline_ns = time_ns_ + static_cast<std::uint64_t>(lease->ttl) * kSecond;
   return Good(coord::LeaseRenewResponse{lease->ttl});
 }
 
@@ -335,7 +334,7 @@ coord::CommandOutcome Model::Run(const coord::OpenSessionRequest& open) {
   if (!KnowsSessions() || leases_.contains(id)) return Refused(StatusCode::kFailedPrecondition);
   Lease& session = leases_[id];
   session.ttl_ms = open.ttl_ms;
-  session.deadline_ns = time_ns_ + open.ttl_ms * kNsPerMs;
+  session.deadline_ns = time_ns_ + open.ttl_ms * kMillisecond;
   return Good(coord::OpenSessionResponse{});
 }
 
@@ -353,7 +352,7 @@ coord::CommandOutcome Model::Run(const coord::RenewSessionsRequest& renew) {
   for (const SessionId id : renew.ids) {
     Lease* session = FindSession(id);
     if (session == nullptr) continue;
-    session->deadline_ns = time_ns_ + session->ttl_ms * kNsPerMs;
+    session->deadline_ns = time_ns_ + session->ttl_ms * kMillisecond;
     response.alive.push_back(id);
   }
   return Good(std::move(response));
@@ -417,7 +416,7 @@ bool Model::MayEnd(std::int64_t lease) {
 
 void Model::Prolong(std::int64_t lease) {
   Lease& kept = leases_.at(lease);
-  kept.deadline_ns = time_ns_ + static_cast<std::uint64_t>(kept.ttl) * kNsPerSecond + kept.ttl_ms * kNsPerMs;
+  kept.deadline_ns = time_ns_ + static_cast<std::uint64_t>(kept.ttl) * kSecond + kept.ttl_ms * kMillisecond;
 }
 
 void Model::End(std::int64_t lease) {

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "sim/core/scheduler.h"
 

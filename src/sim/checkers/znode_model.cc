@@ -4,6 +4,7 @@
 #include <iterator>
 #include <variant>
 
+#include "base/time_units.h"
 #include "sim/core/scheduler.h"
 
 namespace quorate::sim::zookeeper {

@@ -26,10 +26,6 @@ class Recorder;
 using ProcessId = Id<struct ProcessTag>;  // one life of one member; never reused
 inline constexpr ProcessId kSimulator{0};
 
-inline constexpr std::uint64_t kMicrosecond = 1'000;
-inline constexpr std::uint64_t kMillisecond = 1'000'000;
-inline constexpr std::uint64_t kSecond = 1'000'000'000;
-
 class Scheduler {
  public:
   explicit Scheduler(TraceHash& trace) : trace_(trace) {}

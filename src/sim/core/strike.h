@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "base/time_units.h"
 #include "sim/core/scheduler.h"
 
 namespace quorate::sim {

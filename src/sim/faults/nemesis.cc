@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "coord/command.h"
 #include "sim/core/history.h"
 #include "sim/trace/recorder.h"

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "sim/core/random.h"
 #include "sim/core/strike.h"
 #include "sim/faults/churn.h"

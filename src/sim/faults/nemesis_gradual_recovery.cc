@@ -1,5 +1,6 @@
 // Faults that heal in steps: disk space, network links and flush speed return gradually. These faults check that work
 // that resumes after a partial recovery also completes after the full recovery.
+#include "base/time_units.h"
 #include "sim/faults/nemesis.h"
 
 namespace quorate::sim {

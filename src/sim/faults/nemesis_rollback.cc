@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "sim/faults/nemesis.h"
 
 namespace quorate::sim {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/time_units.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim {

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 
 namespace quorate::sim {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/lock/fencing.h"
 #include "sim/core/history.h"
 

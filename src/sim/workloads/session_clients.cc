@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim {

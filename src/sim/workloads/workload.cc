@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 
 namespace quorate::sim {

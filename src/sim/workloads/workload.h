@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/command.h"
 #include "sim/core/history.h"
 #include "sim/core/random.h"

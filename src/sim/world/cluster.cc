@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "consensus/quorum/quorum.h"
 #include "sim/core/history.h"
 

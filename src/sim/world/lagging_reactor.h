@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/executor.h"
 #include "sim/core/random.h"
 #include "sim/core/scheduler.h"

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "replica/snapshot_directory.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "base/ids.h"
+#include "base/time_units.h"
 #include "consensus/core.h"
 #include "coord/machine.h"
 #include "env/memory_disk.h"

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "sim/trace/recorder.h"
 
 namespace quorate::sim {

@@ -23,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/transport.h"
 #include "sim/core/random.h"
 #include "sim/core/rollback_detector.h"

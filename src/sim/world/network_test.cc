@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
+
 namespace quorate::sim {
 namespace {
 

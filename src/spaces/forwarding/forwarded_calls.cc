@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/space/errors.h"
 
 namespace quorate::spaces::forwarding {
 namespace {
 
 // How long to wait past the deadline, because the server's own error is more specific than a local timeout.
-constexpr std::uint64_t kReplyGraceNs = 500'000'000;
+constexpr std::uint64_t kReplyGraceNs = 500 * kMillisecond;
 
 }  // namespace
 

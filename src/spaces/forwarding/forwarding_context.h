@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/accounts.h"
+#include "base/time_units.h"
 #include "coord/space/types.h"
 #include "coord/space_provider.h"
 #include "spaces/forwarding/fair_mux.h"
@@ -23,7 +24,7 @@ namespace quorate::spaces::forwarding {
 
 class ForwardingServer;
 
-inline constexpr std::uint64_t kTickNs = 100'000'000;
+inline constexpr std::uint64_t kTickNs = 100 * kMillisecond;
 // Charged for each request in addition to its size, so that a byte quota also limits the number of requests.
 inline constexpr std::uint64_t kRequestOverheadBytes = 2048;
 

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <variant>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "worker/fast_path.h"
 
 namespace quorate::spaces::forwarding {
 namespace {
 
-constexpr std::uint64_t kCallTimeoutMaxNs = 3'600'000'000'000;
+constexpr std::uint64_t kCallTimeoutMaxNs = kHour;
 constexpr std::uint64_t kResponseIncluded = 0;  // Sent instead of the size of an oversized response.
 
 }  // namespace

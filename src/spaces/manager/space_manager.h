@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/space_admin.h"
 #include "spaces/placement/status_collector.h"
@@ -48,7 +49,7 @@ class SpaceManager {
 
  private:
   static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
-    constexpr std::uint64_t kHeartbeatNs = 100'000'000;
+    constexpr std::uint64_t kHeartbeatNs = 100 * kMillisecond;
     return 2 + group.core.election_ticks * group.tick_ns / kHeartbeatNs;
   }
 

@@ -4,12 +4,13 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "replica/snapshot_file.h"
 
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kRestoreTimeoutNs = 30'000'000'000;
+constexpr std::uint64_t kRestoreTimeoutNs = 30 * kSecond;
 constexpr std::size_t kRestoresMax = 8;
 constexpr std::uint64_t kIndexAndBallotMax = std::uint64_t{1} << 62;  // Leaves space for both counters to grow.
 // Appended to the name of a space that will replace another. It cannot collide, because valid names contain no dot.

@@ -4,12 +4,13 @@
 #include <utility>
 
 #include "base/probe.h"
+#include "base/time_units.h"
 #include "spaces/txn/intent_resolver.h"
 
 namespace quorate::spaces::forwarding {
 namespace {
 
-constexpr std::uint64_t kSchedulerTicksPerSecond = 1'000'000'000 / kTickNs;
+constexpr std::uint64_t kSchedulerTicksPerSecond = kSecond / kTickNs;
 constexpr std::uint64_t kRateTicks = 4;  // The window of the moving average.
 
 }  // namespace

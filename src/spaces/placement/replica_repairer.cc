@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kRestoreTimeoutMs = 30'000;  // How long the node of a restore may be silent.
 
 std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
@@ -22,7 +22,7 @@ std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& n
 std::uint64_t SilentMs(const NodeInfo& node, const std::map<ReplicaId, std::uint64_t>& last_contact_ns,
                        std::uint64_t now_ns) {
   const auto last_contact = last_contact_ns.find(node.id);
-  return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kNsPerMs;
+  return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kMillisecond;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/space/errors.h"
 
 namespace quorate::spaces {
@@ -11,7 +12,7 @@ namespace {
 constexpr std::size_t kLabelMax = 63;
 constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kDefaultReplicas = 3;
-constexpr std::uint64_t kFeatureLevelRetryNs = 200'000'000;
+constexpr std::uint64_t kFeatureLevelRetryNs = 200 * kMillisecond;
 
 Status ValidateSettings(const coord::Space& space) {
   if (space.replica_count == 0 || space.replica_count > coord::kReplicasMax) {
@@ -126,7 +127,7 @@ Result<coord::Space> SpaceAdmin::NewRow(coord::Space requested) const {
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   requested.group = GroupId(kLowestGroup + context_.random.Below(kLowestGroup));
   requested.version = 0;
-  requested.created_ms = context_.node.clock.WallNs() / 1'000'000;
+  requested.created_ms = NsToMs(context_.node.clock.WallNs());
   RETURN_IF_ERROR(PlaceInitialReplicas(requested, nodes));
   return requested;
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/fields.h"
 
 template <>
@@ -14,7 +15,7 @@ inline constexpr auto quorate::coord::kFields<quorate::spaces::ReplicaReport> = 
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kStatusTimeoutNs = 1'000'000'000;
+constexpr std::uint64_t kStatusTimeoutNs = kSecond;
 
 // A frame holds a message type, a group id and a number. The number is the round, or for kTransferLeadership the target
 // node. In a kResponse frame the reports follow.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "coord/space/rows.h"
 #include "coord/txn/participant.h"
 #include "spaces/replicas/replica.h"
@@ -12,8 +13,8 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kSaveRetryNs = 60'000'000'000;  // Long, because each attempt may fill the disk.
-constexpr std::uint64_t kFailureBackoffNs = 500'000'000;
+constexpr std::uint64_t kSaveRetryNs = kMinute;  // Long, because each attempt may fill the disk.
+constexpr std::uint64_t kFailureBackoffNs = 500 * kMillisecond;
 
 }  // namespace
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/time_units.h"
 #include "consensus/quorum/quorum.h"
 #include "coord/auth/auth.h"
 #include "coord/errors.h"
@@ -12,7 +13,7 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kClockFreshnessNs = 1'000'000'000;
+constexpr std::uint64_t kClockFreshnessNs = kSecond;
 constexpr std::uint64_t kLoadSeconds = 8;  // The window of the moving average.
 
 }  // namespace

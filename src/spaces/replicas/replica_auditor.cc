@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/fields.h"
 
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kAuditIntervalNs = 1'000'000'000;
+constexpr std::uint64_t kAuditIntervalNs = kSecond;
 constexpr std::size_t kAuditPointsMax = 64;  // More than any build sends. It bounds the cost of a comparison.
 
 // The first byte of a frame. A reader ignores unknown kinds, and any bytes that follow the fields it knows.

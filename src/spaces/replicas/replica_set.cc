@@ -4,12 +4,13 @@
 
 #include "base/bug.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "replica/snapshot_directory.h"
 
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint64_t kDropRetryNs = 1'000'000'000;
+constexpr std::uint64_t kDropRetryNs = kSecond;
 
 }  // namespace
 

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "coord/space/space_table.h"
 #include "env/random.h"
 #include "host/group_host.h"
@@ -30,10 +31,10 @@ struct SpaceManagerOptions {
   // The timeouts, limits and failure handlers of every replica. Each replica fills in its own identity.
   host::HostOptions host;
   coord::MachineOptions machine;
-  std::uint64_t cache_bytes = 128 << 20;    // For all replicas together.
-  std::uint64_t backlog_bytes = 64 << 20;   // Applied but unflushed data of all replicas together.
-  std::uint64_t linger_ns = 3'000'000'000;  // How long a stopped replica still answers its pending requests.
-  bool has_workers = false;                 // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
+  std::uint64_t cache_bytes = 128 << 20;   // For all replicas together.
+  std::uint64_t backlog_bytes = 64 << 20;  // Applied but unflushed data of all replicas together.
+  std::uint64_t linger_ns = 3 * kSecond;   // How long a stopped replica still answers its pending requests.
+  bool has_workers = false;                // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The replica stays alive until `done` is called.

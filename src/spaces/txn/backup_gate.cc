@@ -6,15 +6,16 @@
 #include <set>
 #include <utility>
 
+#include "base/time_units.h"
 #include "spaces/txn/ledger_participant.h"
 
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::uint64_t kDrainPollNs = 20 * kMs;
+constexpr std::uint64_t kDrainPollNs = 20 * kMillisecond;
 // A client with SQL databases need not call Finish. A resolver then releases its locks within a second.
 constexpr std::uint64_t kDrainMs = 1'100;
-constexpr std::uint64_t kDrainBackoffNs = 1'000 * kMs;
+constexpr std::uint64_t kDrainBackoffNs = kSecond;
 
 // Receives the oldest prepared parts of a space, and returns an error if the backup must wait for them.
 using LockVisitor = std::function<Status(GroupId, const std::vector<PreparedPartInfo>&)>;
@@ -103,7 +104,7 @@ class GateCloser final : public std::enable_shared_from_this<GateCloser> {
       : context_(context),
         id_(gate.id),
         closed_ms_(closed_ms),
-        deadline_ns_(context.now_ns() + std::min(closed_ms / 2, kDrainMs + gate.groups.size()) * kMs),
+        deadline_ns_(context.now_ns() + std::min(closed_ms / 2, kDrainMs + gate.groups.size()) * kMillisecond),
         done_(std::move(done)),
         all_spaces_(gate.groups.begin(), gate.groups.end()),
         open_spaces_(all_spaces_),
@@ -189,9 +190,9 @@ void WaitThenClose(TransactionContext& context, const std::shared_ptr<const Gate
 
 void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits,
                std::function<void(Result<BackupGate>)> done) {
-  const auto request =
-      std::make_shared<const GateRequest>(GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
-                                                      context.now_ns() + limits.wait_ms * kMs, std::move(done)});
+  const auto request = std::make_shared<const GateRequest>(
+      GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
+                  context.now_ns() + limits.wait_ms * kMillisecond, std::move(done)});
   context.ReadBarrier(coord::kSystemGroup, 0, [&context, request](const Status& status) {
     if (!status.ok()) return request->done(status);
     if (context.space_context.system_group.machine().feature_level() < coord::kTransactionsLevel)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/txn/participant.h"
 #include "spaces/txn/attempt_driver.h"
 #include "spaces/txn/ledger_participant.h"
@@ -39,7 +40,7 @@ bool HasTransactions(host::GroupHost& host) {
 bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
   const Participant& participant = host.machine().participant();
   const std::uint64_t oldest_ms = participant.outcomes().oldest_ms();
-  const std::uint64_t now_ms = static_cast<std::uint64_t>(clock.WallNs()) / kMs;
+  const std::uint64_t now_ms = static_cast<std::uint64_t>(clock.WallNs()) / kMillisecond;
   return !participant.intents().all().empty() || (oldest_ms != 0 && host.backend().IsLeader() &&
                                                   oldest_ms + txn::kOutcomeRetentionMs + kForgetEveryMs < now_ms);
 }

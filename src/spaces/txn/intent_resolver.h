@@ -9,6 +9,7 @@
 #include <map>
 #include <set>
 
+#include "base/time_units.h"
 #include "spaces/replicas/replica_set.h"
 #include "spaces/txn/outbox.h"
 
@@ -20,7 +21,7 @@ bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
 
 class IntentResolver final : private ReplicaSetObserver {
  public:
-  static constexpr std::uint64_t kTickNs = 250 * kMs;
+  static constexpr std::uint64_t kTickNs = 250 * kMillisecond;
 
   IntentResolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas);
   ~IntentResolver() override { replicas_.RemoveObserver(this); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "txn/sql/fields.h"
 
 namespace quorate::spaces::cross_space {
@@ -45,7 +46,7 @@ void ReadRecord(TransactionContext& context, const txn::LedgerEntryId& record, R
 void ReadOrAbortRecord(TransactionContext& context, const txn::LedgerEntryId& record, const RecordCallback& callback) {
   ReadRecord(context, record, [&context, record, callback](const Result<LedgerRecord>& current) {
     if (!current.ok() || current->entry.outcome != txn::Outcome::kOpen ||
-        context.limit_timers.RemainingMs(current->entry, context.now_ns() / kMs) > 0)
+        context.limit_timers.RemainingMs(current->entry, context.now_ns() / kMillisecond) > 0)
       return callback(current);
     const txn::DecideCall abort(current->identity, {.id = record.id,
                                                     .attempt = record.attempt,
@@ -120,7 +121,8 @@ void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactio
       return pending->Fail(Status::FailedPrecondition("quorate: transaction " + record.id + " is not open: " +
                                                       std::string(txn::OutcomeName(current->entry.outcome))));
     }
-    pending->context.limit_timers.RemainingMs(current->entry, pending->context.now_ns() / kMs);  // Starts the timer.
+    pending->context.limit_timers.RemainingMs(current->entry,
+                                              pending->context.now_ns() / kMillisecond);  // Starts the timer.
     AttemptSpec& terms = pending->terms;
     terms.attempt = pending->context.NewAttempt();
     terms.mode = CommitMode::kByLedger;

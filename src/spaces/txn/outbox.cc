@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::uint64_t kLingerNs = 300'000;  // Long enough for a client to send its next transaction.
-constexpr std::uint64_t kResendNs = 50 * kMs;
+constexpr std::uint64_t kLingerNs = 300 * kMicrosecond;  // Long enough for a client to send its next transaction.
+constexpr std::uint64_t kResendNs = 50 * kMillisecond;
 constexpr std::size_t kStepsMax = 256;
 constexpr std::size_t kForgetStepsMax = 2'048;
 

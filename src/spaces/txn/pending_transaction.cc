@@ -8,15 +8,16 @@
 
 #include "base/bug.h"
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "txn/sql/names.h"
 
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::uint64_t kDefaultTimeoutNs = 7'000 * kMs;
-constexpr std::uint64_t kTimeoutMaxNs = 60'000 * kMs;
-constexpr std::uint64_t kMarginNs = 200 * kMs;  // Time for an error to reach the client.
-constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
+constexpr std::uint64_t kDefaultTimeoutNs = 7 * kSecond;
+constexpr std::uint64_t kTimeoutMaxNs = kMinute;
+constexpr std::uint64_t kMarginNs = 200 * kMillisecond;  // Time for an error to reach the client.
+constexpr std::uint64_t kRetryPauseNs = 20 * kMillisecond;
 
 // The digest uses the space's name, because a restored space has a new group id. It excludes the tokens, which the
 // client may have renewed before a retry.

@@ -5,13 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/txn/precheck.h"
 #include "spaces/txn/pending_transaction.h"
 
 namespace quorate::spaces::cross_space {
 namespace {
 
-constexpr std::uint64_t kPrecheckRetryNs = 20 * kMs;
+constexpr std::uint64_t kPrecheckRetryNs = 20 * kMillisecond;
 
 struct PartPrecheck {
   GroupId group;

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::spaces::cross_space {
 namespace {
 
 constexpr std::size_t kSpacesAtOnce = 128;
-constexpr std::uint64_t kUnusedNs = 120'000 * kMs;  // Longer than any request.
+constexpr std::uint64_t kUnusedNs = 2 * kMinute;  // Longer than any request.
 
 struct ForEachState {
   std::size_t count;

@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 
+#include "base/time_units.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/messages.h"
 #include "spaces/replicas/space_context.h"
@@ -22,8 +23,7 @@ namespace quorate::spaces::cross_space {
 
 using namespace coord::cross_space;
 
-inline constexpr std::uint64_t kMs = 1'000'000;
-inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // For one request to one space.
+inline constexpr std::uint64_t kRequestTimeoutNs = 2 * kSecond;  // For one request to one space.
 
 using ReplyCallback = std::function<void(const Result<std::string>&)>;
 
@@ -47,7 +47,7 @@ class TransactionContext {
 
   coord::RequestContext ServerRequestContext() const { return {now_ns() + kRequestTimeoutNs, coord::ServerIdentity()}; }
   std::uint64_t now_ns() const { return space_context.now_ns(); }
-  std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(space_context.node.clock.WallNs()) / kMs; }
+  std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(space_context.node.clock.WallNs()) / kMillisecond; }
   std::string SpaceName(GroupId group) const;
   AttemptId NewAttempt() { return {space_context.self, space_context.node.log.incarnation(), ++attempts_}; }
 

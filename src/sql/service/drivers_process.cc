@@ -17,14 +17,15 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "dtx/system_util.h"
 
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kInitialBackoffNs = 1'000'000'000;
-constexpr std::uint64_t kMaxBackoffNs = 60'000'000'000;  // A persistent failure is logged every minute.
-constexpr std::uint64_t kReapIntervalNs = 50'000'000;
+constexpr std::uint64_t kInitialBackoffNs = kSecond;
+constexpr std::uint64_t kMaxBackoffNs = kMinute;  // A persistent failure is logged every minute.
+constexpr std::uint64_t kReapIntervalNs = 50 * kMillisecond;
 constexpr std::uint64_t kSteadyRunMs = 5'000;
 constexpr std::size_t kLineMax = 8 << 10;
 constexpr std::size_t kLogPrefixBytes = 26;  // "2026-12-21T17:25:11.000Z W". A space follows.
@@ -166,8 +167,7 @@ void DriversProcess::OnOutputClosed() {
     return;
   }
   pid_ = 0;
-  if (dtx::MonotonicMs() >= started_ms_ + kMaxBackoffNs / 1'000'000)
-    backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
+  if (dtx::MonotonicMs() >= started_ms_ + NsToMs(kMaxBackoffNs)) backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
   problem_ = "quorate-drivers has exited";
   ScheduleRestart();
 }

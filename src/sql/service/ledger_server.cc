@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "etcd/rpc.pb.h"
@@ -23,8 +24,8 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kReportPollIntervalNs = 5'000'000'000;
-constexpr std::uint64_t kShutdownGraceNs = 500'000'000;
+constexpr std::uint64_t kReportPollIntervalNs = 5 * kSecond;
+constexpr std::uint64_t kShutdownGraceNs = 500 * kMillisecond;
 constexpr std::string_view kService = "quorate.v1.Transactions";
 
 // Serves only quorate.v1.Transactions, its JSON gateway and /metrics.

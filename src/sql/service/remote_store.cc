@@ -3,12 +3,14 @@
 #include <optional>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kTimeoutNs = 7'000'000'000;       // etcd's default request timeout.
-constexpr std::uint64_t kReconnectDelayNs = 100'000'000;  // After a failed connection.
-constexpr std::size_t kConnectRoundsMax = 3;              // Rounds over all members before a request fails.
+constexpr std::uint64_t kTimeoutNs = 7 * kSecond;                // etcd's default request timeout.
+constexpr std::uint64_t kReconnectDelayNs = 100 * kMillisecond;  // After a failed connection.
+constexpr std::size_t kConnectRoundsMax = 3;                     // Rounds over all members before a request fails.
 
 }  // namespace
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "net/server/test_server.h"
 
@@ -17,8 +18,6 @@ namespace {
 
 using testing::ElementsAre;
 using testing::IsEmpty;
-
-constexpr std::uint64_t kMinute = 60'000'000'000;
 
 // A fake store member. "Echo" returns the message, "Fail" returns it as an error, and "Keep" leaves the call open.
 class FakeMember final : public net::GrpcService {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::store {
 namespace {
@@ -13,7 +14,6 @@ constexpr const char* kRecoveryAdvice =
     "member again";
 
 std::string FormatSeconds(std::uint64_t ns) {
-  constexpr std::uint64_t kSecond = 1'000'000'000;
   return std::to_string(ns / kSecond) + " s";
 }
 

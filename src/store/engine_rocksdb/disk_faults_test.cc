@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 #include "store/engine_rocksdb/failing_files_testing.h"
 #include "store/engine_rocksdb/group_rows.h"
@@ -90,7 +91,7 @@ class DiskFaultsTest : public testing::Test {
   DiskFaults faults_;
   std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(std::make_shared<FailingFileSystem>(faults_));
   env::QueueExecutor executor_;
-  std::uint64_t timeout_ns_ = 60'000'000'000;
+  std::uint64_t timeout_ns_ = kMinute;
   std::vector<std::string> damage_;
   std::vector<std::string> failures_;
 };

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/doctor/print.h"
@@ -85,7 +86,7 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   }
 
   Facts facts;
-  facts.wall_ms = env::PosixClock().WallNs() / 1'000'000;
+  facts.wall_ms = NsToMs(env::PosixClock().WallNs());
   facts.probes =
       ProbeMembers(user_urls, config ? LocalMemberUrls(*config) : std::vector<std::string>(), arguments.connection);
   if (const auto& tls = endpoints->front().tls) {

@@ -13,6 +13,7 @@
 #include "backup/restore/restore_spaces.h"
 #include "backup/restore/scratch_directory.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
@@ -271,8 +272,8 @@ Status ListDeleted(SpacesClient& spaces) {
   if (!deleted.ok()) return deleted.status();
   Table table({"NAME", "ID", "DELETED", "KEPT ON"});
   for (const v1::BackupPart& part : deleted->parts()) {
-    table.Add({part.name(), Hex(part.space_id()),
-               FormatTime(static_cast<std::int64_t>(part.deleted_unix_ms() * 1'000'000)), part.node()});
+    table.Add({part.name(), Hex(part.space_id()), FormatTime(static_cast<std::int64_t>(MsToNs(part.deleted_unix_ms()))),
+               part.node()});
   }
   return spaces.Print(*deleted, table.Text());
 }

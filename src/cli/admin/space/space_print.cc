@@ -1,6 +1,7 @@
 #include "cli/admin/space/space_print.h"
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/table.h"
@@ -44,7 +45,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
     if (!value.empty()) properties.Add({name, Printable(value)});
   };
   add("id", Hex(space.id()));
-  add("created", FormatTime(space.created_unix_ms() * 1'000'000));
+  add("created", FormatTime(MsToNs(space.created_unix_ms())));
   add("state", StateText(space));
   add("protocol", settings.protocol());
   add("copies", std::to_string(settings.copies()) + (settings.across_zones() ? ", each in another zone" : ""));

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/upgrade/rollout.h"
 #include "cli/common/json.h"
@@ -59,7 +60,7 @@ Status CheckAllHealthy(const Result<Rollout>& rollout) {
 }
 
 std::string LevelRiseTime(const Rollout& rollout) {
-  return FormatTime(env::PosixClock().WallNs() + static_cast<std::int64_t>(*rollout.level_rise_in_seconds * 1e9));
+  return FormatTime(env::PosixClock().WallNs() + static_cast<std::int64_t>(*rollout.level_rise_in_seconds * kSecond));
 }
 
 std::string NextStepText(const Rollout& rollout) {

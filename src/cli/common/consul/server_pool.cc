@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/stable_hash.h"
+#include "base/time_units.h"
 #include "cli/common/blocking_http.h"
 #include "cli/common/output.h"
 #include "env/posix/text_file.h"
@@ -60,7 +61,7 @@ ServerPool::Id ServerPool::Send(ServerRequest request, net::HttpClient::Done don
 Result<net::HttpReply> ServerPool::SendAndWait(ServerRequest request) {
   std::optional<Result<net::HttpReply>> reply;
   Send(std::move(request), [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
-  while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kNsPerSecond);
+  while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kSecond);
   return *std::move(reply);
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/connection.h"
 #include "env/posix/asio_executor.h"
 #include "net/client/http_client.h"
@@ -27,7 +28,7 @@ struct ServerPoolArguments {
 
 struct ServerRequest {
   net::HttpRequest http;
-  std::uint64_t timeout_ns = 15 * kNsPerSecond;  // Applies to each attempt.
+  std::uint64_t timeout_ns = 15 * kSecond;  // Applies to each attempt.
   bool idempotent = true;
 };
 

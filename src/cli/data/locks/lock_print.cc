@@ -8,6 +8,7 @@
 
 #include "base/hex.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/lease_id.h"
 #include "cli/common/output.h"
@@ -160,7 +161,7 @@ void PrintQueues(const v1::ListLocksResponse& list, bool json) {
 void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
   for (const v1::LockIncident& incident : list.incidents()) {
     const std::string kind = EnumToKebabCase(v1::LockIncident::Kind_Name(incident.kind()));
-    const std::string time = FormatTime(incident.time_ms() * 1'000'000);
+    const std::string time = FormatTime(MsToNs(incident.time_ms()));
     if (json) {
       JsonObject out;
       out.Add("incident", kind).AddBytes("name", incident.name()).Add("time", time).AddBytes("user", incident.user());

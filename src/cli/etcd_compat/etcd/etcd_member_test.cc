@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
+
 namespace quorate::cli {
 namespace {
 
@@ -48,8 +50,8 @@ TEST(EtcdMemberTest, NoFlagsGiveEtcdDefaults) {
   EXPECT_EQ(config.listen_etcd, (std::vector<server::ClientAddress>{{{"localhost", 2379}, false}}));
   EXPECT_EQ(config.listen_peer, (server::HostPort{"localhost", 2380}));
   EXPECT_EQ(config.listen_admin.port, 0);
-  EXPECT_EQ(config.heartbeat_ns, 100'000'000U);
-  EXPECT_EQ(config.election_ns, 1'000'000'000U);
+  EXPECT_EQ(config.heartbeat_ns, 100 * kMillisecond);
+  EXPECT_EQ(config.election_ns, kSecond);
   EXPECT_EQ(config.advertise_etcd, Words{"http://localhost:2379"});
   EXPECT_TRUE(member->warnings.empty());
 }

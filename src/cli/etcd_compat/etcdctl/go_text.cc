@@ -5,6 +5,7 @@
 #include <system_error>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/common/fields.h"
 
 namespace quorate::cli::etcdctl {
@@ -125,12 +126,12 @@ std::string FormatGoDuration(std::chrono::nanoseconds time) {
     return out + "." + fraction;
   };
   if (ns < 1000) return std::to_string(ns) + "ns";
-  if (ns < 1'000'000) return format(ns, 1000) + "µs";
-  if (ns < kNsPerSecond) return format(ns, 1'000'000) + "ms";
-  const std::uint64_t minutes = ns / kNsPerSecond / 60;
+  if (ns < kMillisecond) return format(ns, kMicrosecond) + "µs";
+  if (ns < kSecond) return format(ns, kMillisecond) + "ms";
+  const std::uint64_t minutes = ns / kSecond / 60;
   std::string out = minutes >= 60 ? std::to_string(minutes / 60) + "h" : "";
   if (minutes > 0) out += std::to_string(minutes % 60) + "m";
-  return out + format(ns % (60 * kNsPerSecond), kNsPerSecond) + "s";
+  return out + format(ns % (60 * kSecond), kSecond) + "s";
 }
 
 std::optional<std::string> TakeQuoted(std::string_view* rest) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::cli::consul {
 namespace {
 
@@ -12,7 +14,7 @@ using state::Verb;
 constexpr char kImportRoute[] = "quorate/import";
 constexpr char kMembersService[] = "consul";
 constexpr std::size_t kImportBatchBytes = 512 << 10;
-constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
+constexpr std::uint64_t kReadTimeoutNs = 120 * kSecond;
 
 // Adds the keys of the `existing` records whose `field` equals that of a record in `desired`.
 template <class Record>

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/time_units.h"
 #include "cli/common/consul/definitions.h"
 #include "cli/common/interrupt.h"
 #include "cli/common/json.h"
@@ -20,9 +21,10 @@ namespace {
 namespace api = frontend::consul;
 
 constexpr char kImportConsul[] = "import consul";
-constexpr std::uint64_t kPollIntervalNs = 200'000'000;
-constexpr std::uint64_t kRenewIntervalNs = kNsPerSecond;
-constexpr std::uint64_t kQuietPeriodNs = 500'000'000;  // Consul must see no writes for this long before a switchover.
+constexpr std::uint64_t kPollIntervalNs = 200 * kMillisecond;
+constexpr std::uint64_t kRenewIntervalNs = kSecond;
+constexpr std::uint64_t kQuietPeriodNs =
+    500 * kMillisecond;  // Consul must see no writes for this long before a switchover.
 constexpr std::size_t kNamesShown = 10;
 
 void PrintNotice(const std::string& text) {

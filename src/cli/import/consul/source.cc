@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/time_units.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
 
@@ -13,7 +14,7 @@ namespace {
 namespace api = frontend::consul;
 using api::RecordKind;
 
-constexpr std::uint64_t kListTimeoutNs = 120 * kNsPerSecond;
+constexpr std::uint64_t kListTimeoutNs = 120 * kSecond;
 
 // Skips the "consul" service of the old servers, service mesh proxies and gateways, and the checks of those services.
 void AddServicesAndChecks(api::Value node, Rows* rows) {

@@ -5,6 +5,7 @@
 #include <type_traits>
 
 #include "base/sha256.h"
+#include "base/time_units.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
 
@@ -12,7 +13,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
-constexpr std::uint64_t kTokenTtlMinNs = 60 * kNsPerSecond, kTokenTtlMaxNs = 86'400 * kNsPerSecond;
+constexpr std::uint64_t kTokenTtlMinNs = 60 * kSecond, kTokenTtlMaxNs = 86'400 * kSecond;
 
 template <class Record>
 std::string KindName() {

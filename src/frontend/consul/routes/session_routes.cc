@@ -1,4 +1,5 @@
 // Handlers for /v1/session.
+#include "base/time_units.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
@@ -6,15 +7,15 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kDefaultLockDelayNs = 15 * kNsPerSecond;
+constexpr std::uint64_t kDefaultLockDelayNs = 15 * kSecond;
 constexpr std::uint64_t kLockDelaySecondsThreshold = 1'000;  // A smaller lock delay is taken to be in seconds.
-constexpr std::uint64_t kSessionTtlMaxNs = 86'400 * kNsPerSecond;
+constexpr std::uint64_t kSessionTtlMaxNs = 86'400 * kSecond;
 
 // "Checks" is the older name of "NodeChecks". If either is present but empty, the session does not depend on
 // serfHealth.
 void AddDefaults(Value json, Session* session) {
   if (!json["LockDelay"]) session->lock_delay_ns = kDefaultLockDelayNs;
-  if (session->lock_delay_ns < kLockDelaySecondsThreshold) session->lock_delay_ns *= kNsPerSecond;
+  if (session->lock_delay_ns < kLockDelaySecondsThreshold) session->lock_delay_ns *= kSecond;
   if (!json["NodeChecks"].is_present()) session->node_checks = {kSerfHealth};
   if (json["Checks"].is_present() && session->checks.empty()) session->node_checks.clear();
   if (session->node_checks.empty() || session->checks == Strings{kSerfHealth}) session->checks.clear();

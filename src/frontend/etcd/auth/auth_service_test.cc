@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/time_units.h"
 #include "frontend/etcd/testing/auth_fixture.h"
 
 namespace quorate::frontend::etcd {
@@ -10,8 +11,6 @@ namespace {
 
 using testing::ElementsAre;
 using testing::MatchesRegex;
-
-constexpr std::uint64_t kSecondNs = 1'000'000'000;
 
 class AuthServiceTest : public AuthFixture {};
 
@@ -61,11 +60,11 @@ TEST_F(AuthServiceTest, WhoShowsThePasswordGetsAToken) {
 TEST_F(AuthServiceTest, ATokenIsProlongedByUseAndEndsWithoutIt) {
   const std::string token = Token("ann");
   for (int i = 0; i < 5; ++i) {
-    executor_.Advance(200 * kSecondNs);
+    executor_.Advance(200 * kSecond);
     EXPECT_TRUE(GetAs(token, "a/1").ok()) << i;
-    executor_.Advance(2 * kSecondNs);
+    executor_.Advance(2 * kSecond);
   }
-  executor_.Advance(301 * kSecondNs);
+  executor_.Advance(301 * kSecond);
   backend_.Tick();
   executor_.RunReady();
   ExpectError(GetAs(token, "a/1"), StatusCode::kUnauthenticated, kBadToken);

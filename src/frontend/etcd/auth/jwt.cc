@@ -22,6 +22,7 @@
 #include "base/check.h"
 #include "base/json_string.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "env/posix/file_bytes.h"
 #include "env/posix/pem_file.h"
 #include "frontend/etcd/errors.h"
@@ -291,10 +292,10 @@ Result<JwtKeys> ReadJwtKeys(const std::string& options) {
       method = value;
     } else if (name == "ttl") {
       const Result<std::uint64_t> ttl = ParseDuration(value);
-      if (!ttl.ok() || *ttl < kNsPerSecond) {
+      if (!ttl.ok() || *ttl < kSecond) {
         return NoGood("ttl=" + value + " is not a duration of a second or more, like 5m or 1h30m");
       }
-      ttl_seconds = *ttl / kNsPerSecond;
+      ttl_seconds = *ttl / kSecond;
     } else if (name == "pub-key" || name == "priv-key") {
       Result<std::string> content = ReadFile(value);
       if (!content.ok()) return content.status();

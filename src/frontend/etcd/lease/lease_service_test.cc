@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "base/time_units.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
@@ -19,8 +20,6 @@ using etcdserverpb::LeaseRevokeRequest;
 using etcdserverpb::LeaseRevokeResponse;
 using etcdserverpb::LeaseTimeToLiveRequest;
 using etcdserverpb::LeaseTimeToLiveResponse;
-
-constexpr std::uint64_t kSecond = 1'000'000'000;
 
 class LeaseServiceTest : public FrontendTest {
  protected:

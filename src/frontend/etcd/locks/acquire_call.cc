@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "coord/lock/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/locks/messages.h"
@@ -13,7 +14,7 @@ constexpr std::uint64_t kTicksPerTtl = 4;
 constexpr std::uint64_t kTicksUntilDoubt = 2;
 constexpr std::uint64_t kTicksUntilLost = 3;
 constexpr int kWithdrawAttemptsMax = 100;
-constexpr std::uint64_t kWithdrawRetryNs = 500'000'000;
+constexpr std::uint64_t kWithdrawRetryNs = 500 * kMillisecond;
 
 // Follow-up commands run as the server. The client was authorized when it took the ticket, and its auth token may
 // expire while it waits.
@@ -37,7 +38,7 @@ void AcquireCall::OnRequest(std::string_view message) {
   }
   if (const Status validation = coord::ValidateCommand(request); !validation.ok()) return Finish(validation);
   while (request.session == 0) request.session = static_cast<std::int64_t>(wiring().random.Next() >> 1);
-  tick_ns_ = request.ttl_ms * 1'000'000 / kTicksPerTtl;
+  tick_ns_ = request.ttl_ms * kMillisecond / kTicksPerTtl;
   if (tick_ns_ != 0) ScheduleTick();
   wiring().backend.Propose(ClientContext(), {{}, std::move(request)},
                            Bind([this](const Result<coord::CommandOutcome>& outcome) { OnAcquired(outcome); }));

@@ -1,6 +1,7 @@
 // Tests what happens to a ticket when its RPC ends, which states a Hold stream reports, and the fence metadata.
 #include <gmock/gmock.h>
 
+#include "base/time_units.h"
 #include "frontend/etcd/errors.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 #include "quorate/locks.pb.h"
@@ -51,7 +52,7 @@ class LocksServiceTest : public FrontendTest {
   }
   void AdvanceSeconds(int seconds) {
     for (; seconds > 0; --seconds) {
-      executor_.Advance(1'000'000'000);
+      executor_.Advance(kSecond);
       backend_.Tick();
       executor_.RunReady();
     }

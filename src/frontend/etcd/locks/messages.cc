@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
+
 namespace quorate::frontend::etcd {
 namespace {
 
@@ -88,7 +90,7 @@ void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
     v1::LockIncident* out = wire->add_incidents();
     out->set_kind(static_cast<v1::LockIncident::Kind>(incident.kind));
     out->set_name(incident.lock);
-    out->set_time_ms(incident.wall_time_ns / 1'000'000);
+    out->set_time_ms(NsToMs(incident.wall_time_ns));
     out->set_user(incident.user);
     out->set_who(incident.actor);
     out->set_why(incident.reason);

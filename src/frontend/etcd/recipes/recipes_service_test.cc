@@ -8,14 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "etcd/v3election.pb.h"
 #include "etcd/v3lock.pb.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
 namespace {
-
-constexpr std::uint64_t kSecond = 1'000'000'000;
 
 // A call that may wait.
 struct Pending {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "base/time_units.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
@@ -14,8 +15,6 @@ using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 using etcdserverpb::WatchResponse;
 using mvccpb::Event;
-
-constexpr std::uint64_t kMinute = 60'000'000'000;
 
 // One watch stream as a client sees it.
 class Stream {

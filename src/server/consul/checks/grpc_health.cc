@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 
 namespace quorate::server::consul {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 // The request and the response have one field each, so they are encoded by hand.
 constexpr std::uint8_t kServiceField = 0x0a;
 constexpr std::string_view kStatusIsServing = "\x08\x01";
-constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = 3'600'000'000'000, .max_message_bytes = 4096};
+constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = kHour, .max_message_bytes = 4096};
 
 }  // namespace
 

@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/quantities.h"
 #include "base/stable_hash.h"
+#include "base/time_units.h"
 #include "env/scoped_timer.h"
 
 namespace quorate::server::consul {
 namespace {
 
-constexpr std::uint64_t kDefaultIntervalNs = 10 * kNsPerSecond;
-constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kNsPerSecond;
-constexpr std::uint64_t kOutputRefreshNs = 300 * kNsPerSecond;
-constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
+constexpr std::uint64_t kDefaultIntervalNs = 10 * kSecond;
+constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kSecond;
+constexpr std::uint64_t kOutputRefreshNs = 300 * kSecond;
+constexpr std::uint64_t kSpreadPerCheckNs = 10 * kMillisecond;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
   }
   std::uint64_t interval_ns() const {
     return definition.interval_ns == 0 ? kDefaultIntervalNs
-                                       : std::clamp(definition.interval_ns, kNsPerSecond, kIntervalNsMax);
+                                       : std::clamp(definition.interval_ns, kSecond, kIntervalNsMax);
   }
   // Counts one result, and returns true if enough consecutive results agree.
   bool CountTowardsThreshold(bool failed) {

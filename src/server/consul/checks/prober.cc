@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/quantities.h"
+#include "base/time_units.h"
 #include "base/utf8.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
@@ -20,8 +20,8 @@ namespace {
 using coord::consul::kCritical;
 using coord::consul::kPassing;
 
-constexpr std::uint64_t kProbeTimeoutNs = 10 * kNsPerSecond;
-constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kNsPerSecond;
+constexpr std::uint64_t kProbeTimeoutNs = 10 * kSecond;
+constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kSecond;
 constexpr std::int64_t kProbeOutputBytes = 4096;
 constexpr int kTooManyRequests = 429;
 

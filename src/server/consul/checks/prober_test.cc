@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "base/quantities.h"
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 #include "env/posix/asio_executor.h"
 #include "net/http/http_server.h"
@@ -40,9 +40,9 @@ TEST_F(ProberTest, HttpCheckPassesOn2xxWarnsOn429AndIsOtherwiseCritical) {
   for (const auto& [http_status, health] : cases) {
     http_status_ = http_status;
     std::optional<CheckResult> result;
-    const auto probe = prober.Start({.http = "http://" + address_, .timeout_ns = 60 * kNsPerSecond},
+    const auto probe = prober.Start({.http = "http://" + address_, .timeout_ns = 60 * kSecond},
                                     [&](CheckResult outcome) { result = std::move(outcome); });
-    ASSERT_TRUE(loop_.RunUntil([&] { return result.has_value(); }, 120 * kNsPerSecond));
+    ASSERT_TRUE(loop_.RunUntil([&] { return result.has_value(); }, 120 * kSecond));
     EXPECT_EQ(result->status, health) << http_status;
     EXPECT_TRUE(result->output.ends_with("Output: details")) << result->output;
   }
@@ -52,11 +52,11 @@ TEST_F(ProberTest, UnansweredProbeBecomesCriticalOnlyAfterItsTimeout) {
   env::ManualExecutor timers;  // The reactor never runs, so the connection attempt stays pending.
   Prober prober(reactor_, timers, *net::ParseNetworks("127.0.0.1"));
   std::optional<CheckResult> result;
-  const auto probe = prober.Start({.tcp = address_, .timeout_ns = 3000 * kNsPerSecond},
+  const auto probe = prober.Start({.tcp = address_, .timeout_ns = 3000 * kSecond},
                                   [&](CheckResult outcome) { result = std::move(outcome); });
-  timers.RunFor(1000 * kNsPerSecond);
+  timers.RunFor(1000 * kSecond);
   EXPECT_FALSE(result.has_value());
-  timers.RunFor(2001 * kNsPerSecond);
+  timers.RunFor(2001 * kSecond);
   ASSERT_TRUE(result.has_value());
   EXPECT_EQ(result->status, "critical");
   EXPECT_EQ(result->output, "TCP connect " + address_ + ": no answer in time");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/consul/indexes.h"
 #include "frontend/consul/routes/prepared_query.h"
 
@@ -97,7 +98,7 @@ std::optional<dns::QueryResult> CatalogDirectory::RunQuery(std::string_view name
   dns::QueryResult selection{query->service, {}};
   selection.near = query->near == "_agent" ? options_.own_node : query->near;
   if (const Result<std::uint64_t> ttl_ns = ParseDuration(query->dns_ttl); ttl_ns.ok()) {
-    selection.ttl = std::min<std::uint64_t>(*ttl_ns / kNsPerSecond, INT32_MAX);
+    selection.ttl = std::min<std::uint64_t>(*ttl_ns / kSecond, INT32_MAX);
   }
   const Rights rights = query->token.empty() ? inputs_.rights : RightsOf(query->token);
   if (rights->CanSeeAnyInstance()) selection.instances = ToDns(frontend::consul::RunQuery(store(), *query), *rights);

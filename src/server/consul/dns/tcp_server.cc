@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/time_units.h"
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 
@@ -30,7 +31,7 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
 
  private:
   static constexpr std::size_t kLengthBytes = 2, kReadChunkBytes = 4096;
-  static constexpr std::uint64_t kIdleTimeoutNs = 10'000'000'000;
+  static constexpr std::uint64_t kIdleTimeoutNs = 10 * kSecond;
 
   void OnTimer() override { Close(); }
 

@@ -10,6 +10,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include "base/time_units.h"
+
 namespace quorate::server::consul {
 
 class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
@@ -40,7 +42,7 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
   static constexpr std::size_t kBatchSize = 32;
   static constexpr int kSocketBufferBytes = 1 << 20;
   static constexpr int kPendingRepliesMax = 1000;
-  static constexpr std::uint64_t kBatchNsMax = 50'000'000;
+  static constexpr std::uint64_t kBatchNsMax = 50 * kMillisecond;
 
   struct Slot {
     sockaddr_in6 from;

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim::consul {

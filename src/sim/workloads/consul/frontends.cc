@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time_units.h"
 #include "frontend/consul/api.h"
 #include "sim/core/history.h"
 

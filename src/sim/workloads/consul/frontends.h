@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 
+#include "base/time_units.h"
 #include "net/http/http_server.h"
 #include "sim/world/cluster.h"
 

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/time_units.h"
 #include "frontend/consul/input.h"
 #include "sim/core/history.h"
 

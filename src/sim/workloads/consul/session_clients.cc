@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "frontend/consul/input.h"
 #include "sim/checkers/consul_model.h"
 #include "sim/core/history.h"

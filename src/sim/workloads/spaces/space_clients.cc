@@ -1,5 +1,6 @@
 #include "sim/workloads/spaces/space_clients.h"
 
+#include "base/time_units.h"
 #include "sim/checkers/space_monitors.h"
 
 namespace quorate::sim {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "base/time_units.h"
 #include "sim/world/space_runtime.h"
 
 namespace quorate::sim {

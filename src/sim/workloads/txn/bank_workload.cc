@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "sim/world/space_runtime.h"
 
 namespace quorate::sim::cross_space {

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/txn/participant.h"
 #include "sim/workloads/spaces/operator.h"
 #include "sim/workloads/txn/bank_workload.h"

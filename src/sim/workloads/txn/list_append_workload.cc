@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/prefix.h"
+#include "base/time_units.h"
 #include "coord/errors.h"
 
 namespace quorate::sim::cross_space {

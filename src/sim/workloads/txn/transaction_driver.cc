@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/time_units.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/world/space_runtime.h"
 #include "spaces/txn/ledger_participant.h"

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "base/crc32c.h"
+#include "base/time_units.h"
 #include "coord/txn/participant.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::sim::zookeeper {
 namespace {
 

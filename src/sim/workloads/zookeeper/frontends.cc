@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/time_units.h"
+
 namespace quorate::sim::zookeeper {
 
 using frontend::zookeeper::Connection;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/time_units.h"
 #include "sim/core/scheduler.h"
 
 namespace quorate::sim::zookeeper {
