@@ -76,7 +76,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/consul.py
 	@bench/dns.py
 	@bench/spaces.py
-	@bench/across.py
+	@bench/cross_space.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

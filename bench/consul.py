@@ -25,9 +25,9 @@ import time
 import typing
 
 sys.dont_write_bytecode = True
+from harness.bench import servers  # noqa: E402
 import locks  # noqa: E402
 
-servers = locks.servers
 CONSUL = servers.ROOT / "build/consul/usr/bin/consul"
 CONNECTIONS, KEYS, VALUE = 64, 1000, 100 * "x"
 MANY, CHECKS_OF_SERVICE, RENEW_SECONDS, RENEWERS = 10_000, 100, 10, 20
@@ -47,17 +47,17 @@ function done(all) print(all.requests, all.duration, all.errors.status + all.err
 def call(connection: http.client.HTTPConnection, method: str, path: str, body: str | None = None) -> bytes:
     connection.request(method, f"/v1/{path}", body and body.encode())
     answer = connection.getresponse()
-    said = answer.read()
+    output = answer.read()
     if answer.status != 200:
-        raise OSError(f"{method} {path}: {answer.status} {said!r}")
-    return said
+        raise OSError(f"{method} {path}: {answer.status} {output!r}")
+    return output
 
 
 def connect(address: str) -> contextlib.closing[http.client.HTTPConnection]:
     return contextlib.closing(http.client.HTTPConnection(address, timeout=servers.PATIENCE_SECONDS))
 
 
-class Datacenter(servers.Cluster):  # type: ignore[misc, name-defined]
+class Datacenter(servers.Cluster):  # type: ignore[misc]
     """`clients` are the ports of the HTTP API."""
 
     def healthy(self, client: str) -> bool:
@@ -93,10 +93,10 @@ def wrk(cluster: Datacenter, request: str, seconds: int) -> locks.Figure:
     script, url = cluster.directory / "load.lua", f"http://{cluster.leading()}"
     script.write_text(SCRIPT % (time.monotonic_ns(), len(VALUE), VALUE, request))
     before = cluster.cpu_seconds()
-    said = subprocess.check_output(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "-s", script, url], text=True)
-    answered, microseconds, failed = map(int, said.split()[-3:])
+    output = subprocess.check_output(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "-s", script, url], text=True)
+    answered, microseconds, failed = map(int, output.split()[-3:])
     if failed or not answered:
-        sys.exit(f"{cluster.name} fails requests:\n{said}")
+        sys.exit(f"{cluster.name} fails requests:\n{output}")
     return locks.Figure(answered * 1e6 / microseconds, (cluster.cpu_seconds() - before) * 1e6 / answered)
 
 
@@ -132,8 +132,8 @@ def checks(cluster: Datacenter) -> tuple[float, str]:
 
     with connect(cluster.clients[0]) as connection:
         for first in range(0, MANY, CHECKS_OF_SERVICE):
-            its = [{"CheckID": f"c{first + n}", "TTL": "5m", "Status": "passing"} for n in range(CHECKS_OF_SERVICE)]
-            call(connection, "PUT", "agent/service/register", json.dumps({"Name": f"s{first}", "Checks": its}))
+            definitions = [{"CheckID": f"c{first + n}", "TTL": "5m", "Status": "passing"} for n in range(CHECKS_OF_SERVICE)]
+            call(connection, "PUT", "agent/service/register", json.dumps({"Name": f"s{first}", "Checks": definitions}))
     begun, before = time.monotonic(), cluster.cpu_seconds()
     with concurrent.futures.ThreadPoolExecutor(RENEWERS) as threads:
         renewed = sum(threads.map(renew, range(RENEWERS)))

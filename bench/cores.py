@@ -10,7 +10,6 @@ import argparse
 import contextlib
 import dataclasses
 import datetime
-import importlib
 import json
 import pathlib
 import statistics
@@ -21,9 +20,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 sys.dont_write_bytecode = True
+from harness.bench import servers  # noqa: E402
 import slices  # noqa: E402
 
-servers: Any = importlib.import_module("servers")  # which has no types
 REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # what a server chooses on so many cores
 PLOT = servers.ROOT / "docs/reference/cores.svg"
 Table = list[list[str]]
@@ -58,7 +57,7 @@ class Bench:
         return of
 
     @contextlib.contextmanager
-    def up(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None) -> Iterator[list[Any]]:
+    def started(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None) -> Iterator[list[Any]]:
         """Quorate, and etcd or a Quorate with `other` reactors."""
         with contextlib.ExitStack() as stack:
             clusters = []
@@ -67,7 +66,7 @@ class Bench:
                 name = "etcd" if reactors is None else "quorate"
                 clusters.append(stack.enter_context(servers.Cluster(name, nodes, data, self.command(cores, reactors))))
                 for process in clusters[-1].processes:
-                    stack.enter_context(slices.held(process.pid, cores, percent))
+                    stack.enter_context(slices.limited(process.pid, cores, percent))
             yield clusters
 
     def medians(self, clusters: list[Any], load: str, field: str = "ops_per_s", tls: bool = False, longer: int = 1) -> list[float]:
@@ -111,7 +110,7 @@ def plot(measured: dict[str, dict[int, list[float]]], names: list[str]) -> str:
 def growth(bench: Bench) -> Table:
     measured: dict[str, dict[int, list[float]]] = {"put": {}, "get": {}}
     for cores in REACTORS:
-        with bench.up(cores) as clusters:
+        with bench.started(cores) as clusters:
             for op, rates in measured.items():
                 rates[cores] = bench.medians(clusters, f"{op} --conns 256 --keys 1000")
     if bench.writes:
@@ -124,7 +123,7 @@ def growth(bench: Bench) -> Table:
 
 def eight(bench: Bench) -> Table:
     table = [bench.head("one node, 8 x 12 %")]
-    with bench.up(8) as clusters:
+    with bench.started(8) as clusters:
         for title, shape, tls, targets in (("64 connections", "--conns 64", False, (2, 3)),
                                            ("8 connections with 32 in flight", "--conns 8 --inflight 32", False, (3, 4)),
                                            ("the same with TLS", "--conns 8 --inflight 32", True, (2, 3))):
@@ -134,20 +133,20 @@ def eight(bench: Bench) -> Table:
 
 
 def watchers(bench: Bench) -> Table:
-    with bench.up(8) as clusters:
+    with bench.started(8) as clusters:
         rates = bench.medians(clusters, "watch --watches 10000", "events_per_s", longer=3)
     return [bench.head("one node, 8 x 12 %"), row("events/s, 10,000 watchers on one key, a connection each", rates, 10)]
 
 
 def three(bench: Bench) -> Table:
-    with bench.up(4, nodes=3, percent=10) as clusters:
+    with bench.started(4, nodes=3, percent=10) as clusters:
         return [bench.head("three nodes, 4 x 10 % each"),
                 *(row(f"{op}s/s, 256 connections", bench.medians(clusters, f"{op} --conns 256 --keys 1000")) for op in ("put", "get"))]
 
 
 def alone(bench: Bench) -> Table:
     table = [["one connection, 8 x 12 %, p50 ms", f"`--reactors {REACTORS[8]}`", "`--reactors 0`"]]
-    with bench.up(8, other=0) as clusters:
+    with bench.started(8, other=0) as clusters:
         for op, tls in (("put", False), ("get", False), ("get", True)):
             times = bench.medians(clusters, f"{op} --conns 1 --keys 100", "p50_ms", tls)
             table.append([op + (" with TLS" if tls else ""), *(f"{ms:.3f}" for ms in times)])

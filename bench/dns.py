@@ -16,10 +16,10 @@ import sys
 import tempfile
 
 sys.dont_write_bytecode = True
+from harness.bench import servers  # noqa: E402
 import consul  # noqa: E402
 import locks  # noqa: E402
 
-servers = locks.servers
 CLIENTS, SERVICES, INSTANCES, NODES, AT_ONCE = 64, 1000, 10, 500, 64
 DNS_HOST = "127.0.0.3"  # with the port's number of the HTTP API
 
@@ -54,11 +54,11 @@ def dnsperf(cluster: consul.Datacenter, kind: str, seconds: int) -> locks.Figure
     questions = cluster.directory / "questions"
     questions.write_text("".join(f"s{n}.service.consul {kind}\n" for n in range(SERVICES)))
     before = cluster.cpu_seconds()
-    said = subprocess.check_output(["dnsperf", f"-s{DNS_HOST}", f"-p{port(cluster)}", f"-d{questions}", "-e", f"-c{CLIENTS}", f"-q{CLIENTS}",
-                                    f"-l{seconds}"], text=True)
-    found = re.search(r"Queries lost: +0 .*NOERROR (\d+) \(100.*Queries per second: +([\d.]+)", said, re.DOTALL)
+    output = subprocess.check_output(["dnsperf", f"-s{DNS_HOST}", f"-p{port(cluster)}", f"-d{questions}", "-e", f"-c{CLIENTS}", f"-q{CLIENTS}",
+                                      f"-l{seconds}"], text=True)
+    found = re.search(r"Queries lost: +0 .*NOERROR (\d+) \(100.*Queries per second: +([\d.]+)", output, re.DOTALL)
     if not found:
-        sys.exit(f"{cluster.name} fails questions:\n{said}")
+        sys.exit(f"{cluster.name} fails questions:\n{output}")
     return locks.Figure(float(found[2]), (cluster.cpu_seconds() - before) * 1e6 / int(found[1]))
 
 

@@ -9,7 +9,6 @@ alternate, the median of each counts. A lone client speaks to the leader, more a
 import argparse
 import datetime
 import functools
-import importlib
 import json
 import os
 import pathlib
@@ -21,7 +20,7 @@ import tempfile
 import typing
 
 sys.dont_write_bytecode = True
-servers: typing.Any = importlib.import_module("servers")  # which has no types
+from harness.bench import servers  # noqa: E402
 
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
 LOADS = {"one client, free lock": (1, 1), "64 contenders, one lock": (64, 1), "1,000 locks, 64 clients": (64, 1000)}
@@ -100,30 +99,30 @@ def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, *words: ob
 
 def medians(rounds: int, *loads: typing.Callable[[], Figure]) -> list[Figure]:
     measured = [[load() for load in loads] for _ in range(rounds)]
-    return [Figure(statistics.median(one.rate for one in its), statistics.median(one.cpu_us for one in its)) for its in zip(*measured)]
+    return [Figure(statistics.median(one.rate for one in column), statistics.median(one.cpu_us for one in column)) for column in zip(*measured)]
 
 
 def table(nodes: int, program: pathlib.Path, seconds: float, rounds: int) -> typing.Iterator[str]:
     directory, (name, binary) = program.parent / str(nodes), servers.etcds()[-1]
     with (servers.Cluster("Quorate", nodes, directory / "quorate", servers.quorate_command) as quorate,
           servers.Cluster(name, nodes, directory / "etcd", servers.etcd_command(binary)) as etcd,
-          ZooKeeper(nodes, directory / "zookeeper") as keeper):
+          ZooKeeper(nodes, directory / "zookeeper") as zookeeper):
         for load in LOADS.values():
-            recipe(program, keeper, JIT_SECONDS, *load)
-        yield f"| nodes: {nodes} | Quorate | {name} | {keeper.name} | times etcd's | times ZooKeeper's | CPU ratio to the lower |"
+            recipe(program, zookeeper, JIT_SECONDS, *load)
+        yield f"| nodes: {nodes} | Quorate | {name} | {zookeeper.name} | times etcd's | times ZooKeeper's | CPU ratio to the lower |"
         yield "|---|---|---|---|---|---|---|"
         ours = functools.partial(bench, quorate, seconds)
         for title, (clients, locks) in LOADS.items():
             words = f"locks --clients {clients} --locks {locks}"
             puts = [lambda: ours("put --conns 1")] if clients > locks else []
             q, e, z, *lone = medians(rounds, lambda: ours(words), lambda: bench(etcd, seconds, words + " --v3lock"),
-                                     lambda: recipe(program, keeper, seconds, clients, locks), *puts)
+                                     lambda: recipe(program, zookeeper, seconds, clients, locks), *puts)
             yield (f"| {title} | {cell(q)} | {cell(e)} | {cell(z)} | {q.rate / e.rate:.1f} | {q.rate / z.rate:.1f} | "
                    f"{q.cpu_us / min(e.cpu_us, z.cpu_us):.2f} |")
             if lone:
-                handovers = f"The one lock changes hands {q.rate / lone[0].rate:.2f} times per put of a single connection ({lone[0].rate:,.0f}/s)."
+                summary = f"The one lock changes hands {q.rate / lone[0].rate:.2f} times per put of a single connection ({lone[0].rate:,.0f}/s)."
         few, many = medians(rounds, lambda: ours("locks --clients 11 --conns 11"), lambda: ours("locks --clients 10001 --conns 11"))
-        yield f"\n{handovers} With ten waiters: {cell(few)}; with 10,000: {cell(many)}."
+        yield f"\n{summary} With ten waiters: {cell(few)}; with 10,000: {cell(many)}."
 
 
 def cell(figure: Figure) -> str:

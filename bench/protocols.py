@@ -20,7 +20,7 @@ import time
 import urllib.request
 
 sys.dont_write_bytecode = True
-import servers  # noqa: E402
+from harness.bench import servers  # noqa: E402
 
 BEGIN, END = "<!-- protocols: written by bench/protocols.py -->", "<!-- end of protocols -->"
 NODES = 3

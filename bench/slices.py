@@ -25,7 +25,7 @@ def limit(group: pathlib.Path, percent: int) -> None:
         (group / "cpu.cfs_quota_us").write_text(str(quota))
 
 
-def hold_new_threads(whole: pathlib.Path, pid: int, percent: int) -> None:
+def limit_new_threads(whole: pathlib.Path, pid: int, percent: int) -> None:
     for thread in set(os.listdir(f"/proc/{pid}/task")) - set(os.listdir(whole)):
         group = whole / thread
         group.mkdir()
@@ -43,25 +43,25 @@ def group_of(pid: int) -> pathlib.Path:
 
 
 @contextlib.contextmanager
-def held(pid: int, slices: int, percent: int) -> Iterator[None]:
+def limited(pid: int, slices: int, percent: int) -> Iterator[None]:
     former = group_of(pid)
     whole = TOP / f"quorate-bench-{pid}"
-    over = threading.Event()
+    stop = threading.Event()
 
     def follow() -> None:
-        while not over.wait(0.05):
-            hold_new_threads(whole, pid, percent)
+        while not stop.wait(0.05):
+            limit_new_threads(whole, pid, percent)
 
     follower = threading.Thread(target=follow)
     whole.mkdir()
     try:
         limit(whole, slices * percent)
         (whole / "cgroup.procs").write_text(str(pid))
-        hold_new_threads(whole, pid, percent)
+        limit_new_threads(whole, pid, percent)
         follower.start()
         yield
     finally:
-        over.set()
+        stop.set()
         if follower.is_alive():
             follower.join()
         with contextlib.suppress(ProcessLookupError):

@@ -11,7 +11,6 @@ import concurrent.futures
 import contextlib
 import datetime
 import http.client
-import importlib
 import json
 import pathlib
 import selectors
@@ -25,22 +24,22 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 sys.dont_write_bytecode = True
+from harness.bench import servers  # noqa: E402
 import slices  # noqa: E402
 
-servers: Any = importlib.import_module("servers")  # which has no types
 PUT = {"key": base64.b64encode(b"key").decode(), "value": base64.b64encode(b"value").decode()}
 Rows = Iterator[tuple[str, str, str, bool]]  # what, measured, target, met
 
 
 @contextlib.contextmanager
-def up(nodes: int, command: Callable[[Any, int], list[str]] = servers.quorate_command) -> Iterator[Any]:
+def started(nodes: int, command: Callable[[Any, int], list[str]] = servers.quorate_command) -> Iterator[Any]:
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
         with servers.Cluster("a server", nodes, pathlib.Path(directory) / "data", command) as cluster:
             yield cluster
 
 
 def call(address: str, path: str, body: dict[str, Any], space: str = "default") -> Any:
-    """Until it is answered well."""
+    """Retries the request until it succeeds, and returns the response."""
     end = time.monotonic() + servers.PATIENCE_SECONDS
     while time.monotonic() < end:
         with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(address)) as connection:
@@ -96,7 +95,7 @@ def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
 
 def idle(_: argparse.Namespace) -> Rows:
     settling = 15  # seconds until what served the first requests is given back
-    with up(3) as cluster:
+    with started(3) as cluster:
         bare, before_mib = percent_of_a_core(cluster.processes), cluster.resident_mib()
         began = time.monotonic()
         names = create(cluster, 1000)
@@ -125,9 +124,9 @@ def busy(arguments: argparse.Namespace) -> Rows:
     for title, nodes, reactors, target in (("one node", 1, 0, 0.9), ("three nodes", 3, 0, 0.7), ("one node, 8 x 12 %", 1, 6, 1.4)):
         if reactors and not slices.available():
             continue
-        with up(nodes, lambda of, i: [*servers.quorate_command(of, i), "--reactors", str(reactors)]) as cluster:
+        with started(nodes, lambda of, i: [*servers.quorate_command(of, i), "--reactors", str(reactors)]) as cluster:
             create(cluster, 100)
-            with slices.held(cluster.processes[0].pid, 8, 12) if reactors else contextlib.nullcontext():
+            with slices.limited(cluster.processes[0].pid, 8, 12) if reactors else contextlib.nullcontext():
                 rounds = [[load(cluster, puts + spaces)["ops_per_s"] for spaces in ("100", "1")] for _ in range(arguments.rounds)]
         many, one = (statistics.median(column) for column in zip(*rounds))
         yield (f"puts/s of 100 spaces and of one, 256 connections, {title}", f"{many:,.0f} / {one:,.0f} = {many / one:.2f}", f"{target}",
@@ -154,10 +153,10 @@ def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float
 
 def etcds(_: argparse.Namespace) -> Rows:
     name, etcd = servers.etcds()[-1]
-    with up(1) as cluster:
+    with started(1) as cluster:
         ours = footprint([cluster], [(cluster, space) for space in create(cluster, 10)])
     with contextlib.ExitStack() as stack:
-        ten = [stack.enter_context(up(1, servers.etcd_command(etcd))) for _ in range(10)]
+        ten = [stack.enter_context(started(1, servers.etcd_command(etcd))) for _ in range(10)]
         theirs = footprint(ten, [(one, "default") for one in ten])
     for what, mine, other in zip(("memory, MiB", "disk, MiB", "start, s"), ours, theirs):
         yield f"10 spaces and 10 times {name}, 10,000 keys each: {what}", f"{mine:.4g} / {other:.4g} = {mine / other:.2f}", "0.2", 5 * mine <= other

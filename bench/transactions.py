@@ -8,7 +8,6 @@ One store and both databases side by side on one disk, rounds alternate, the med
 """
 import argparse
 import datetime
-import importlib
 import os
 import pathlib
 import shutil
@@ -19,10 +18,8 @@ import tempfile
 import typing
 
 sys.dont_write_bytecode = True
-servers: typing.Any = importlib.import_module("servers")  # which has no types
-
-sys.path.insert(0, str(servers.ROOT / "tests/transactions"))
-import databases  # noqa: E402
+from harness import databases  # noqa: E402
+from harness.bench import servers  # noqa: E402
 
 BEGIN, END = "<!-- transactions: written by bench/transactions.py -->", "<!-- end of transactions -->"
 PROGRAM = pathlib.Path(os.environ.get("QUORATE_TRANSACTIONS_BENCH", servers.QUORATE.parent / "transactions_bench"))
@@ -32,7 +29,7 @@ def measure(store: typing.Any, orders: databases.Postgres, stock: databases.Mari
             arguments: argparse.Namespace) -> dict[str, list[float]]:
     """{kind: (operations a second, median ms)}"""
     for one in (orders, stock):
-        one.ask("DELETE FROM account; INSERT INTO account VALUES " + ", ".join(f"({i}, 100000000)" for i in range(1, clients + 1)))
+        one.query("DELETE FROM account; INSERT INTO account VALUES " + ", ".join(f"({i}, 100000000)" for i in range(1, clients + 1)))
     done = subprocess.run([PROGRAM, store.clients[0], f"host=127.0.0.1 port={orders.port} user=shop dbname=shop", str(stock.port), str(clients),
                            str(arguments.seconds), str(arguments.rounds)], stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:

@@ -10,7 +10,6 @@ import argparse
 import contextlib
 import datetime
 import functools
-import importlib
 import itertools
 import os
 import pathlib
@@ -23,11 +22,9 @@ import time
 import typing
 
 sys.dont_write_bytecode = True
+from harness.bench import servers  # noqa: E402
+from harness.zookeeper import wire as zk  # noqa: E402
 import locks  # noqa: E402
-
-servers = locks.servers
-sys.path.append(str(servers.ROOT / "tests/zookeeper"))
-zk: typing.Any = importlib.import_module("wire")  # which has no types
 
 SESSIONS, SESSION_SECONDS = 10_000, 30
 HEAP_STEP, STALL_SECONDS = 1.15, 10
@@ -82,9 +79,9 @@ class Bench(typing.NamedTuple):
 
 
 def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], locks.Figure]) -> Lines:
-    with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as keeper:
-        load(keeper, bench.options.warmup * bench.nodes)
-        q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, keeper)))
+    with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
+        load(zookeeper, bench.options.warmup * bench.nodes)
+        q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, zookeeper)))
     yield f"| {title}, a second (CPU for each) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 
 
@@ -112,12 +109,12 @@ def filled_mib(ensemble: Ensemble, znodes: int) -> float:
     def path(n: int) -> str:
         return f"/{n // 1000}/{n:010}"
 
-    with zk.Connection(ensemble.clients[0], patience=STALL_SECONDS) as client:
+    with zk.Connection(ensemble.clients[0], timeout=STALL_SECONDS) as client:
         client.all_ok(zk.create(f"/{n}") for n in range(znodes // 1000))
         for first in range(0, znodes, 500):  # not in multis: ZooKeeper keeps its last 500 transactions in the heap
             client.all_ok(zk.create(path(n), os.urandom(100)) for n in range(first, first + 500))
     for address in ensemble.clients:
-        with zk.Connection(address, patience=STALL_SECONDS) as client:
+        with zk.Connection(address, timeout=STALL_SECONDS) as client:
             client.all_ok([zk.sync(), *(zk.get_data(path(n)) for n in range(0, znodes, 100))])
     return float(ensemble.resident_mib())
 
@@ -127,8 +124,8 @@ def memory(znodes: int, bench: Bench) -> Lines:
         ours = filled_mib(quorate, znodes)
     for step in range(20):
         heap = round(znodes * 350 * HEAP_STEP**step / 2**20)
-        with bench.started(locks.ZooKeeper, f"-Xmx{heap}m") as keeper, contextlib.suppress(OSError):
-            theirs = filled_mib(keeper, znodes)
+        with bench.started(locks.ZooKeeper, f"-Xmx{heap}m") as zookeeper, contextlib.suppress(OSError):
+            theirs = filled_mib(zookeeper, znodes)
             yield line(f"MiB with {znodes:,} znodes of 100 bytes (smallest heap: {heap} MiB{'' if step else ' or less'})", ours, theirs)
             return
     sys.exit("ZooKeeper serves them with no heap")
@@ -164,8 +161,8 @@ def idle_and_expiring(ensemble: Ensemble) -> tuple[float, float]:
 def sessions(bench: Bench) -> Lines:
     with bench.started(Quorate) as quorate:
         ours = idle_and_expiring(quorate)
-    with bench.started(locks.ZooKeeper, "-Xms32m -Xmx1g") as keeper:
-        theirs = idle_and_expiring(keeper)
+    with bench.started(locks.ZooKeeper, "-Xms32m -Xmx1g") as zookeeper:
+        theirs = idle_and_expiring(zookeeper)
     yield line(f"KiB for each of {SESSIONS:,} idle sessions", ours[0], theirs[0])
     yield line("seconds to end them when all expire at once", ours[1], theirs[1])
 
@@ -184,7 +181,7 @@ def gap_ms(ensemble: Ensemble) -> float:
             break
         time.sleep(0.002)
         with contextlib.suppress(OSError):
-            client = zk.Connection(next(followers), client.session, zxid=client.zxid, patience=1)
+            client = zk.Connection(next(followers), client.session, zxid=client.zxid, timeout=1)
     milliseconds = (time.monotonic() - killed) * 1000
     ensemble.processes[leader].wait()
     servers.Cluster.start(ensemble, leader)
@@ -195,9 +192,9 @@ def gap_ms(ensemble: Ensemble) -> float:
 
 def gap(bench: Bench) -> Lines:
     if bench.nodes > 1:
-        with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as keeper:
-            rounds = [(gap_ms(quorate), gap_ms(keeper)) for _ in range(1 + bench.options.rounds)][1:]
-        yield line("ms without a write after kill -9 of the leader", *(statistics.median(its) for its in zip(*rounds)))
+        with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
+            rounds = [(gap_ms(quorate), gap_ms(zookeeper)) for _ in range(1 + bench.options.rounds)][1:]
+        yield line("ms without a write after kill -9 of the leader", *(statistics.median(column) for column in zip(*rounds)))
 
 
 ROWS: dict[str, typing.Callable[[Bench], Lines]] = {

@@ -5,13 +5,10 @@ import json
 import pathlib
 import socket
 import subprocess
-import sys
 
-from secured import PATIENCE_SECONDS, QUORATE, Cluster, SecuredMember, Security, exchange, free_ports, run, wait_for
-from cluster import ETCDCTL
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "spaces"))
-from fleet import Fleet  # noqa: E402
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.spaces import SpacesCluster
+from secured import SecuredMember, Security, exchange
 
 ETCD = pathlib.Path(ETCDCTL).with_name("etcd")
 FRIEND, STRANGER = "http://friend.test:80", "http://stranger.test:80"
@@ -19,7 +16,7 @@ RESTRICTIONS = ("--cors", FRIEND, "--host-whitelist", "127.0.0.1,known.test,::1"
 ONLY_ACCESS = ("--ignore", "slow-disk,room,descriptors,backup,one-place,even-voters")
 
 
-def ask(address, method, path, host, origin=None, more=""):
+def send(address, method, path, host, origin=None, more=""):
     """Returns the status of the response, and the origin that it allows."""
     body = '{"key":"YQ==","create_request":{"key":"YQ=="}}' if method == "POST" else ""
     head = f"{method} {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {len(body)}\r\n{more}" + (f"Origin: {origin}\r\n" if origin else "")
@@ -33,7 +30,7 @@ def parse_head(lines):
     return int(lines[0].split()[1]), fields.get("access-control-allow-origin")
 
 
-def ask_with_curl(url, *flags):
+def send_with_curl(url, *flags):
     done = subprocess.run(["curl", "-si", "--noproxy", "*", "-d", '{"key":"YQ=="}', *map(str, flags), url + "/v3/kv/range"], capture_output=True,
                           text=True, check=True, timeout=PATIENCE_SECONDS)
     assert done.stdout.startswith("HTTP/2"), done
@@ -45,7 +42,7 @@ def answers_of(address):
     requests = [("POST", "/v3/kv/range", ""), ("POST", "/v3beta/kv/range", ""), ("POST", "/v3/watch", ""), ("OPTIONS", "/v3/kv/put", ""),
                 ("GET", "/health", ""), ("GET", "/version", ""), ("GET", "/nothing", ""), ("GET", "/v3/watch", websocket)]
     hosts = ["127.0.0.1:1", "known.test", "[::1]:1", "other.test:1", "known.test.other.test"]
-    return {(method, path, host, origin): ask(address, method, path, host, origin, more)
+    return {(method, path, host, origin): send(address, method, path, host, origin, more)
             for (method, path, more), host, origin in itertools.product(requests, hosts, (None, FRIEND, STRANGER))}
 
 
@@ -71,17 +68,17 @@ def restrictions_hold_on_worker_threads_http2_and_the_other_ports():
             address = member.at[listener]
             for host, origin, expected in [("known.test", FRIEND, (200, FRIEND)), ("known.test", STRANGER, (200, None)),
                                            ("other.test", FRIEND, (421, None))]:
-                assert ask(address, "POST", "/v3/kv/range", host, origin) == expected, (listener, host, origin)
-                assert ask_with_curl(f"http://{address}", "--http2-prior-knowledge", "-H", f"Host: {host}", "-H", f"Origin: {origin}") == expected
+                assert send(address, "POST", "/v3/kv/range", host, origin) == expected, (listener, host, origin)
+                assert send_with_curl(f"http://{address}", "--http2-prior-knowledge", "-H", f"Host: {host}", "-H", f"Origin: {origin}") == expected
 
 
 def the_host_whitelist_does_not_apply_to_tls_or_the_metrics_port():
     with SecuredMember(Security(tls=True, as_etcd=True, flags=("--host-whitelist", "known.test"))) as member:
         with member.http("etcd", True) as connection:
             assert exchange(connection, "GET", "/health")[0] == 200
-        assert ask_with_curl(f"https://{member.at['etcd']}", "--http2", "--cacert", member.ca.file) == (200, "*")
-        assert ask(member.at["metrics"], "GET", "/livez", "other.test")[0] == 200
-        assert ask(member.at["admin"], "GET", "/livez", "other.test")[0] == 421
+        assert send_with_curl(f"https://{member.at['etcd']}", "--http2", "--cacert", member.ca.file) == (200, "*")
+        assert send(member.at["metrics"], "GET", "/livez", "other.test")[0] == 200
+        assert send(member.at["admin"], "GET", "/livez", "other.test")[0] == 421
 
 
 def none_closes_a_port():
@@ -102,12 +99,12 @@ def access_findings(endpoint, *flags):
 
 
 def wait_for_findings(endpoint, status, *headlines, flags=()):
-    def look():
+    def poll():
         actual, findings = access_findings(endpoint, *flags)
         if (actual, set(findings)) != (status, set(headlines)):
             raise ValueError(actual, list(findings))
         return findings
-    return wait_for(headlines, look)
+    return wait_for(headlines, poll)
 
 
 def consul_acls_warn_until_the_other_ports_are_closed():
@@ -132,22 +129,22 @@ def consul_acls_warn_until_the_other_ports_are_closed():
 
 
 def spaces_of_other_members_are_grouped_and_their_names_withheld():
-    with Fleet(2) as fleet:
-        n1 = fleet.members[0]
+    with SpacesCluster(2) as cluster:
+        n1 = cluster.members[0]
         for name in "abcdefg":
-            fleet.create(name, "--on", "n2")
+            cluster.create(name, "--on", "n2")
         default_open, others_open = (f"{spaces}: open to anyone who can connect" for spaces in ("space default", "spaces a, b, c, d, e and others"))
         wait_for_findings(n1.etcd, 0, default_open, others_open)
 
-        fleet.call("auth/user/add", {"name": "root", "options": {"no_password": True}}, "g")
-        fleet.quorate("auth", "enable", "--space", "g")
+        cluster.call("auth/user/add", {"name": "root", "options": {"no_password": True}}, "g")
+        cluster.quorate("auth", "enable", "--space", "g")
         warning = "space g: the etcd port and the admin port expose what the login of its users protects"
         fix = wait_for_findings(n1.etcd, 1, default_open, others_open, warning)[warning]["mend"][0]["command"]
         wait_for_findings(n1.etcd, 0, default_open, "space a: open to anyone who can connect", flags=("--space", "a"))
 
         assert fix == "quorate user add root && quorate auth enable", fix
-        fleet.call("auth/user/add", {"name": "root", "options": {"no_password": True}})
-        fleet.quorate("auth", "enable")
+        cluster.call("auth/user/add", {"name": "root", "options": {"no_password": True}})
+        cluster.quorate("auth", "enable")
         protected = ": the client ports are protected"
         wait_for_findings(n1.admin, 0, "space default" + protected, "space g" + protected, others_open)
         findings = wait_for_findings(n1.etcd, 0, "space default" + protected, "some spaces" + protected,

@@ -1,10 +1,7 @@
 """Lists every route of every listener, and the access it requires. routes_test.py fails if a route in the sources is missing here."""
 import base64
-import pathlib
-import sys
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "zookeeper"))
-import wire as zk  # noqa: E402
+from harness.zookeeper import wire as zk
 
 SECRET = "s3cret"  # Appears in the name or value of all test data. A protected listener never returns it.
 KEY = base64.b64encode(SECRET.encode()).decode()

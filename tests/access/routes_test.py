@@ -13,13 +13,13 @@ import subprocess
 import sys
 
 import grpc
-import routes
-from routes import FILTERED, GUARDED, KEY, MANAGEMENT, PUBLIC, ROOT, SECRET, zk
-from secured import NO_GATEWAY, PATIENCE_SECONDS, QUORATE, SPACES, SecuredMember, Security, exchange, free_ports, run, wait_for
-from cluster import ROOT as TREE
 
-sys.path.append(str(TREE / "tests/consul"))
-import dns_wire  # noqa: E402
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT as TREE, free_ports, run, wait_for
+from harness.consul import dns_wire
+from harness.zookeeper import wire as zk
+import routes
+from routes import FILTERED, GUARDED, KEY, MANAGEMENT, PUBLIC, ROOT, SECRET
+from secured import NO_GATEWAY, SPACES, SecuredMember, Security, exchange
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # Otherwise gRPC logs each refused handshake.
 SERVED, DENIED, ABSENT, NO_CONNECTION = "served", "denied", "absent", "no connection"
@@ -160,7 +160,7 @@ def probe_consul(member, listener, space):
 
 def probe_dns(member, listener, space):
     for name in (f"{SECRET}.service.consul", f"{SECRET}.node.consul", "named.query.consul"):
-        yield name, member.security.consul_policy != "deny", bool(dns_wire.ask(int(member.at[listener].partition(":")[2]), name).answer)
+        yield name, member.security.consul_policy != "deny", bool(dns_wire.query(int(member.at[listener].partition(":")[2]), name).answer)
 
 
 def probe_zookeeper(member, listener, space):
@@ -210,10 +210,10 @@ def case(name, security, default, tenant):
     """Builds a test case. `default` and `tenant` are the texts of the doctor's expected findings for those two spaces."""
     def doctor_agrees(member):
         done = member.quorate("doctor", "--json", check=False)
-        said = [(one["severity"], one["what"].partition(": ")[2]) for one in json.loads(done.stdout)["findings"] if one["check"] == "access"]
+        findings = [(one["severity"], one["what"].partition(": ")[2]) for one in json.loads(done.stdout)["findings"] if one["check"] == "access"]
         expected = [("warning" if " expose" in words else "note", words) for words in (default, tenant)]
-        if sorted(said) != sorted(expected):
-            raise ValueError(f"the doctor says {said}")
+        if sorted(findings) != sorted(expected):
+            raise ValueError(f"the doctor says {findings}")
         return True
 
     def test():

@@ -6,15 +6,14 @@ import http.client
 import itertools
 import json
 import os
-import pathlib
 import ssl
 import subprocess
 import sys
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from certificates import Ca  # noqa: E402
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, free_ports, run, wait_for  # noqa: E402,F401
-from routes import CHILD, COORDINATE, KEY, SECRET, ZNODE, zk  # noqa: E402
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, free_ports, wait_for
+from harness.zookeeper import wire as zk
+from routes import CHILD, COORDINATE, KEY, SECRET, ZNODE
 
 SPACES = ("default", "tenant")
 LOGIN = "owner:password"

@@ -12,9 +12,8 @@ import subprocess
 import sys
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from chromium import Page  # noqa: E402
-from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
+from chromium import Page
+from harness.cluster import QUORATE, Cluster, run, wait_for
 
 SHOTS = pathlib.Path(sys.argv.pop(2)) if sys.argv[1:2] == ["--screenshots"] else None
 sys.argv[1:] = [argument for argument in sys.argv[1:] if argument != "--screenshots"]

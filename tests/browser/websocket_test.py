@@ -6,15 +6,13 @@
 Exits 77 (ctest: skipped) without a chromium.
 """
 import json
-import pathlib
 import shutil
 import subprocess
 import sys
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
 from chromium import Page
-from cluster import QUORATE, Cluster, run, wait_for
+from harness.cluster import QUORATE, Cluster, run, wait_for
 
 # What becomes of one request: every message, and how it closed.
 ASK = """(said => { const it = window.%s = [], socket = new WebSocket('ws://%s/v3/%s', %s);

@@ -13,25 +13,23 @@ import signal
 import subprocess
 import sys
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "process"))
-sys.path.insert(0, str(HERE.parent / "compat/npm"))
+from harness import npm
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Skipped, run, wait_for
 
-import npm_test  # noqa: E402
-from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Skipped, run, wait_for  # noqa: E402
+HERE = pathlib.Path(__file__).resolve().parent
 
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/client_library"
 BUILD_SECONDS = 1800  # Allows for a busy machine.
 
 
-def page(language):
+def code_blocks(language):
     """Returns the guide's code blocks in the given language, in order."""
     return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/clients.md").read_text(), re.MULTILINE | re.DOTALL)
 
 
-def done(*command, **how):
-    result = subprocess.run([str(word) for word in command], capture_output=True, text=True, timeout=BUILD_SECONDS, **how)
+def run_checked(*command, **options):
+    result = subprocess.run([str(word) for word in command], capture_output=True, text=True, timeout=BUILD_SECONDS, **options)
     assert result.returncode == 0, f"{' '.join(map(str, command))}\n{result.stdout[-6000:]}{result.stderr[-6000:]}"
     return result.stdout
 
@@ -48,27 +46,27 @@ def project(name, rules, source):
 def build(folder, *options):
     """Builds the project in `folder`, and returns the path of the target of its last add_executable."""
     launcher = [f"-DCMAKE_CXX_COMPILER_LAUNCHER={ccache}"] if (ccache := shutil.which("ccache")) else []
-    done("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror", *launcher, *options)
-    done("cmake", "--build", folder / "build")
+    run_checked("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror", *launcher, *options)
+    run_checked("cmake", "--build", folder / "build")
     return folder / "build" / re.findall(r"add_executable\((\w+)", (folder / "CMakeLists.txt").read_text())[-1]
 
 
 def guide_cpp_examples_run_with_the_installed_library():
     prefix = WORK / "prefix"
     shutil.rmtree(prefix, ignore_errors=True)
-    done("cmake", "--install", BUILD, "--component", "development", "--prefix", prefix)
-    program = build(project("installed", page("cmake")[0], page("cpp")[0]), f"-DCMAKE_PREFIX_PATH={prefix}")
-    locks = build(project("locks", page("cmake")[0], page("cpp")[1]), f"-DCMAKE_PREFIX_PATH={prefix}")
-    across = build(project("across", page("cmake")[0], page("cpp")[2]), f"-DCMAKE_PREFIX_PATH={prefix}")
+    run_checked("cmake", "--install", BUILD, "--component", "development", "--prefix", prefix)
+    program = build(project("installed", code_blocks("cmake")[0], code_blocks("cpp")[0]), f"-DCMAKE_PREFIX_PATH={prefix}")
+    locks = build(project("locks", code_blocks("cmake")[0], code_blocks("cpp")[1]), f"-DCMAKE_PREFIX_PATH={prefix}")
+    cross_space = build(project("across", code_blocks("cmake")[0], code_blocks("cpp")[2]), f"-DCMAKE_PREFIX_PATH={prefix}")
     with Cluster(3) as cluster:
-        assert done(program, cluster.endpoints) == page("text")[0]
+        assert run_checked(program, cluster.endpoints) == code_blocks("text")[0]
         cluster.wait_for_locks()
-        assert done(locks, cluster.endpoints) == page("text")[1]
+        assert run_checked(locks, cluster.endpoints) == code_blocks("text")[1]
         for space in ("eu", "us"):
-            done(QUORATE, "space", "create", space, "--endpoints", cluster.endpoints, "--timeout", "60")
+            run_checked(QUORATE, "space", "create", space, "--endpoints", cluster.endpoints, "--timeout", "60")
             ready = [QUORATE, "locks", "run", "ready", "--space", space, "--endpoints", cluster.endpoints, "--", "true"]
             wait_for("its feature level", lambda: subprocess.run(ready, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
-        assert done(across, cluster.endpoints) == page("text")[2]
+        assert run_checked(cross_space, cluster.endpoints) == code_blocks("text")[2]
 
 
 def program_built_with_the_fetched_library_survives_a_node_failure():
@@ -79,12 +77,12 @@ def program_built_with_the_fetched_library_survives_a_node_failure():
         (origin / part).parent.mkdir(parents=True, exist_ok=True)
         (shutil.copytree if (ROOT / part).is_dir() else shutil.copy)(ROOT / part, origin / part)
     git = ("git", "-C", origin, "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "init.defaultBranch=main")
-    done(*git, "init", "--quiet")
-    done(*git, "add", "--all")
-    done(*git, "commit", "--quiet", "--message", "as it is")
-    rules, found = re.subn(r"GIT_REPOSITORY \S+ GIT_TAG \w[\w.]*", f"GIT_REPOSITORY file://{origin} GIT_TAG main", page("cmake")[1])
+    run_checked(*git, "init", "--quiet")
+    run_checked(*git, "add", "--all")
+    run_checked(*git, "commit", "--quiet", "--message", "as it is")
+    rules, found = re.subn(r"GIT_REPOSITORY \S+ GIT_TAG \w[\w.]*", f"GIT_REPOSITORY file://{origin} GIT_TAG main", code_blocks("cmake")[1])
     assert found == 1
-    program = build(project("fetched", rules, (HERE / "through_a_failure.cc").read_text()),
+    program = build(project("fetched", rules, (HERE / "node_failure.cc").read_text()),
                     f"-DCMAKE_PREFIX_PATH={ROOT}/build/deps/usr")  # This project keeps Boost's headers here.
     with Cluster(3) as cluster:
         process = subprocess.Popen([program, cluster.endpoints], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -99,10 +97,10 @@ def program_built_with_the_fetched_library_survives_a_node_failure():
 
 def run_script(interpreter, language):
     with Cluster(3) as cluster:
-        script = page(language)[0]
+        script = code_blocks(language)[0]
         for port, member in zip((2379, 2479, 2579), cluster.members):
             script = script.replace(f"127.0.0.1:{port}", member.etcd)
-        assert done(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")}) == "hello\n"
+        assert run_checked(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(npm.INSTALLED / "node_modules")}) == "hello\n"
 
 
 def guide_python_example_runs():
@@ -110,7 +108,7 @@ def guide_python_example_runs():
 
 
 def guide_javascript_example_runs():
-    if not npm_test.install():
+    if not npm.install():
         raise Skipped("there is no node, or no registry")
     run_script("node", "js")
 

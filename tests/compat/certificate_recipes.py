@@ -28,7 +28,7 @@ def openssl(*arguments, text=None):
     return done.stdout
 
 
-class Maker:
+class CertificateFactory:
     """Creates keys and certificates as files in one folder."""
 
     def __init__(self, folder):
@@ -58,146 +58,146 @@ class Maker:
         made = openssl("x509", "-req", *signer, *how, "-days", days, "-set_serial", 1000 + next(self.count), text=request)
         return Certificate(self.new("pem", made), key)
 
-    def ca(self, name, extensions=ANY_CA + IDENTIFIERS, **how):
-        return self.sign(name if name.startswith("/") else f"/CN={name}", extensions, **{"key": self.key("p256", name), **how})
+    def ca(self, name, extensions=ANY_CA + IDENTIFIERS, **options):
+        return self.sign(name if name.startswith("/") else f"/CN={name}", extensions, **{"key": self.key("p256", name), **options})
 
     def file(self, *parts):
         """Concatenates certificates and byte strings into a new file, and returns its path."""
         return self.new("pem", b"".join(p.file.read_bytes() if isinstance(p, Certificate) else p for p in parts))
 
 
-def of_tools(make):
+def tool_recipes(factory):
     """Yields (name, certificate, chain, trusted CAs, client, server) for the certificates that common tools produce."""
-    rsa, root = make.key("rsa"), make.root
-    yield ("Kubernetes' page on certificates", make.sign(
+    rsa, root = factory.key("rsa"), factory.root
+    yield ("Kubernetes' page on certificates", factory.sign(
         "/C=US/ST=state/L=city/O=organization/OU=unit/CN=10.0.0.1",
         "basicConstraints=CA:FALSE\nkeyUsage=keyEncipherment,dataEncipherment\nauthorityKeyIdentifier=keyid,issuer:always\n" + BOTH + HOSTS,
         by=root, key=rsa), [], [root], True, True)
-    yield ("the same with an EC key", make.sign("/CN=10.0.0.1", "keyUsage=keyEncipherment,dataEncipherment\n" + BOTH + HOSTS, by=root),
+    yield ("the same with an EC key", factory.sign("/CN=10.0.0.1", "keyUsage=keyEncipherment,dataEncipherment\n" + BOTH + HOSTS, by=root),
            [], [root], True, None)
 
-    kubeadm = make.ca("etcd-ca", ANY_CA + "keyUsage=critical,digitalSignature,keyEncipherment,keyCertSign\nsubjectAltName=DNS:etcd-ca\n"
-                      "subjectKeyIdentifier=hash\n", key=make.key("rsa", "ca"))
+    kubeadm = factory.ca("etcd-ca", ANY_CA + "keyUsage=critical,digitalSignature,keyEncipherment,keyCertSign\nsubjectAltName=DNS:etcd-ca\n"
+                         "subjectKeyIdentifier=hash\n", key=factory.key("rsa", "ca"))
     usual = "keyUsage=critical,digitalSignature,keyEncipherment\nbasicConstraints=critical,CA:FALSE\nauthorityKeyIdentifier=keyid\n"
-    yield "kubeadm: server and peer", make.sign("/CN=node", usual + BOTH + HOSTS, by=kubeadm, key=rsa), [], [kubeadm], True, True
-    yield ("kubeadm: apiserver-etcd-client", make.sign("/O=system:masters/CN=kube-apiserver-etcd-client", usual +
+    yield "kubeadm: server and peer", factory.sign("/CN=node", usual + BOTH + HOSTS, by=kubeadm, key=rsa), [], [kubeadm], True, True
+    yield ("kubeadm: apiserver-etcd-client", factory.sign("/O=system:masters/CN=kube-apiserver-etcd-client", usual +
            "extendedKeyUsage=clientAuth\n", by=kubeadm, key=rsa), [], [kubeadm], True, False)
 
-    cfssl = make.ca("/C=US/L=CA/O=My own CA/CN=My own CA", "basicConstraints=critical,CA:TRUE,pathlen:2\nkeyUsage=critical,keyCertSign,cRLSign\n"
-                    "subjectKeyIdentifier=hash\n", key=make.key("p384"))
+    cfssl = factory.ca("/C=US/L=CA/O=My own CA/CN=My own CA", "basicConstraints=critical,CA:TRUE,pathlen:2\nkeyUsage=critical,keyCertSign,cRLSign\n"
+                       "subjectKeyIdentifier=hash\n", key=factory.key("p384"))
     with_ski = usual + "subjectKeyIdentifier=hash\n"
-    yield ("cfssl: peer", make.sign("/C=US/CN=member1", with_ski + BOTH + HOSTS, by=cfssl, key=make.key("p384", 1)), [], [cfssl], True, True)
-    yield "cfssl: client", make.sign("/CN=client", with_ski + "extendedKeyUsage=clientAuth\n", by=cfssl), [], [cfssl], True, False
-    yield "cfssl: server", make.sign("/CN=server", with_ski + "extendedKeyUsage=serverAuth\n" + HOSTS, by=cfssl), [], [cfssl], False, True
+    yield ("cfssl: peer", factory.sign("/C=US/CN=member1", with_ski + BOTH + HOSTS, by=cfssl, key=factory.key("p384", 1)), [], [cfssl], True, True)
+    yield "cfssl: client", factory.sign("/CN=client", with_ski + "extendedKeyUsage=clientAuth\n", by=cfssl), [], [cfssl], True, False
+    yield "cfssl: server", factory.sign("/CN=server", with_ski + "extendedKeyUsage=serverAuth\n" + HOSTS, by=cfssl), [], [cfssl], False, True
 
-    yield ("cert-manager: no subject, no extended usage", make.sign("/", usual + "subjectAltName=critical,DNS:localhost,IP:127.0.0.1\n",
+    yield ("cert-manager: no subject, no extended usage", factory.sign("/", usual + "subjectAltName=critical,DNS:localhost,IP:127.0.0.1\n",
            by=root, key=rsa), [], [root], True, True)
-    own = make.sign("/", "keyUsage=critical,digitalSignature,keyEncipherment\nbasicConstraints=critical,CA:FALSE\n" + HOSTS, key=rsa)
+    own = factory.sign("/", "keyUsage=critical,digitalSignature,keyEncipherment\nbasicConstraints=critical,CA:FALSE\n" + HOSTS, key=rsa)
     yield "cert-manager: self-signed issuer", own, [], [own], True, True
 
-    easy = make.ca("Easy-RSA CA", "basicConstraints=CA:TRUE\nkeyUsage=cRLSign,keyCertSign\n" + IDENTIFIERS, key=make.key("rsa", "ca"))
+    easy = factory.ca("Easy-RSA CA", "basicConstraints=CA:TRUE\nkeyUsage=cRLSign,keyCertSign\n" + IDENTIFIERS, key=factory.key("rsa", "ca"))
     common = "basicConstraints=CA:FALSE\nsubjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid,issuer:always\n"
-    yield ("easy-rsa: server", make.sign("/CN=server", common + "extendedKeyUsage=serverAuth\nkeyUsage=digitalSignature,keyEncipherment\n" +
+    yield ("easy-rsa: server", factory.sign("/CN=server", common + "extendedKeyUsage=serverAuth\nkeyUsage=digitalSignature,keyEncipherment\n" +
            HOSTS, by=easy, key=rsa), [], [easy], False, True)
-    yield ("easy-rsa: client", make.sign("/CN=client", common + "extendedKeyUsage=clientAuth\nkeyUsage=digitalSignature\n", by=easy, key=rsa),
+    yield ("easy-rsa: client", factory.sign("/CN=client", common + "extendedKeyUsage=clientAuth\nkeyUsage=digitalSignature\n", by=easy, key=rsa),
            [], [easy], True, False)
-    yield ("easy-rsa 2: server for everything", make.sign("/CN=server/emailAddress=me@myhost.mydomain", common + "nsCertType=server\n" + HOSTS,
+    yield ("easy-rsa 2: server for everything", factory.sign("/CN=server/emailAddress=me@myhost.mydomain", common + "nsCertType=server\n" + HOSTS,
            by=easy, key=rsa), [], [easy], True, True)
 
-    step = make.ca("Smallstep Root CA", "basicConstraints=critical,CA:TRUE,pathlen:1\nkeyUsage=critical,keyCertSign,cRLSign\n"
-                   "subjectKeyIdentifier=hash\n")
-    between = make.ca("Smallstep Intermediate CA", "basicConstraints=critical,CA:TRUE,pathlen:0\nkeyUsage=critical,keyCertSign,cRLSign\n" +
-                      IDENTIFIERS, by=step)
-    leaf = make.sign("/CN=localhost", "keyUsage=critical,digitalSignature\n1.3.6.1.4.1.37476.9000.64.1=ASN1:UTF8String:x\n" + IDENTIFIERS + BOTH +
-                     HOSTS, by=between)
-    yield "step: with its intermediate CA", leaf, [between], [step], True, True
-    yield "step: the intermediate CA is trusted", leaf, [], [between], True, True
+    step = factory.ca("Smallstep Root CA", "basicConstraints=critical,CA:TRUE,pathlen:1\nkeyUsage=critical,keyCertSign,cRLSign\n"
+                      "subjectKeyIdentifier=hash\n")
+    intermediate = factory.ca("Smallstep Intermediate CA", "basicConstraints=critical,CA:TRUE,pathlen:0\nkeyUsage=critical,keyCertSign,cRLSign\n" +
+                              IDENTIFIERS, by=step)
+    leaf = factory.sign("/CN=localhost", "keyUsage=critical,digitalSignature\n1.3.6.1.4.1.37476.9000.64.1=ASN1:UTF8String:x\n" + IDENTIFIERS + BOTH +
+                        HOSTS, by=intermediate)
+    yield "step: with its intermediate CA", leaf, [intermediate], [step], True, True
+    yield "step: the intermediate CA is trusted", leaf, [], [intermediate], True, True
     yield "step: the intermediate CA is nowhere", leaf, [], [step], False, False
 
-    yield "openssl x509 -req without extensions", make.sign("/CN=localhost", "", by=root, key=rsa, old=True), [], [root], True, False
-    own = make.sign("/CN=localhost", ANY_CA + IDENTIFIERS + HOSTS, key=rsa)
+    yield "openssl x509 -req without extensions", factory.sign("/CN=localhost", "", by=root, key=rsa, old=True), [], [root], True, False
+    own = factory.sign("/CN=localhost", ANY_CA + IDENTIFIERS + HOSTS, key=rsa)
     yield "openssl req -x509: its own CA", own, [], [own], True, True
-    before = make.sign("/CN=old CA", "", key=make.key("rsa", "ca"), old=True)
-    yield "a CA of version 1", make.sign("/CN=x", BOTH + HOSTS, by=before), [], [before], True, True
+    before = factory.sign("/CN=old CA", "", key=factory.key("rsa", "ca"), old=True)
+    yield "a CA of version 1", factory.sign("/CN=x", BOTH + HOSTS, by=before), [], [before], True, True
 
 
-def of_usages(make):
-    root = make.root
+def usage_recipes(factory):
+    root = factory.root
     for usage, client, server in (
             ("keyUsage=keyAgreement", True, True), ("keyUsage=critical,nonRepudiation", True, True), ("keyUsage=keyCertSign", True, True),
             ("extendedKeyUsage=anyExtendedKeyUsage", True, True), ("extendedKeyUsage=emailProtection,anyExtendedKeyUsage", True, True),
             ("extendedKeyUsage=emailProtection", False, False), ("extendedKeyUsage=1.3.6.1.5.5.7.3.17", False, False),
             ("extendedKeyUsage=critical,clientAuth", True, False), ("nsCertType=client", True, True), ("nsCertType=objsign", True, True)):
-        yield usage, make.sign("/CN=x", f"{usage}\n{HOSTS}", by=root, key=make.key("rsa")), [], [root], client, server
+        yield usage, factory.sign("/CN=x", f"{usage}\n{HOSTS}", by=root, key=factory.key("rsa")), [], [root], client, server
     for usage, client, server in (("extendedKeyUsage=serverAuth", False, True), ("keyUsage=cRLSign", False, False),
                                   ("basicConstraints=CA:FALSE", False, False), ("keyUsage=keyCertSign", False, False)):
         extensions = usage + "\n" + ("" if "Constraints" in usage or usage == "keyUsage=keyCertSign" else ANY_CA)
-        limited = make.ca("limited", extensions)
-        yield f"a CA with {usage}", make.sign("/CN=x", HOSTS, by=limited), [], [limited], client, server
-    for names, let_in in (("permitted;DNS:localhost,permitted;IP:127.0.0.0/255.0.0.0", True), ("permitted;DNS:example.com", False),
-                          ("excluded;IP:127.0.0.0/255.0.0.0", False)):
-        limited = make.ca("limited", ANY_CA + f"nameConstraints=critical,{names}\n")
-        yield f"a CA for {names}", make.sign("/CN=x", HOSTS, by=limited), [], [limited], let_in, let_in
-    yield "one that has expired", make.sign("/CN=x", HOSTS, by=root, days=-1), [], [root], False, False
+        limited = factory.ca("limited", extensions)
+        yield f"a CA with {usage}", factory.sign("/CN=x", HOSTS, by=limited), [], [limited], client, server
+    for names, accepted in (("permitted;DNS:localhost,permitted;IP:127.0.0.0/255.0.0.0", True), ("permitted;DNS:example.com", False),
+                            ("excluded;IP:127.0.0.0/255.0.0.0", False)):
+        limited = factory.ca("limited", ANY_CA + f"nameConstraints=critical,{names}\n")
+        yield f"a CA for {names}", factory.sign("/CN=x", HOSTS, by=limited), [], [limited], accepted, accepted
+    yield "one that has expired", factory.sign("/CN=x", HOSTS, by=root, days=-1), [], [root], False, False
 
 
-def of_keys(make):
-    root = make.root
+def key_recipes(factory):
+    root = factory.root
     for kind in KEYS:
-        yield f"a key of {kind}", make.sign("/CN=x", HOSTS, by=root, key=make.key(kind)), [], [root], True, True
-    pair = make.sign("/CN=x", HOSTS, by=root, key=make.key("rsa"))
-    pkcs1 = make.new("key", openssl("rsa", "-in", pair.key, "-traditional"))
+        yield f"a key of {kind}", factory.sign("/CN=x", HOSTS, by=root, key=factory.key(kind)), [], [root], True, True
+    pair = factory.sign("/CN=x", HOSTS, by=root, key=factory.key("rsa"))
+    pkcs1 = factory.new("key", openssl("rsa", "-in", pair.key, "-traditional"))
     yield "PKCS #1", Certificate(pair.file, pkcs1), [], [root], True, True
-    sec1 = make.new("key", openssl("ecparam", "-name", "prime256v1", "-genkey"))  # The file includes an EC PARAMETERS block.
-    pair = make.sign("/CN=x", HOSTS, by=root, key=sec1)
+    sec1 = factory.new("key", openssl("ecparam", "-name", "prime256v1", "-genkey"))  # The file includes an EC PARAMETERS block.
+    pair = factory.sign("/CN=x", HOSTS, by=root, key=sec1)
     yield "SEC 1 with its parameters", pair, [], [root], True, True
-    both = make.file(pair, sec1.read_bytes())
+    both = factory.file(pair, sec1.read_bytes())
     yield "certificate and key in one file", Certificate(both, both), [], [root], True, True
 
 
-def of_authorities(make):
+def authority_recipes(factory):
     """Yields recipes with several CAs in various orders: CAs that share a name, renewed CAs and cross-signed CAs."""
     for what, identifiers in (("", IDENTIFIERS), (" without key identifiers", NO_IDENTIFIERS)):
         extensions = ANY_CA + identifiers
-        one, two, three = (make.ca("ca", extensions, key=make.key("p256", which)) for which in "123")
-        leaf = make.sign("/CN=x", identifiers + HOSTS, by=two)
+        one, two, three = (factory.ca("ca", extensions, key=factory.key("p256", which)) for which in "123")
+        leaf = factory.sign("/CN=x", identifiers + HOSTS, by=two)
         for order, trusted in (("second of two", [one, two]), ("first of two", [two, one]), ("second of three", [one, two, three])):
             yield f"{order} CAs of one name{what}", leaf, [], trusted, True, True
         yield f"another CA of that name{what}", leaf, [], [one, three], False, False
-        expired = make.ca("ca", extensions, key=make.key("p256", "2"), days=-1)
+        expired = factory.ca("ca", extensions, key=factory.key("p256", "2"), days=-1)
         for order, trusted in (("before", [expired, two]), ("after", [two, expired])):
             yield f"a renewed CA, the old one {order} it{what}", leaf, [], trusted, True, True
         yield f"a CA that was not renewed{what}", leaf, [], [expired], False, False
 
-    old, new, other = make.ca("old root"), make.ca("new root"), make.ca("other root")
-    crossed = make.ca("new root", by=old)  # the same key, signed by the old root
-    astray = make.ca("new root", by=other)
-    between = make.ca("between", by=new)
-    leaf = make.sign("/CN=x", HOSTS, by=between)
-    yield "a longer chain", leaf, [between], [new], True, True
-    yield "cross-signed, for who knows the old root", leaf, [between, crossed], [old], True, True
-    yield "cross-signed, for who knows the new root", leaf, [between, crossed], [new], True, True
-    yield "cross-signed twice, the wrong one first", leaf, [between, astray, crossed], [old], True, True
-    yield "a chain in the wrong order", leaf, [crossed, between], [old], True, True
-    yield "a chain that leads elsewhere", leaf, [between, astray], [old], False, False
+    old, new, other = factory.ca("old root"), factory.ca("new root"), factory.ca("other root")
+    crossed = factory.ca("new root", by=old)  # the same key, signed by the old root
+    wrong_cross_signed = factory.ca("new root", by=other)
+    intermediate = factory.ca("between", by=new)
+    leaf = factory.sign("/CN=x", HOSTS, by=intermediate)
+    yield "a longer chain", leaf, [intermediate], [new], True, True
+    yield "cross-signed, for who knows the old root", leaf, [intermediate, crossed], [old], True, True
+    yield "cross-signed, for who knows the new root", leaf, [intermediate, crossed], [new], True, True
+    yield "cross-signed twice, the wrong one first", leaf, [intermediate, wrong_cross_signed, crossed], [old], True, True
+    yield "a chain in the wrong order", leaf, [crossed, intermediate], [old], True, True
+    yield "a chain that leads elsewhere", leaf, [intermediate, wrong_cross_signed], [old], False, False
 
 
-def of_files(make):
+def file_recipes(factory):
     """Yields recipes that use one certificate, and CA files with the formatting quirks that editors and scripts introduce."""
-    root, other, expired = make.root, make.ca("other"), make.ca("expired", days=-1)
-    leaf = make.sign("/CN=x", HOSTS, by=root)
+    root, other, expired = factory.root, factory.ca("other"), factory.ca("expired", days=-1)
+    leaf = factory.sign("/CN=x", HOSTS, by=root)
     pem = root.file.read_bytes()
-    for name, parts, let_in in (
+    for name, parts, accepted in (
             ("an expired CA before the good one", [expired, root], True), ("text between", [b"# ours\n\n", other, b"\n--- theirs ---\n", root], True),
             ("openssl x509 -text", [openssl("x509", "-in", root.file, "-text").encode()], True), ("the same CA twice", [root, root], True),
             ("Windows' line ends", [other, pem.replace(b"\n", b"\r\n")], True), ("blanks at the ends of lines", [pem.replace(b"\n", b" \t\n")], True),
             ("one long line", [b"-----BEGIN CERTIFICATE-----\n" + b"".join(pem.split(b"\n")[1:-2]) + b"\n-----END CERTIFICATE-----\n"], True),
             ("a byte order mark before another", [b"\xef\xbb\xbf", other, root], True), ("a byte order mark", [b"\xef\xbb\xbf", root], False),
             ("no line's end between", [other.file.read_bytes().strip(), pem], False), ("indented", [pem.replace(b"\n", b"\n  ")], False)):
-        yield f"a file of CAs: {name}", leaf, [], parts, let_in, let_in
+        yield f"a file of CAs: {name}", leaf, [], parts, accepted, accepted
 
 
-def recipes(make):
-    for group in (of_tools, of_usages, of_keys, of_authorities, of_files):
-        for name, certificate, chain, trusted, client, server in group(make):
-            yield Recipe(name, certificate, chain, make.file(*trusted), client, server)
+def recipes(factory):
+    for group in (tool_recipes, usage_recipes, key_recipes, authority_recipes, file_recipes):
+        for name, certificate, chain, trusted, client, server in group(factory):
+            yield Recipe(name, certificate, chain, factory.file(*trusted), client, server)

@@ -7,29 +7,30 @@ import ssl
 import subprocess
 import tempfile
 
-from certificate_recipes import HOSTS, Maker, recipes
-from etcd_peer import ETCD
-from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
+from harness.etcd.peer import ETCD
+from certificate_recipes import HOSTS, CertificateFactory, recipes
 
 # Quorate accepts these recipes although etcd rejects them: CA files that Go cannot parse, and a trusted CA that only its keyUsage marks as
 # a CA.
-TAKEN_HERE = {"a file of CAs: a byte order mark", "a file of CAs: no line's end between", "a file of CAs: indented", "a CA with keyUsage=keyCertSign"}
+ACCEPTED_ONLY_BY_QUORATE = {"a file of CAs: a byte order mark", "a file of CAs: no line's end between", "a file of CAs: indented",
+                            "a CA with keyUsage=keyCertSign"}
 
 
-def shown(make, recipe, purpose):
+def context_for(factory, recipe, purpose):
     """Returns an SSL context that presents the recipe's certificate. It uses TLS 1.2, where the handshake fails if the peer rejects it."""
     context = ssl.SSLContext(purpose)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
-    context.load_cert_chain(str(make.file(recipe.certificate, *recipe.chain)), str(recipe.certificate.key))
+    context.load_cert_chain(str(factory.file(recipe.certificate, *recipe.chain)), str(recipe.certificate.key))
     return context
 
 
 class Server:
     """An etcd or Quorate server that requires a client certificate, and verifies it against the CA file `trusted`."""
 
-    def __init__(self, make, folder, name):
+    def __init__(self, factory, folder, name):
         self.folder, self.is_etcd, self.process = folder, name == "etcd", None
-        self.own = make.sign("/CN=server", HOSTS)
+        self.own = factory.sign("/CN=server", HOSTS)
         self.trusted, self.in_use = folder / f"{name}-trusted.pem", None
         self.log = open(folder / f"{name}.log", "wb")
         self.port, self.peer = free_ports(2)
@@ -70,7 +71,7 @@ class Server:
             self.process.kill()
             self.process.wait()
 
-    def takes(self, context):
+    def accepts(self, context):
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         connection = http.client.HTTPSConnection(*self.address, timeout=PATIENCE_SECONDS, context=context)
         try:
@@ -82,7 +83,7 @@ class Server:
             connection.close()
 
 
-def client_takes(command, context, recipe):
+def client_accepts(command, context, recipe):
     """Returns whether `command` completes a TLS handshake with a server that presents the recipe's certificate.
 
     The command uses the same certificate as its client certificate, so it must also be able to load it.
@@ -113,29 +114,30 @@ def client_takes(command, context, recipe):
 
 def certificates_are_accepted_and_rejected_as_by_etcd():
     with tempfile.TemporaryDirectory(prefix="quorate-certificates-") as folder:
-        make = Maker(folder)
-        servers = {name: Server(make, make.folder, name) for name in ("etcd", "quorate")}
+        factory = CertificateFactory(folder)
+        servers = {name: Server(factory, factory.folder, name) for name in ("etcd", "quorate")}
         clients = {"etcd": [ETCDCTL, "get", "k"], "quorate": [QUORATE, "kv", "get", "k"]}
 
-        def judge(recipe, who, as_client):
+        def compare(recipe, product, as_client):
             """Describes how the result differs from the recipe's verdict. Returns an empty string if they agree."""
             recorded = recipe.client if as_client else recipe.server
             if recorded is None:
                 return ""
-            wanted = recorded or who == "quorate" and recipe.name in TAKEN_HERE
+            wanted = recorded or product == "quorate" and recipe.name in ACCEPTED_ONLY_BY_QUORATE
             if as_client:
-                servers[who].trust(recipe.trusted)
-                taken = servers[who].takes(shown(make, recipe, ssl.PROTOCOL_TLS_CLIENT))
+                servers[product].trust(recipe.trusted)
+                accepted = servers[product].accepts(context_for(factory, recipe, ssl.PROTOCOL_TLS_CLIENT))
             else:
-                taken = client_takes(clients[who], shown(make, recipe, ssl.PROTOCOL_TLS_SERVER), recipe)
-            return "" if taken == wanted else f"{who} {'takes' if taken else 'refuses'} as a {'client' if as_client else 'server'}: {recipe.name}"
+                accepted = client_accepts(clients[product], context_for(factory, recipe, ssl.PROTOCOL_TLS_SERVER), recipe)
+            problem = f"{product} {'accepts' if accepted else 'refuses'} as a {'client' if as_client else 'server'}: {recipe.name}"
+            return "" if accepted == wanted else problem
 
         wrong, count = [], 0
         try:
             with concurrent.futures.ThreadPoolExecutor() as pool:
-                for recipe in recipes(make):
+                for recipe in recipes(factory):
                     count += 1
-                    wrong += pool.map(lambda how: judge(recipe, *how), [(who, side) for who in servers for side in (True, False)])
+                    wrong += pool.map(lambda how: compare(recipe, *how), [(product, side) for product in servers for side in (True, False)])
         finally:
             for server in servers.values():
                 server.stop()
@@ -147,14 +149,14 @@ def certificates_are_accepted_and_rejected_as_by_etcd():
 def server_adds_missing_intermediate_cas_to_its_certificate_chain():
     """The server completes its chain from its CA file, because a client may trust only the root CA."""
     with tempfile.TemporaryDirectory(prefix="quorate-certificates-") as folder:
-        make = Maker(folder)
-        between = make.ca("between", by=make.root)
-        server = Server(make, make.folder, "quorate")
-        server.own = make.sign("/CN=server", HOSTS, by=between)
-        client = make.sign("/CN=client", HOSTS, by=between)
+        factory = CertificateFactory(folder)
+        intermediate = factory.ca("between", by=factory.root)
+        server = Server(factory, factory.folder, "quorate")
+        server.own = factory.sign("/CN=server", HOSTS, by=intermediate)
+        client = factory.sign("/CN=client", HOSTS, by=intermediate)
         try:
-            server.trust(make.file(make.root, between))
-            context = ssl.create_default_context(cafile=str(make.root.file))
+            server.trust(factory.file(factory.root, intermediate))
+            context = ssl.create_default_context(cafile=str(factory.root.file))
             context.load_cert_chain(str(client.file), str(client.key))
             with context.wrap_socket(socket.create_connection(server.address), server_hostname="localhost") as connection:
                 assert connection.version() == "TLSv1.3"

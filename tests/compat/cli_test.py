@@ -14,8 +14,8 @@ import sys
 import time
 
 from console import Console, wait_for
-from targets import difference, side_by_side, targets
-from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports
+from harness.etcd.targets import difference, side_by_side, targets
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports
 
 
 class Tool(Console):

@@ -35,7 +35,7 @@ def commands_may_be_shortened(c):
         user grant nobody nothing""", report=True)
 
 
-def wrong_flags(c):
+def invalid_flags_fail_as_in_etcdctl(c):
     type_lines(c, """
         --nonsense
         get --nonsense
@@ -58,7 +58,7 @@ def wrong_flags(c):
         -z""")
 
 
-def wrong_words(c):
+def invalid_commands_and_arguments_fail_as_in_etcdctl(c):
     c()
     type_lines(c, """
         nonsense
@@ -122,7 +122,7 @@ def every_form_of_help_prints_the_usage(c):
         lease --help""")
 
 
-def nobody_there(c):
+def unreachable_endpoint_fails_as_in_etcdctl(c):
     """Sends commands to a port that the test has reserved, and on which nothing listens."""
     type_lines(c, """
         get a --command-timeout=300ms
@@ -168,5 +168,6 @@ def lock_runs_a_command_or_holds_until_interrupted(c):
     held.interrupt()
 
 
-CASES = [flags_are_accepted_in_any_position, commands_may_be_shortened, wrong_flags, wrong_words, every_form_of_help_prints_the_usage, nobody_there,
+CASES = [flags_are_accepted_in_any_position, commands_may_be_shortened, invalid_flags_fail_as_in_etcdctl,
+         invalid_commands_and_arguments_fail_as_in_etcdctl, every_form_of_help_prints_the_usage, unreachable_endpoint_fails_as_in_etcdctl,
          txn_input_lines_are_parsed_as_by_etcdctl, watch_input_and_arguments_are_parsed_as_by_etcdctl, lock_runs_a_command_or_holds_until_interrupted]

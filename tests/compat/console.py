@@ -7,8 +7,7 @@ import subprocess
 import threading
 import time
 
-from etcd_peer import ROOT  # noqa: F401: puts tests/process on the path
-from cluster import ETCDCTL, PATIENCE_SECONDS, wait_for
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, wait_for
 from masks import Masker, mask_protobuf
 
 ENVIRONMENT = {**{key: value for key, value in os.environ.items() if not key.startswith("ETCD")}, "ETCDCTL_API": "3"}

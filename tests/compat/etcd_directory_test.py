@@ -14,8 +14,8 @@ import subprocess
 import threading
 import zlib
 
-from etcd_peer import EtcdCluster
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.etcd.peer import EtcdCluster
 
 WRITES = 400  # The number of writes before etcd is killed.
 LEASES = range(1001, 1006)
@@ -128,28 +128,28 @@ def described(address, user=None):
     connection = http.client.HTTPConnection(address, timeout=PATIENCE_SECONDS)
     headers = {"Authorization": call(connection, "auth/authenticate", user)["token"]} if user else {}
 
-    def ask(path, **body):
+    def request(path, **body):
         answer = call(connection, path, body, **headers)
         if "error" in answer:
             raise ValueError(answer)
         answer.pop("header")
         return answer
 
-    leases = [ask("lease/timetolive", ID=lease["ID"], keys=True) for lease in ask("lease/leases").get("leases", [])]
+    leases = [request("lease/timetolive", ID=lease["ID"], keys=True) for lease in request("lease/leases").get("leases", [])]
     return {"leases": sorted((lease["ID"], lease["grantedTTL"], sorted(lease.get("keys", []))) for lease in leases),
-            "users": {name: ask("auth/user/get", name=name) for name in ask("auth/user/list").get("users", [])},
-            "roles": {name: ask("auth/role/get", role=name) for name in ask("auth/role/list").get("roles", [])}}
+            "users": {name: request("auth/user/get", name=name) for name in request("auth/user/list").get("users", [])},
+            "roles": {name: request("auth/role/get", role=name) for name in request("auth/role/list").get("roles", [])}}
 
 
 def compare(theirs, ours, member, user=None):
     """Asserts that the restarted etcd `member` and the Quorate cluster hold the same state."""
-    expected = wait_for("the etcd's second life", lambda: described(member.etcd, user))
+    expected = wait_for("the restarted etcd", lambda: described(member.etcd, user))
     found = described(ours.members[0].etcd, user)
     assert found == expected, f"{expected} became {found}"
     flags = ("--user", f"{user['name']}:{user['password']}") if user else ()
     before, after = hash_of(theirs, member.etcd, *flags), back_to_etcd(ours, *flags)
-    for told in (before, after):
-        told["revision"] = told.pop("header")["revision"]
+    for hashed in (before, after):
+        hashed["revision"] = hashed.pop("header")["revision"]
     assert after == before and before["revision"] > 100, f"{before} became {after}"
 
 
@@ -163,9 +163,9 @@ def restore_from_a_killed_etcd_keeps_every_write():
             wait_for("some writes", lambda: sum(load.answered for load in loads) > WRITES)
             member.kill()
             before = content_of(member.data_dir)
-            said = restore(ours, [member.data_dir])
+            output = restore(ours, [member.data_dir])
             assert content_of(member.data_dir) == before, "the etcd's directory changed"
-            assert f"{member.data_dir}/member/snap/db ends at entry" in said, said
+            assert f"{member.data_dir}/member/snap/db ends at entry" in output, output
             member.start()
             compare(theirs, ours, member)
             for load in loads:
@@ -173,7 +173,7 @@ def restore_from_a_killed_etcd_keeps_every_write():
                 assert int(ours.etcdctl("get", load.mark, "--print-value-only").stdout) >= load.answered - 1, "a write is lost"
 
 
-def with_users():
+def restore_applies_logged_requests_with_the_permissions_of_their_user():
     """The restore applies each logged request with the permissions of its user, so a request that etcd denied stays denied."""
     with EtcdCluster(1, start=False) as theirs, Cluster(1, start=False) as ours:
         member = theirs.members[0].start("--backend-batch-interval", "1h", "--backend-batch-limit", "1000000")
@@ -212,12 +212,12 @@ def restore_from_three_etcd_members_uses_the_latest_log():
         mixed = subprocess.run([QUORATE, "snapshot", "restore", str(folders[0]), str(others.members[0].data_dir), "--data-dir",
                                 str(ours.directory / "mixed")], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
         assert mixed.returncode != 0 and "different clusters" in mixed.stderr and not list(ours.directory.glob("mixed*")), mixed.stderr
-        said = restore(ours, folders)
-        taken = next(member for member in (second, third) if f"{member.data_dir} is taken" in said)
+        output = restore(ours, folders)
+        chosen = next(member for member in (second, third) if f"{member.data_dir} is taken" in output)
         # Restart the chosen member with the one that was killed early, so that only the chosen member can become leader.
         first.start()
-        taken.start()
-        compare(theirs, ours, taken)
+        chosen.start()
+        compare(theirs, ours, chosen)
         for load in loads:
             load.join()
             assert int(ours.etcdctl("get", load.mark, "--print-value-only").stdout) >= load.answered - 1, "a write is lost"
@@ -269,5 +269,6 @@ def damaged_or_missing_etcd_log_is_reported():
 
 
 if __name__ == "__main__":
-    run([restore_from_a_killed_etcd_keeps_every_write, with_users, restore_from_three_etcd_members_uses_the_latest_log,
+    run([restore_from_a_killed_etcd_keeps_every_write, restore_applies_logged_requests_with_the_permissions_of_their_user,
+         restore_from_three_etcd_members_uses_the_latest_log,
          directory_of_a_running_etcd_is_refused, damaged_or_missing_etcd_log_is_reported])

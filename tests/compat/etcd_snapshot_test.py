@@ -6,8 +6,8 @@ import shutil
 import signal
 import subprocess
 
-from etcd_peer import EtcdCluster
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
+from harness.etcd.peer import EtcdCluster
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
 
 FILLED = 3000
 SINCE_COMPACTION = 6  # revisions, by what fill() does

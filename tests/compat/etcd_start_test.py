@@ -21,10 +21,9 @@ import tempfile
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from certificates import Ca  # noqa: E402
-from cluster import ETCDCTL, PATIENCE_SECONDS, PATIENT_ETCDCTL, QUORATE, CommandFailed, free_ports, run, wait_for  # noqa: E402
-from etcd_peer import ETCD  # noqa: E402
+from harness.certificates import Ca
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, PATIENT_ETCDCTL, QUORATE, CommandFailed, free_ports, run, wait_for
+from harness.etcd.peer import ETCD
 
 CLEAN = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))}
 
@@ -88,24 +87,24 @@ def report(port, members=1):
     """Returns the member list, version fields and health of a server, without the values that vary between runs."""
     wait_for("health", lambda: json.loads(get(port, "/health")[1])["health"] == "true")
     listed = wait_for("all members' addresses", lambda: (
-        said := json.loads(etcdctl(port, "member", "list", "-w", "json").stdout),
-        said if sum("clientURLs" in member for member in said["members"]) == members else None)[1])
+        result := json.loads(etcdctl(port, "member", "list", "-w", "json").stdout),
+        result if sum("clientURLs" in member for member in result["members"]) == members else None)[1])
     del listed["header"]["raft_term"]
     healthy = wait_for("a healthy endpoint", lambda: etcdctl(port, "endpoint", "health"))
     return {"members": listed, "version": {"etcdserver", "etcdcluster"} & set(json.loads(get(port, "/version")[1])),
             "health": re.sub(r"took = \S+", "", healthy.stdout + healthy.stderr)}
 
 
-def same_of_both(setup):
+def compare_with_etcd(setup):
     """Calls setup(host) once for etcd and once for Quorate, and asserts that the results are equal."""
-    said = []
+    results = []
     for program in (ETCD, QUORATE):
         with Host(program) as host:
-            said.append(setup(host))
-    assert said[0] == said[1], f"\netcd:    {said[0]}\nQuorate: {said[1]}"
+            results.append(setup(host))
+    assert results[0] == results[1], f"\netcd:    {results[0]}\nQuorate: {results[1]}"
 
 
-def systemd_starts(host, unit, manager):
+def start_unit(host, unit, manager):
     """Runs the unit's ExecStart= command with the environment that systemd would give it. `manager` is the notification socket."""
     text = re.sub(r"\\\n", " ", unit)
     environment = {"NOTIFY_SOCKET": manager}
@@ -147,7 +146,7 @@ ETCD_ENABLE_V2="true"
         manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         manager.settimeout(PATIENCE_SECONDS)
         manager.bind(str(host.folder / "notify"))
-        process = systemd_starts(host, """\
+        process = start_unit(host, """\
 [Unit]
 Description=Etcd Server
 After=network.target
@@ -169,11 +168,11 @@ WantedBy=multi-user.target
 """, str(host.folder / "notify"))
         while "READY=1" not in manager.recv(4096).decode():
             pass
-        said = report(client)
+        result = report(client)
         wait_for("the words that scripts wait for", lambda: "ready to serve client requests" in host.log())
         process.send_signal(signal.SIGTERM)
-        return said, process.wait(timeout=PATIENCE_SECONDS)
-    same_of_both(setup)
+        return result, process.wait(timeout=PATIENCE_SECONDS)
+    compare_with_etcd(setup)
 
 
 def three_containers_started_in_any_order_form_a_cluster():
@@ -196,9 +195,9 @@ exec etcd "$@"
                        ETCD_LISTEN_PEER_URLS=f"http://0.0.0.0:{peer}", ETCD_INITIAL_ADVERTISE_PEER_URLS=f"http://localhost:{peer}",
                        ETCD_LISTEN_CLIENT_URLS=f"http://0.0.0.0:{client}", ETCD_ADVERTISE_CLIENT_URLS=f"http://localhost:{client}")
         wait_for("a first write", lambda: etcdctl(ports[0][0], "put", "k", "v"))
-        said = [report(client, members=3) for client, _ in ports]
-        return said, wait_for("it everywhere", lambda: [etcdctl(client, "get", "k").stdout for client, _ in ports] == ["k\nv\n"] * 3)
-    same_of_both(setup)
+        result = [report(client, members=3) for client, _ in ports]
+        return result, wait_for("it everywhere", lambda: [etcdctl(client, "get", "k").stdout for client, _ in ports] == ["k\nv\n"] * 3)
+    compare_with_etcd(setup)
 
 
 def kubeadm_pod_manifest_starts_as_with_etcd():
@@ -239,7 +238,7 @@ def kubeadm_pod_manifest_starts_as_with_etcd():
             ".*https://127.*https://127.*", etcdctl(client, *certificate, "member", "list").stdout))[0]
         refused = etcdctl(client, "--command-timeout", "1s", "get", "k", check=False).returncode
         return listed, refused, get(metrics, "/v3/kv/range")[0], "etcd_server_has_leader 1" in get(metrics, "/metrics")[1]
-    same_of_both(setup)
+    compare_with_etcd(setup)
 
 
 def yaml_config_file_starts_as_with_etcd():
@@ -284,7 +283,7 @@ auto-compaction-retention: "1"
 """)
         host.start(f"etcd --config-file {file} --name ignored", ETCD_DATA_DIR="/ignored/too")
         return report(client)
-    same_of_both(setup)
+    compare_with_etcd(setup)
 
 
 def added_member_joins_with_the_variables_that_etcdctl_prints():
@@ -301,9 +300,9 @@ def added_member_joins_with_the_variables_that_etcdctl_prints():
         environment = dict(re.findall(r'^(ETCD_\w+)="(.*)"$', added, re.M))
         assert environment["ETCD_INITIAL_CLUSTER_STATE"] == "existing", added
         host.start(f"etcd {urls.format(second, second_peer)}", **environment)
-        said = report(second, members=2)["members"]["members"]
-        return sorted((member["name"], *member["peerURLs"], *member["clientURLs"]) for member in said)
-    same_of_both(setup)
+        result = report(second, members=2)["members"]["members"]
+        return sorted((member["name"], *member["peerURLs"], *member["clientURLs"]) for member in result)
+    compare_with_etcd(setup)
 
 
 def invalid_flags_fail_with_the_message_and_status_of_etcd():
@@ -338,7 +337,8 @@ def every_flag_of_etcd_is_known():
     assert len(etcds) > 60 and etcds <= ours, etcds - ours
     assert [done.returncode for done in helps] == [0, 0]
     versions = [subprocess.run(command, capture_output=True, text=True).stdout for command in ((ETCD, "--version"), (QUORATE, "etcd", "--version"))]
-    assert [re.findall(r"^[\w /]+:", said, re.M) for said in versions] == [["etcd Version:", "Git SHA:", "Go Version:", "Go OS/Arch:"]] * 2, versions
+    assert [re.findall(r"^[\w /]+:", output, re.M)
+            for output in versions] == [["etcd Version:", "Git SHA:", "Go Version:", "Go OS/Arch:"]] * 2, versions
 
 
 def etcd_directory_is_left_unchanged_and_the_suggested_restore_works():
@@ -368,7 +368,7 @@ def etcd_directory_is_left_unchanged_and_the_suggested_restore_works():
             quorate = host.start(command.replace("--data-dir data", "--data-dir data.quorate"))
             after = report(client)
             assert etcdctl(client, "get", "k").stdout == "k\nv\n"
-            addresses = [[(m["name"], m["peerURLs"], m["clientURLs"]) for m in said["members"]["members"]] for said in (before, after)]
+            addresses = [[(m["name"], m["peerURLs"], m["clientURLs"]) for m in result["members"]["members"]] for result in (before, after)]
             assert addresses[0] == addresses[1], addresses
             quorate.send_signal(signal.SIGTERM)
             quorate.wait(timeout=PATIENCE_SECONDS)

@@ -14,7 +14,7 @@ import auth_cases
 import kv_cases
 import live_cases
 from console import Console
-from targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, side_by_side, targets
 
 
 def play(case, target):

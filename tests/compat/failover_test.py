@@ -7,8 +7,7 @@ import json
 import os
 import signal
 
-from etcd_peer import ROOT  # noqa: F401: puts tests/process on the path
-from cluster import Cluster, run, wait_for
+from harness.cluster import Cluster, run, wait_for
 from console import Console
 
 PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")

@@ -2,7 +2,7 @@
 import base64
 import json
 
-from websocket import CLOSE, CONTINUATION, PING, TEXT
+from harness.etcd.websocket import CLOSE, CONTINUATION, PING, TEXT
 
 
 def b64(text):

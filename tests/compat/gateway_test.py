@@ -16,12 +16,12 @@ import sys
 import time
 
 import gateway_cases
-import websocket
+from harness.etcd import websocket
 from console import Session
 from etcdctl_test import compare_played
 from masks import Masker
-from targets import side_by_side, targets
-from cluster import PATIENCE_SECONDS, wait_for
+from harness.etcd.targets import side_by_side, targets
+from harness.cluster import PATIENCE_SECONDS, wait_for
 
 GATEWAY_MASKS = [
     (r'"cluster_id":"\d+"', '"cluster_id":CLUSTER', "each server makes it by its own rule"),

@@ -8,7 +8,8 @@ import os
 import subprocess
 import sys
 
-from targets import ROOT, difference, side_by_side, targets
+from harness.cluster import ROOT
+from harness.etcd.targets import difference, side_by_side, targets
 
 # Where Quorate answers as a newer etcd than Debian's 3.4, or deliberately else: there 3 nodes are compared with 1, and `says` must be in the answer.
 DIFFERENCES = {}  # case: (reason, [says...])

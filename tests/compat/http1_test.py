@@ -3,8 +3,8 @@
 import os
 import subprocess
 
-from etcd_peer import EtcdCluster
-from cluster import run
+from harness.cluster import run
+from harness.etcd.peer import EtcdCluster
 
 NET_TEST = os.environ.get("QUORATE_NET_TEST", "build/release/src/net/net_test")
 

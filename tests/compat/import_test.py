@@ -7,8 +7,8 @@ import subprocess
 import threading
 import time
 
-from etcd_peer import EtcdCluster
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, Proxy, run, wait_for
+from harness.etcd.peer import EtcdCluster
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Proxy, run, wait_for
 
 KEYS = 3000
 

@@ -5,9 +5,10 @@ import pathlib
 import signal
 import tempfile
 
-from servers import PATIENCE_SECONDS, Quorate, run, same, wait_for
-from certificates import Ca
-from discovery import Agent, Patient, becomes, checks_of, make_token, quorate, token_file
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.consul.servers import Quorate, run, same
+from discovery import Agent, CheckTarget, checks_of, make_token, quorate, token_file, wait_for_check
 
 
 def services_of(agent):
@@ -38,28 +39,28 @@ def agent_serves_its_own_node_and_forwards_other_requests():
 
 
 def local_checks_and_sessions_outlive_a_restart():
-    with Quorate() as servers, Patient() as web:
+    with Quorate() as servers, CheckTarget() as web:
         server = servers.members[0]
         with Agent(servers) as agent:
             for name in ("web", "gone", "elsewhere"):
                 agent.put("agent/service/register", {"Name": name, "Check": {"HTTP": web.url, "Interval": "1s"}}).good
             agent.put("agent/service/deregister/gone").good
-            becomes(server, "host", "service:web", "passing", "200 OK")
+            wait_for_check(server, "host", "service:web", "passing", "200 OK")
             session = agent.put("session/create").good["ID"]
             assert "agent.lock" in quorate(*agent.words).stderr
             agent.stop()
         server.put("catalog/deregister", {"Node": "host", "ServiceID": "elsewhere"}).good
         web.answers["/"] = 429
-        memory = agent.data_dir / "agent.json"
+        state_file = agent.data_dir / "agent.json"
         with agent:
-            becomes(server, "host", "service:web", "warning")
-            wait_for("it to forget the others", lambda: len(json.loads(memory.read_text())["checks"]) == 1)
+            wait_for_check(server, "host", "service:web", "warning")
+            wait_for("it to forget the others", lambda: len(json.loads(state_file.read_text())["checks"]) == 1)
             same((services_of(agent), agent.get(f"session/info/{session}").good[0]["Node"]), (["web"], "host"))
-        memory.write_text("{")
-        assert str(memory) in quorate(*agent.words).stderr
-        memory.unlink()
+        state_file.write_text("{")
+        assert str(state_file) in quorate(*agent.words).stderr
+        state_file.unlink()
         with agent:
-            becomes(server, "host", "service:web", "critical", "no definition")
+            wait_for_check(server, "host", "service:web", "critical", "no definition")
 
 
 def frozen_agent_loses_its_locks_and_fails_its_services():
@@ -75,17 +76,17 @@ def frozen_agent_loses_its_locks_and_fails_its_services():
                 wait_for("its service to fail", lambda: not server.get("health/service/web?passing").good)
             wait_for("its service to be back", lambda: server.get("health/service/web?passing").good)
             server.put("catalog/deregister", {"Node": "host"}).good
-            becomes(server, "host", "serfHealth", "passing")
+            wait_for_check(server, "host", "serfHealth", "passing")
 
 
 def agent_registers_reloads_and_removes_definitions_from_files():
-    with Quorate() as servers, Patient() as web:
+    with Quorate() as servers, CheckTarget() as web:
         (folder := servers.directory / "consul.d").mkdir()
         tcp = {"tcp": web.address, "interval": "1s"}
         (folder / "a.json").write_text(json.dumps({"check": {"name": "apart", "service_id": "web", "ttl": "1m"}}))
         (folder / "web.json").write_text(json.dumps({"services": [{"name": "web", "checks": [{"id": "port", **tcp}, tcp]}, {"name": "old"}]}))
         with Agent(servers, "--config-dir", folder) as agent:
-            becomes(agent, "host", "port", "passing")
+            wait_for_check(agent, "host", "port", "passing")
             agent.put("agent/service/register", {"Name": "by-api"}).good
             (folder / "web.json").write_text('{"service": {"name": "web",}}')
             assert "web.json:1" in agent.put("agent/reload").text
@@ -102,7 +103,7 @@ def agent_registers_reloads_and_removes_definitions_from_files():
 
 def agent_validates_hand_written_config_files():
     with tempfile.TemporaryDirectory() as folder:
-        for text, status, words in (
+        for text, status, message in (
                 (b'\xef\xbb\xbf{\r\n"Service": {"Name": "a", "token": "t"},\r\n"service": [{"name": "b"}]}\r\n', 0, "service a\nservice b\n"),
                 (b'{"datacenter": "dc1", "checks": null}', 0, '"datacenter" is passed over'),
                 ('{"service": {}}'.encode("utf-16"), 2, "UTF-16"), (b"", 2, "a.json:1: no JSON"), (b"[]", 2, "write it like"),
@@ -112,11 +113,11 @@ def agent_validates_hand_written_config_files():
                 (b'{"check": {"name": "a", "args": ["true"], "interval": "1s"}}', 2, "cript")):
             pathlib.Path(folder, "a.json").write_bytes(text)
             done = quorate("agent", "--validate", "--config-dir", folder)
-            assert done.returncode == status and words in done.stdout + done.stderr, (text, done)
+            assert done.returncode == status and message in done.stdout + done.stderr, (text, done)
 
 
 def agent_clients_do_not_get_the_rights_of_the_agent_token():
-    with Quorate(acl="deny") as servers, Patient() as web:
+    with Quorate(acl="deny") as servers, CheckTarget() as web:
         own, default, service = (make_token(servers.members[0], kind, f'{kind} "{name}" {{ policy = "write" }}')
                                  for kind, name in (("node", "host"), ("key", "open"), ("service", "web")))
         with Agent(servers, "--token-file", token_file(servers, own), "--default-token-file", token_file(servers, default)) as agent:
@@ -124,7 +125,7 @@ def agent_clients_do_not_get_the_rights_of_the_agent_token():
             same(agent.put("agent/leave", token="").code, 403)
             same(agent.put("agent/check/register", {"Name": "no", "HTTP": f"{web.url}/no", "Interval": "1s"}, token="").code, 403)
             agent.put(f"agent/service/register?token={service}", {"Name": "web", "Check": {"HTTP": web.url, "Interval": "1s"}}, token="").good
-            becomes(agent, "host", "service:web", "passing")
+            wait_for_check(agent, "host", "service:web", "passing")
             assert not web.calls["/no"] and not any(secret in agent.log_text() for secret in (own, default, service))
             same((agent.data_dir / "agent.json").stat().st_mode & 0o77, 0)
 
@@ -134,10 +135,10 @@ def rejected_definition_does_not_stop_other_checks_from_expiring():
         (file := servers.directory / "checks.json").write_text(json.dumps({"checks": [
             {"name": "early", "service_id": "late", "ttl": "1m"}, {"name": "silent", "status": "passing", "ttl": "2s"}]}))
         with Agent(servers, "--config-file", file) as agent:
-            becomes(agent, "host", "silent", "critical", "TTL expired")
+            wait_for_check(agent, "host", "silent", "critical", "TTL expired")
             wait_for("its complaint", lambda: "checks.json: check early" in agent.log_text())
             agent.put("agent/service/register", {"Name": "late"}).good
-            becomes(agent, "host", "early", "critical")
+            wait_for_check(agent, "host", "early", "critical")
 
 
 def agent_connects_to_servers_over_tls():

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Sends the same requests to Quorate and to Consul 1.8.7, and prints each kind of difference once, with a minimized sequence.
 
-sequences.py and corners.py define the requests, comparison.py defines equality, and meant.py lists the intended differences.
+sequences.py and corner_cases.py define the requests, comparison.py defines equality, and intended_differences.py lists the exceptions.
 """
 import argparse
 import contextlib
@@ -9,23 +9,24 @@ import re
 import sys
 import time
 
-import corners
+from harness.cluster import PATIENCE_SECONDS
+from harness.consul.servers import REAL, Consul, datacenter, needs_consul, run
+import corner_cases
 from comparison import Pair
 from sequences import THEMES, guarded_sequence, sequence, shrink
-from servers import PATIENCE_SECONDS, REAL, Consul, datacenter, needs_consul, run
 
-AT_ONCE = {"check_update_interval": "0s"}  # Otherwise a check's output takes minutes to reach Consul's catalog.
+NO_UPDATE_DELAY = {"check_update_interval": "0s"}  # Otherwise a check's output takes minutes to reach Consul's catalog.
 shown = set()
 
 
 @contextlib.contextmanager
 def side_by_side(size=1, acl=None):
     flags = [] if REAL or size == 1 else ["--election-timeout", "4s"]
-    with Consul(1, AT_ONCE, acl=acl) as reference, datacenter(size, AT_ONCE if REAL else {}, flags=flags, acl=acl) as tested:
+    with Consul(1, NO_UPDATE_DELAY, acl=acl) as reference, datacenter(size, NO_UPDATE_DELAY if REAL else {}, flags=flags, acl=acl) as tested:
         yield Pair(reference, tested, options.patience)
 
 
-def shortened(pair, steps, difference, until=float("inf")):
+def minimize(pair, steps, difference, until=float("inf")):
     """Returns a shorter sequence that still shows this kind of difference, and all differences of that sequence."""
     def fails(fewer):
         nonlocal found
@@ -42,7 +43,7 @@ def show(title, steps, differences):
     for difference in differences:
         if difference.kind not in shown:
             shown.add(difference.kind)
-            print(f"  ! {difference.kind}\n      {difference.words}".rstrip(), flush=True)
+            print(f"  ! {difference.kind}\n      {difference.details}".rstrip(), flush=True)
 
 
 def compare(pair, draw, share, fixed=()):
@@ -54,15 +55,15 @@ def compare(pair, draw, share, fixed=()):
     until = time.monotonic() + options.shrink
     for difference, title, steps in sorted(samples, key=lambda sample: 0 if len(sample[2]) == 1 else sample[0].step):
         if difference.kind not in shown:
-            fewer, found = shortened(pair, steps, difference, until)
-            show(title, fewer, found + [other for other, _, its in samples if its is steps and other.step == difference.step])
+            fewer, found = minimize(pair, steps, difference, until)
+            show(title, fewer, found + [other for other, _, other_steps in samples if other_steps is steps and other.step == difference.step])
     assert not samples, f"{len({difference.kind for difference, *_ in samples})} kinds of difference"
 
 
 @needs_consul
 def one_member():
     with side_by_side() as pair:
-        compare(pair, lambda seed: sequence(seed, options.theme or list(THEMES)), 1, () if options.theme else corners.OPEN)
+        compare(pair, lambda seed: sequence(seed, options.theme or list(THEMES)), 1, () if options.theme else corner_cases.OPEN)
 
 
 @needs_consul
@@ -74,7 +75,7 @@ def three_members():
 @needs_consul
 def responses_match_consul_when_acls_deny_by_default():
     with side_by_side(acl="deny") as pair:
-        compare(pair, guarded_sequence, 0.4, corners.GUARDED)
+        compare(pair, guarded_sequence, 0.4, corner_cases.GUARDED)
 
 
 @needs_consul
@@ -91,7 +92,7 @@ def in_header(name, change):
     return lambda answer: answer._replace(headers={key: change(value) if key == name else value for key, value in answer.headers.items()})
 
 
-PLANTED = [
+INJECTED = [
     ("in place of 404", lambda answer: answer._replace(code=200) if answer.code == 404 else answer),
     ("Value is", in_body(b'"Value":null', b'"Value":""')),
     ("What is", in_body(b"is stale", b"is old")),
@@ -106,12 +107,12 @@ PLANTED = [
 @needs_consul
 def injected_differences_are_detected_and_minimized():
     with side_by_side() as pair:
-        for kind, pair.distort in PLANTED:
-            pair.patience = 0 if "slept" in kind else options.patience
+        for kind, pair.distort in INJECTED:
+            pair.timeout = 0 if "slept" in kind else options.patience
             drawn = (sequence(seed, ["locks"]) for seed in range(30))
             sample = next(((steps, one) for steps in drawn for one in pair.differences(steps) if kind in one.kind), None)
             assert sample, f"not noticed: {kind}"
-        steps, _ = shortened(pair, *sample)
+        steps, _ = minimize(pair, *sample)
         assert len(steps) <= 3, steps
 
 

@@ -11,24 +11,25 @@ import select
 import socket
 import urllib.parse
 
-from api import Connection
-from corners import VALUE_MAX
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.consul.api import Connection
+from harness.consul.servers import datacenter, quorate_only, run, same
+from corner_cases import VALUE_MAX
 from sequences import guarded_sequence, sequence
-from servers import PATIENCE_SECONDS, datacenter, ours, run, same, wait_for
 
 WITH_JSON = ["txn", "session/create", "catalog/register", "catalog/deregister", "agent/service/register", "agent/check/register", "acl/policy",
              "acl/token", "snapshot"]
 ODD_VALUES = [None, True, -1, 2**63, 2**64, 1e308, 0.5, "", "\0", "\ud800", "-1s", "9" * 30 + "h", "x" * 70_000, [], [None], [[]], {}, {"": None}]
 
 
-def dial(member):
+def connect(member):
     host, port = member.address.split(":")
     return socket.create_connection((host, int(port)), PATIENCE_SECONDS)
 
 
 def code_of(member, target, headers=b"", body=b""):
     """Sends a raw PUT request, and returns the status code. Returns None if the server closes the connection."""
-    with dial(member) as connection, contextlib.suppress(ConnectionError):
+    with connect(member) as connection, contextlib.suppress(ConnectionError):
         connection.sendall(b"PUT /v1/" + target + b" HTTP/1.1\r\nHost: consul\r\n" + headers + b"\r\n" + body)
         answer = http.client.HTTPResponse(connection)
         answer.begin()
@@ -39,35 +40,35 @@ def chunked(body, size):
     return b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in (*(body[at:at + size] for at in range(0, len(body), size)), b""))
 
 
-@ours
+@quorate_only
 def unfinished_request_bodies_share_one_memory_limit():
     def begin():
-        connection = held.enter_context(dial(member))
+        connection = stack.enter_context(connect(member))
         connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: consul\r\nContent-Length: %d\r\n\r\n" % (16 << 20) + bytes(15 << 20))
         return connection
 
     with datacenter() as servers:
         member = servers.members[0]
-        with contextlib.ExitStack() as held:
+        with contextlib.ExitStack() as stack:
             refused = select.select([begin() for _ in range(5)], [], [], PATIENCE_SECONDS)[0]
             assert refused[0].recv(100).startswith(b"HTTP/1.1 503")
             assert member.put("kv/a", bytes(VALUE_MAX)).good
-        wait_for("room again", lambda: code_of(member, b"kv/a", b"Content-Length: %d\r\n" % (16 << 20), bytes(16 << 20)) == 413)
+        wait_for("capacity again", lambda: code_of(member, b"kv/a", b"Content-Length: %d\r\n" % (16 << 20), bytes(16 << 20)) == 413)
 
 
-@ours
+@quorate_only
 def pipelining_clients_that_read_late_get_every_response():
     """The sockets fill up in the middle of a response, including responses that the server sends in a batch with those of other clients."""
-    with datacenter() as servers, contextlib.ExitStack() as held:
-        member, asked = servers.members[0], []
+    with datacenter() as servers, contextlib.ExitStack() as stack:
+        member, pipelines = servers.members[0], []
         for size, count in 4 * [(1_700, 300)] + [(60_000, 150)]:
             member.put(f"kv/{size}", value := random.Random(size).randbytes(size)).good
-            connection = held.enter_context(dial(member))
+            connection = stack.enter_context(connect(member))
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
-            asked.append((connection, count, value))
-        for connection, count, value in asked:
+            pipelines.append((connection, count, value))
+        for connection, count, value in pipelines:
             connection.sendall(count * (b"GET /v1/kv/%d?raw HTTP/1.1\r\nHost: consul\r\n\r\n" % len(value)))
-        for connection, count, value in asked:
+        for connection, count, value in pipelines:
             with connection.makefile("rb") as answers:
                 for _ in range(count):
                     same(answers.readline(), b"HTTP/1.1 200 OK\r\n")
@@ -75,7 +76,7 @@ def pipelining_clients_that_read_late_get_every_response():
                     assert answers.read(len(value)) == value
 
 
-@ours
+@quorate_only
 def values_of_any_size_and_encoding_are_stored_whole_or_rejected():
     with datacenter() as servers:
         member = servers.members[0]
@@ -91,14 +92,14 @@ def values_of_any_size_and_encoding_are_stored_whole_or_rejected():
         for headers, body in ((b"Content-Length: -1\r\n", b""), (b"Content-Length: 1\r\nContent-Length: 2\r\n", b"xx"),
                               (b"Transfer-Encoding: chunked\r\n", b"1\r\nx\r\nzz\r\n"), (b"X-Consul-Token: " + b"x" * (2 << 20) + b"\r\n", b"")):
             assert code_of(member, b"kv/a", headers, body) in (400, 431, None), headers[:50]
-        with dial(member) as connection:
+        with connect(member) as connection:
             connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: consul\r\nContent-Length: 10\r\n\r\nhalf")
             connection.shutdown(socket.SHUT_WR)
             connection.recv(1)
         same(member.get("kv/a?raw").body, b"former")
 
 
-@ours
+@quorate_only
 def malformed_keys_are_rejected_and_escaped_keys_round_trip():
     with datacenter() as servers:
         member = servers.members[0]
@@ -112,7 +113,7 @@ def malformed_keys_are_rejected_and_escaped_keys_round_trip():
         same(len(json.loads(member.get("kv/?recurse").body.decode())), 7)
 
 
-@ours
+@quorate_only
 def user_content_is_never_served_as_html():
     with datacenter() as servers:
         member, page = servers.members[0], "<html><script>alert(1)</script>"
@@ -122,7 +123,7 @@ def user_content_is_never_served_as_html():
         same(member.get("kv/page?raw").headers["x-content-type-options"], "nosniff")
 
 
-@ours
+@quorate_only
 def broken_json_filters_and_rules_are_refused():
     with datacenter(acl="allow") as servers:
         member, good = servers.members[0], '{"Name": "a"}'
@@ -138,31 +139,31 @@ def broken_json_filters_and_rules_are_refused():
             assert member.put("acl/policy", {"Name": "p", "Rules": rules}).code in (400, 500), rules[:20]
 
 
-def spoiled(value, draw):
-    if isinstance(value, dict | list) and value and draw.random() < 0.9:
-        place, value = draw.choice(list(value) if isinstance(value, dict) else range(len(value))), value.copy()
-        value[place] = spoiled(value[place], draw)
+def corrupted(value, rng):
+    if isinstance(value, dict | list) and value and rng.random() < 0.9:
+        place, value = rng.choice(list(value) if isinstance(value, dict) else range(len(value))), value.copy()
+        value[place] = corrupted(value[place], rng)
         return value
-    return draw.choice(ODD_VALUES)
+    return rng.choice(ODD_VALUES)
 
 
-@ours
+@quorate_only
 def state_survives_a_restart_after_requests_with_odd_values():
     with datacenter(acl="allow") as servers:
-        member, draw = servers.members[0], random.Random(1)
+        member, rng = servers.members[0], random.Random(1)
         for step in (step for seed in range(14) for step in sequence(seed) + guarded_sequence(seed)):
             path = urllib.parse.quote(step.path, safe="/?&=%+")
-            answer = member.call(step.method.replace("WATCH", "GET"), path, step.body and json.dumps(spoiled(step.body, draw)))
+            answer = member.call(step.method.replace("WATCH", "GET"), path, step.body and json.dumps(corrupted(step.body, rng)))
             if answer.body and answer.headers.get("content-type") == "application/json":
                 json.loads(answer.body.decode())
         lists = ["kv/?recurse", "catalog/nodes", "catalog/service/web", "acl/policies"]
         before = [member.get(path).good for path in lists]
         member.kill()
         member.start()
-        same([member.insist("GET", path).good for path in lists], before)
+        same([member.retry("GET", path).good for path in lists], before)
 
 
-@ours
+@quorate_only
 def ten_thousand_blocking_queries_from_one_address_are_served():
     def descriptors():
         return len(os.listdir(f"/proc/{member.process.pid}/fd"))
@@ -183,19 +184,19 @@ def ten_thousand_blocking_queries_from_one_address_are_served():
         same({connection.receive().body for connection in blocked[1::2]}, {b"new"})
 
 
-@ours
+@quorate_only
 def tokens_never_appear_in_logs_metrics_or_errors():
     with datacenter(acl="deny", flags=["--log-level", "debug"]) as servers:
-        member, said = servers.members[0], []
+        member, texts = servers.members[0], []
         tokens = [servers.token, member.put("acl/token", {}).good["SecretID"], "5ec2e700-0000-4000-8000-000000000000"]
         for token, code in zip(tokens, (200, 403, 403)):
             for query, headers in ((f"&token={token}", {}), ("", {"X-Consul-Token": token}), ("", {"Authorization": f"Bearer {token}"})):
                 answers = [member.put(path + query, "{", token="", headers=headers) for path in ("kv/a?", "kv/%zz?", "txn?", "no?", "kv/a?dc=x")]
                 same(answers[0].code, code)
-                said += [answer.text for answer in answers]
+                texts += [answer.text for answer in answers]
         with Connection(member.admin) as admin:
-            said += [admin.call("GET", "/metrics").text, member.get("agent/self").text, member.get("acl/tokens").text, member.log_text()]
-        same([text for text in said for token in tokens if token in text], [])
+            texts += [admin.call("GET", "/metrics").text, member.get("agent/self").text, member.get("acl/tokens").text, member.log_text()]
+        same([text for text in texts for token in tokens if token in text], [])
 
 
 if __name__ == "__main__":

@@ -11,13 +11,15 @@ import ssl
 import unittest.mock
 
 import grpc
-from servers import Quorate, run, same, wait_for
-from certificates import openssl
-from discovery import LOOPBACK, Patient, becomes, checks_of, register
+
+from harness.certificates import openssl
+from harness.cluster import wait_for
+from harness.consul.servers import Quorate, run, same
+from discovery import LOOPBACK, CheckTarget, checks_of, register, wait_for_check
 
 
-def define(server, name, **how):
-    check = {"Name": name, "Interval": "1s", "Timeout": "100s", **how}
+def define(server, name, **options):
+    check = {"Name": name, "Interval": "1s", "Timeout": "100s", **options}
     wait_for("a leader to take it", lambda: server.put("agent/check/register", check).good is None)
 
 
@@ -25,15 +27,15 @@ def expect(server, cases):
     """Registers a check for each (definition, expected status, expected text in the output), waits for the results, and returns the
     outputs.
     """
-    for number, (how, _, _) in enumerate(cases):
-        define(server, f"case{number}", **how)
-    return [becomes(server, server.name, f"case{number}", status, words) for number, (_, status, words) in enumerate(cases)]
+    for number, (options, _, _) in enumerate(cases):
+        define(server, f"case{number}", **options)
+    return [wait_for_check(server, server.name, f"case{number}", status, words) for number, (_, status, words) in enumerate(cases)]
 
 
 def http_and_tcp_checks_report_status_and_output():
-    with Quorate(flags=LOOPBACK) as servers, Patient({"/busy": 429, "/broken": 503, "/moved": 302}) as web, socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
-        closed = "%s:%d" % deaf.getsockname()
+    with Quorate(flags=LOOPBACK) as servers, CheckTarget({"/busy": 429, "/broken": 503, "/moved": 302}) as web, socket.socket() as unlistened:
+        unlistened.bind(("127.0.0.1", 0))
+        closed = "%s:%d" % unlistened.getsockname()
         post = {"HTTP": f"http://me:se%40cret@{web.address}/a b?c#d", "Method": "POST", "Body": "ping", "Header": {"X-A": ["1", "2"], "Host": ["h"]}}
         outputs = expect(server := servers.members[0], [
             (post, "passing", "HTTP POST"),
@@ -54,7 +56,7 @@ def http_and_tcp_checks_report_status_and_output():
         index = checks_of(server, "n1")["case1"]["ModifyIndex"]
         web.wait_for_more("/", 1)
         web.answers["/broken"] = 204
-        becomes(server, "n1", "case3", "passing")
+        wait_for_check(server, "n1", "case3", "passing")
         same(checks_of(server, "n1")["case1"]["ModifyIndex"], index)  # The index stays although each response has a different body.
 
 
@@ -74,7 +76,7 @@ def https_and_grpc_checks_report_status_and_verify_certificates():
         plain = rpc.add_insecure_port("127.0.0.1:0")
         secure = rpc.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key.read_bytes(), certificate.read_bytes())]))
         rpc.start()
-        with Patient(tls=tls) as web:
+        with CheckTarget(tls=tls) as web:
             expect(servers.members[0], [
                 ({"HTTP": f"https://localhost:{web.port}"}, "passing", "200"),
                 ({"HTTP": f"https://{web.address}"}, "critical", "certificate"),
@@ -102,15 +104,16 @@ def checks_of_hanging_or_endless_targets_are_bounded():
     answers = {"/body": endless(ok + b"\r\n", b"\xff"), "/chunks": endless(ok + b"Transfer-Encoding: chunked\r\n\r\n", b"1\r\nx\r\n"),
                "/headers": endless(ok, b"A: b\r\n"), "/continue": endless(b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
                "/stalls": endless(ok + b"\r\nso far", b""), "/other": endless(b"SSH-2.0\r\n", b"")}
-    with Quorate(flags=LOOPBACK) as servers, Patient(answers) as web, socket.create_server(("127.0.0.1", 0)) as silent:
-        server, mute = servers.members[0], "%s:%d" % silent.getsockname()
+    with Quorate(flags=LOOPBACK) as servers, CheckTarget(answers) as web, socket.create_server(("127.0.0.1", 0)) as silent:
+        server, silent_address = servers.members[0], "%s:%d" % silent.getsockname()
         for number in range(20):
-            define(server, f"hangs{number}", **({"GRPC": mute} if number % 2 else {"HTTP": f"http://{mute}"}), Timeout="1h")
+            define(server, f"hangs{number}", **({"GRPC": silent_address} if number % 2 else {"HTTP": f"http://{silent_address}"}), Timeout="1h")
         outputs = expect(server, [
             ({"HTTP": f"{web.url}/body"}, "passing", "\ufffd"), ({"HTTP": f"{web.url}/chunks"}, "passing", "xxx"),
             ({"HTTP": f"{web.url}/headers"}, "critical", "too long"), ({"HTTP": f"{web.url}/continue"}, "critical", "too long"),
             ({"HTTP": f"{web.url}/stalls", "Timeout": "500ms"}, "passing", "so far"), ({"HTTP": f"{web.url}/other"}, "critical", "not HTTP"),
-            ({"HTTP": f"http://{mute}", "Timeout": "100ms"}, "critical", "in time"), ({"GRPC": mute, "Timeout": "100ms"}, "critical", "in time")])
+            ({"HTTP": f"http://{silent_address}", "Timeout": "100ms"}, "critical", "in time"),
+            ({"GRPC": silent_address, "Timeout": "100ms"}, "critical", "in time")])
         assert max(map(len, outputs)) <= 4096
         for number in range(10):
             server.put(f"agent/check/deregister/hangs{number}").good
@@ -120,38 +123,38 @@ def checks_of_hanging_or_endless_targets_are_bounded():
 
 
 def checks_connect_only_to_the_allowed_networks():
-    with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, Patient() as barred, Patient(host="127.0.0.2") as named:
+    with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, CheckTarget() as forbidden, CheckTarget(host="127.0.0.2") as allowed:
         spellings = ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")
-        refused = [{"HTTP": f"http://{host}:{barred.port}"} for host in spellings] + [{"TCP": barred.address}, {"GRPC": barred.address}]
-        expect(servers.members[0], [({"HTTP": named.url}, "passing", "200"), *((how, "critical", "not in --check-networks") for how in refused)])
-        assert not barred.calls
+        refused = [{"HTTP": f"http://{host}:{forbidden.port}"} for host in spellings] + [{"TCP": forbidden.address}, {"GRPC": forbidden.address}]
+        expect(servers.members[0], [({"HTTP": allowed.url}, "passing", "200"), *((how, "critical", "not in --check-networks") for how in refused)])
+        assert not forbidden.calls
 
 
 def without_check_networks_only_alias_checks_run():
-    def db_is(status):
+    def set_db_status(status):
         register(server, "db", service={"Service": "pg"}, Check={"Name": "disk", "ServiceID": "pg", "Status": status, "Output": "full"})
-    with Quorate() as servers, Patient() as web:
+    with Quorate() as servers, CheckTarget() as web:
         server = servers.members[0]
         register(server, "far", Check={"Name": "web", "Status": "warning", "Definition": {"HTTP": web.url, "Interval": "1s"}})
-        db_is("warning")
+        set_db_status("warning")
         for name, how in (("service", {"AliasNode": "db", "AliasService": "pg"}), ("node", {"AliasNode": "db"}), ("own", {"AliasNode": "n1"})):
             server.put("agent/check/register", {"Name": name, **how}).good
-        becomes(server, "n1", "service", "warning", 'Aliased check "disk" failing: full')
-        becomes(server, "n1", "node", "passing", "No checks found.")
-        becomes(server, "n1", "own", "passing")
-        db_is("passing")
-        becomes(server, "n1", "service", "passing", "All checks passing.")
+        wait_for_check(server, "n1", "service", "warning", 'Aliased check "disk" failing: full')
+        wait_for_check(server, "n1", "node", "passing", "No checks found.")
+        wait_for_check(server, "n1", "own", "passing")
+        set_db_status("passing")
+        wait_for_check(server, "n1", "service", "passing", "All checks passing.")
         server.put("catalog/deregister", {"Node": "db", "ServiceID": "pg"}).good
-        becomes(server, "n1", "service", "critical", "could not be found")
+        wait_for_check(server, "n1", "service", "critical", "could not be found")
         assert not web.calls and checks_of(server, "far")["web"]["Status"] == "warning" and "without --check-networks" in server.log_text()
 
 
 def consecutive_check_failures_end_sessions_and_remove_the_service():
-    with Quorate(settings={"check_deregister_interval_min": "1s"}, flags=LOOPBACK) as servers, Patient() as web:
+    with Quorate(settings={"check_deregister_interval_min": "1s"}, flags=LOOPBACK) as servers, CheckTarget() as web:
         server = servers.members[0]
         check = {"HTTP": web.url, "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3, "DeregisterCriticalServiceAfter": "1s"}
         server.put("agent/service/register", {"Name": "web", "Check": check}).good
-        becomes(server, "n1", "service:web", "passing", "200")
+        wait_for_check(server, "n1", "service:web", "passing", "200")
         session = server.put("session/create", {"Checks": ["service:web"]}).good["ID"]
         web.answers["/"] = lambda _: 500 if len(web.calls["/"]) % 3 else 200
         web.wait_for_more("/", 5)
@@ -161,7 +164,7 @@ def consecutive_check_failures_end_sessions_and_remove_the_service():
         assert not server.get(f"session/info/{session}").good
 
 
-class Shared:
+class DistributedChecks:
     """Registers thirty HTTP checks in the catalog, for the nodes to divide among themselves."""
 
     def __init__(self, server, web):
@@ -169,35 +172,35 @@ class Shared:
         checks = [{"Name": path, "Definition": {"HTTP": web.url + path, "Interval": "1s"}} for path in self.paths]
         wait_for("a leader to take them", lambda: register(server, "far", Checks=checks))
 
-    def among(self, members, code, status):
+    def wait_divided_among(self, members, code, status):
         self.web.answers = dict.fromkeys(self.paths, code)
         wait_for("shares", lambda: all(shares := [member.metric("quorate_consul_checks_run") for member in members]) and sum(shares) == 30)
         wait_for(f"all to be {status}", lambda: {check["Status"] for check in checks_of(members[0], "far").values()} == {status})
 
 
 def checks_are_divided_among_nodes_and_reassigned_on_failure():
-    with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
+    with Quorate(3, flags=LOOPBACK) as servers, CheckTarget() as web:
         *others, last = servers.leader_first()
-        checks = Shared(last, web)
-        checks.among(servers.members, 200, "passing")
+        checks = DistributedChecks(last, web)
+        checks.wait_divided_among(servers.members, 200, "passing")
         define(last, "local", HTTP=web.url, Status="passing")
         last.kill()
-        checks.among(others, 429, "warning")
-        becomes(others[0], last.name, "local", "critical", f"Only the member {last.name}")
+        checks.wait_divided_among(others, 429, "warning")
+        wait_for_check(others[0], last.name, "local", "critical", f"Only the member {last.name}")
 
 
 def frozen_leader_and_node_without_check_networks_get_no_checks():
-    with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
+    with Quorate(3, flags=LOOPBACK) as servers, CheckTarget() as web:
         leader, *others = servers.leader_first()
-        checks = Shared(leader, web)
-        checks.among(servers.members, 200, "passing")
+        checks = DistributedChecks(leader, web)
+        checks.wait_divided_among(servers.members, 200, "passing")
         with leader.frozen():
-            checks.among(others, 500, "critical")
-        checks.among(servers.members, 200, "passing")
+            checks.wait_divided_among(others, 500, "critical")
+        checks.wait_divided_among(servers.members, 200, "passing")
         leader.kill()
         servers.flags = servers.flags[len(LOOPBACK):]
         leader.start()
-        checks.among(others, 429, "warning")
+        checks.wait_divided_among(others, 429, "warning")
 
 
 if __name__ == "__main__":

@@ -5,17 +5,16 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 
 import consul
 
-from api import Connection, encoded
-from servers import CONSUL, PATIENCE_SECONDS, cluster, datacenter, free_ports, needs_consul, run, same, wait_for
-from daemons import patroni, running  # servers.py has added its folder to sys.path.
+from harness import cluster, npm
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.consul.api import Connection, encoded
+from harness.consul.servers import CONSUL, datacenter, needs_consul, run, same
+from harness.daemons import patroni, running
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "compat/npm"))
-import npm_test  # noqa: E402
 
 PROMETHEUS = cluster.ROOT / "build/consul/usr/bin/prometheus"
 
@@ -43,11 +42,11 @@ def python_consul_client_works_unmodified():
 
 
 def npm_consul_client_works_unmodified():
-    if not npm_test.install():
+    if not npm.install():
         raise cluster.Skipped("it cannot be installed")
     with datacenter() as servers:
         subprocess.run(["node", HERE / "client.js", *servers.members[0].address.split(":")], check=True, timeout=PATIENCE_SECONDS,
-                       env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")})
+                       env={**os.environ, "NODE_PATH": str(npm.INSTALLED / "node_modules")})
 
 
 def prometheus_follows_services():
@@ -77,10 +76,10 @@ def prometheus_follows_services():
             wait_for_targets(b="critical", d="passing")
 
 
-def enter(member, line, *expected, status=0, **how):
-    done = member.cli(*line.split(), cwd=member.cluster.directory, **how)
-    said = done.stdout + done.stderr
-    assert done.returncode == status and all(one in said for one in expected), f"consul {line}: {done.returncode} {said}"
+def consul_cli(member, line, *expected, status=0, **options):
+    done = member.cli(*line.split(), cwd=member.cluster.directory, **options)
+    output = done.stdout + done.stderr
+    assert done.returncode == status and all(one in output for one in expected), f"consul {line}: {done.returncode} {output}"
     return done.stdout
 
 
@@ -88,37 +87,37 @@ def enter(member, line, *expected, status=0, **how):
 def consul_cli_works_unmodified():
     with datacenter(acl="deny") as servers:
         member = servers.members[0]
-        enter(member, "kv put -flags 7 app/a first")
-        enter(member, "kv put -cas -modify-index 1 app/a late", "CAS failed", status=1)
-        exported = enter(member, "kv export app/", '"flags": 7')
-        enter(member, "kv delete -recurse app/")
-        enter(member, "kv import -", input=exported)
-        enter(member, "services register -name web -port 80 -tag v1")
-        enter(member, "catalog services -tags", "web", "v1")
-        enter(member, "catalog nodes -service web -detailed", "n1", "dc1")
-        enter(member, "maint -enable -service web -reason painting")
-        enter(member, "watch -type checks -state critical", "painting")
-        enter(member, "members", "n1", "alive", "server")
-        enter(member, "info", "leader = true")
-        enter(member, "operator raft list-peers", "n1", "leader")
-        enter(member, "event -name deploy", "Event ID")
-        enter(member, "acl policy create -name app -rules -", input='key_prefix "app/" {\n  policy = "read"\n}\n')
-        token = json.loads(enter(member, "acl token create -policy-name app -format json"))
-        enter(member, f"kv get -token {token['SecretID']} app/a", "first")
-        enter(member, f"kv put -token {token['SecretID']} app/a no", "403", "Permission denied", status=1)
-        enter(member, f"acl token delete -id {token['AccessorID'][:13]}")
-        enter(member, f"kv get -token {token['SecretID']} app/a", "403", status=1)
+        consul_cli(member, "kv put -flags 7 app/a first")
+        consul_cli(member, "kv put -cas -modify-index 1 app/a late", "CAS failed", status=1)
+        exported = consul_cli(member, "kv export app/", '"flags": 7')
+        consul_cli(member, "kv delete -recurse app/")
+        consul_cli(member, "kv import -", input=exported)
+        consul_cli(member, "services register -name web -port 80 -tag v1")
+        consul_cli(member, "catalog services -tags", "web", "v1")
+        consul_cli(member, "catalog nodes -service web -detailed", "n1", "dc1")
+        consul_cli(member, "maint -enable -service web -reason painting")
+        consul_cli(member, "watch -type checks -state critical", "painting")
+        consul_cli(member, "members", "n1", "alive", "server")
+        consul_cli(member, "info", "leader = true")
+        consul_cli(member, "operator raft list-peers", "n1", "leader")
+        consul_cli(member, "event -name deploy", "Event ID")
+        consul_cli(member, "acl policy create -name app -rules -", input='key_prefix "app/" {\n  policy = "read"\n}\n')
+        token = json.loads(consul_cli(member, "acl token create -policy-name app -format json"))
+        consul_cli(member, f"kv get -token {token['SecretID']} app/a", "first")
+        consul_cli(member, f"kv put -token {token['SecretID']} app/a no", "403", "Permission denied", status=1)
+        consul_cli(member, f"acl token delete -id {token['AccessorID'][:13]}")
+        consul_cli(member, f"kv get -token {token['SecretID']} app/a", "403", status=1)
 
 
 @needs_consul
-def its_snapshots():
+def consul_cli_saves_and_restores_snapshots():
     with datacenter() as servers:
         member = servers.members[0]
         member.put("kv/a", "saved")
-        enter(member, "snapshot save backup", "Saved and verified")
+        consul_cli(member, "snapshot save backup", "Saved and verified")
         member.put("kv/a", "later")
         index = member.get("kv/a").index
-        enter(member, "snapshot restore backup")
+        consul_cli(member, "snapshot restore backup")
         restored = member.get("kv/a?raw")
         assert restored.body == b"saved" and (servers.real or restored.index > index), restored
 
@@ -135,7 +134,7 @@ def consul_cli_locks_semaphores_and_watches_work():
             job = f"touch began{places}-$$; until [ -e end{places} ]; do sleep 0.1; done"
             holders = [begin("lock", "lock", f"-n={places}", f"job{places}", job) for _ in range(places + 1)]
             wait_for("the holders", lambda: len(list(folder.glob(f"began{places}-*"))) >= places)
-            enter(member, f"lock -n={places} -timeout=100ms job{places} true", "timeout", status=1)
+            consul_cli(member, f"lock -n={places} -timeout=100ms job{places} true", "timeout", status=1)
             wait_for("the watch to see it", lambda: f"job{places}/.lock" in (folder / "watch.log").read_text())
             same(len(list(folder.glob(f"began{places}-*"))), places)
             (folder / f"end{places}").touch()
@@ -151,9 +150,9 @@ def patroni_keeps_its_primary_and_then_fails_over():
     def announced():
         return [one["ServiceID"] for one in followers[0].get("catalog/service/shop?tag=primary").good]
 
-    with datacenter(3) as servers, contextlib.ExitStack() as first_runs:
+    with datacenter(3) as servers, contextlib.ExitStack() as first_stack:
         leader, *followers = servers.leader_first()
-        first = first_runs.enter_context(managed("first", followers[0]))
+        first = first_stack.enter_context(managed("first", followers[0]))
         elected = wait_for("a primary", lambda: leader.get("kv/service/shop/leader").good)
         with managed("second", followers[1]) as second:
             wait_for("the service", lambda: announced() == ["shop/first"])
@@ -161,13 +160,14 @@ def patroni_keeps_its_primary_and_then_fails_over():
             servers.leader()
             first("CREATE TABLE t AS SELECT 7")
             wait_for("the copy", lambda: second("TABLE t") == "7")
-            same(followers[0].insist("GET", "kv/service/shop/leader").good, elected)
-            first_runs.close()
+            same(followers[0].retry("GET", "kv/service/shop/leader").good, elected)
+            first_stack.close()
             wait_for("the second to take writes", lambda: second("INSERT INTO t VALUES (8)") == "")
             wait_for("the service to follow", lambda: announced() == ["shop/second"])
 
 
 if __name__ == "__main__":
-    run([python_consul_client_works_unmodified, npm_consul_client_works_unmodified, consul_cli_works_unmodified, its_snapshots,
+    run([python_consul_client_works_unmodified, npm_consul_client_works_unmodified, consul_cli_works_unmodified,
+         consul_cli_saves_and_restores_snapshots,
          consul_cli_locks_semaphores_and_watches_work],
         slow=[prometheus_follows_services, patroni_keeps_its_primary_and_then_fails_over])

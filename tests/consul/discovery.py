@@ -7,8 +7,10 @@ import subprocess
 import sys
 import threading
 
-import dns_wire
-from servers import PATIENCE_SECONDS, Server, cluster, wait_for
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.consul import dns_wire
+from harness.consul.servers import Server
 
 LOOPBACK = ["--check-networks", "127.0.0.0/8"]
 
@@ -30,25 +32,25 @@ def port_of(address):
     return int(address.rpartition(":")[2])
 
 
-def ask(server, *question, **how):
-    return dns_wire.ask(port_of(server.dns), *question, **how)
+def query(server, *question, **options):
+    return dns_wire.query(port_of(server.dns), *question, **options)
 
 
 def checks_of(server, node):
     return {check["CheckID"]: check for check in server.get(f"health/node/{node}").good}
 
 
-def becomes(server, node, name, status, words=""):
-    """Waits until the check has `status` and its output contains `words`. Returns the output."""
-    def look():
+def wait_for_check(server, node, name, status, message=""):
+    """Waits until the check has `status` and its output contains `message`. Returns the output."""
+    def poll():
         check = checks_of(server, node).get(name)
-        if not check or check["Status"] != status or words not in check["Output"]:
+        if not check or check["Status"] != status or message not in check["Output"]:
             raise ValueError(check)
         return check
-    return wait_for(f"{name} to be {status}", look)["Output"]
+    return wait_for(f"{name} to be {status}", poll)["Output"]
 
 
-class Patient(http.server.ThreadingHTTPServer):
+class CheckTarget(http.server.ThreadingHTTPServer):
     """An HTTP server that is the target of health checks.
 
     `answers` maps a path to a status code, or to a function. The function takes the request handler, and either returns a status code or

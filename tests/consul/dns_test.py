@@ -5,9 +5,11 @@ import ipaddress
 import random
 import socket
 
-from servers import Consul, Quorate, cluster, free_ports, needs_consul, run, same, wait_for
-from discovery import ask, make_token, port_of, quorate, register, register_many, token_file
-from dns_wire import Reply, datagrams, framed, question, read_framed
+from harness import cluster
+from harness.cluster import free_ports, wait_for
+from harness.consul.dns_wire import Reply, datagrams, framed, question, read_framed
+from harness.consul.servers import Consul, Quorate, needs_consul, run, same
+from discovery import make_token, port_of, query, quorate, register, register_many, token_file
 
 SERVICES = """web.service WeB.SERVICE.Dc1 primary.web.service PRIMARY.web.service.dc1 v1.2.web.service other.web.service a.primary.web.service
               _web._tcp.service _web._primary.service.dc1 _web._udp.service six.service outside.service same.service sick.service
@@ -31,7 +33,7 @@ def fill(server):
     server.call("POST", "query", {"Name": "by-", "Template": {"Type": "name_prefix_match"}, "Service": {"Service": "${name.suffix}"}}).good
 
 
-def essence(reply):
+def comparable_parts(reply):
     """Returns the parts of a reply that are compared. Ignores the duplicates and node metadata that Consul puts in the additional section."""
     return reply.code, sorted(reply.answer), reply.authority, {record for record in reply.additional if record.type != "TXT"}
 
@@ -45,9 +47,9 @@ def dns_answers_match_consul():
         both = ours.members + theirs.members
         for server in both:
             fill(server)
-        for asked in questions:
-            for how in ({}, {"edns": 1232}, {"tcp": True}):
-                same(*((asked, essence(ask(server, *asked, **how))) for server in both))
+        for query_args in questions:
+            for options in ({}, {"edns": 1232}, {"tcp": True}):
+                same(*((query_args, comparable_parts(query(server, *query_args, **options))) for server in both))
 
 
 def missing_names_get_nxdomain_and_missing_types_get_no_data():
@@ -57,56 +59,56 @@ def missing_names_get_nxdomain_and_missing_types_get_no_data():
                      A:service A:service.dc1 A:_tcp.service A:node A:addr.dc1 A:query"""
         for code, words in (("NOERROR", no_data), ("NXDOMAIN", "A:sick.service SOA:nobody.service A:zz.addr A:0a00.addr A:dc2")):
             for kind, name in (word.split(":") for word in words.split()):
-                reply = ask(server, f"{name}.consul", kind)
+                reply = query(server, f"{name}.consul", kind)
                 same((name, reply.code, reply.answer, [record[:3] for record in reply.authority]), (name, code, [], [("consul.", "SOA", 7)]))
-        same(ask(server, "consul", "SOA").data, ["ns.consul. hostmaster.consul. 3600 600 86400 7"])
-        same(ask(server, "ns.consul").data, ["127.0.0.1"])
-        same(ask(server, "9.9.9.10.in-addr.arpa", "PTR").code, "NXDOMAIN")
-        same(ask(server, "web.service.consul", "TXT").data, ["rack=a =``1", "raw"])
+        same(query(server, "consul", "SOA").data, ["ns.consul. hostmaster.consul. 3600 600 86400 7"])
+        same(query(server, "ns.consul").data, ["127.0.0.1"])
+        same(query(server, "9.9.9.10.in-addr.arpa", "PTR").code, "NXDOMAIN")
+        same(query(server, "web.service.consul", "TXT").data, ["rack=a =``1", "raw"])
         register(server, "x" * 70, "10.0.0.7", {"Service": "long"})
-        same(ask(server, "long.service.consul", "SRV").data, ["1 1 0 0a000007.addr.dc1.consul."])
+        same(query(server, "long.service.consul", "SRV").data, ["1 1 0 0a000007.addr.dc1.consul."])
         register(server, "ring", "ring.node.consul")
-        same(ask(server, "ring.node.consul").code, "SERVFAIL")
+        same(query(server, "ring.node.consul").code, "SERVFAIL")
 
 
-def settings_count():
+def dns_settings_change_domains_ttls_and_filtering():
     settings = "domain=SD.Example.,alt_domain=consul,node_ttl=1m,service_ttl=3,service_ttl.s*=4s,service_ttl.six=5s"
     with Quorate(dns=True, flags=["--dns", settings, "--dns", "only_passing=true"]) as servers:
         fill(server := servers.members[0])
         for name, ttl in (("one.node", 60), ("web.service", 3), ("same.service", 4), ("six.service", 5), ("best.query", 9), ("by-six.query", 5)):
-            same(ask(server, f"{name}.sd.example", "ANY").answer[0].ttl, ttl)
+            same(query(server, f"{name}.sd.example", "ANY").answer[0].ttl, ttl)
         for domain in ("sd.example.", "consul."):
-            same(ask(server, f"web.service.{domain}", "SRV").data, [f"1 5 80 One.node.dc1.{domain}", f"1 5 81 0a010002.addr.dc1.{domain}"])
-        for flag, wrong, words in (("--dns", "node_tll=1s", "did you mean node_ttl"), ("--dns", "trusted=::1,10/8", '"10/8" is no network'),
-                                   ("--dns", "domain=a..b", "no domain"), ("--check-networks", "10.0.0.0/33", "no network")):
+            same(query(server, f"web.service.{domain}", "SRV").data, [f"1 5 80 One.node.dc1.{domain}", f"1 5 81 0a010002.addr.dc1.{domain}"])
+        for flag, wrong, message in (("--dns", "node_tll=1s", "did you mean node_ttl"), ("--dns", "trusted=::1,10/8", '"10/8" is no network'),
+                                     ("--dns", "domain=a..b", "no domain"), ("--check-networks", "10.0.0.0/33", "no network")):
             done = quorate("serve", "--data-dir", server.data_dir, "--listen-etcd", server.etcd, "--listen-dns", server.dns, flag, wrong)
-            assert done.returncode == 2 and flag in done.stderr and words in done.stderr, done
+            assert done.returncode == 2 and flag in done.stderr and message in done.stderr, done
 
 
-def ask_from(server, source, *asked, **how):
+def query_from(server, source, *query_args, **options):
     with datagrams(port_of(server.dns), source) as link:
-        link.send(question(*asked, **how))
+        link.send(question(*query_args, **options))
         return Reply(link.recv(65535))
 
 
 def large_dns_answers_are_truncated_to_a_stable_subset():
     with Quorate(dns=True) as servers:
-        everybody = register_many(server := servers.members[0], "big", 300)
-        same(ask(server, "big.service.consul", edns=8192).data, everybody)
+        addresses = register_many(server := servers.members[0], "big", 300)
+        same(query(server, "big.service.consul", edns=8192).data, addresses)
         for edns, limit in ((None, 512), (100, 512), (1232, 1232), (65535, 8192)):
-            replies = [ask(server, "big.service.consul", "SRV", edns=edns) for _ in range(10)]
+            replies = [query(server, "big.service.consul", "SRV", edns=edns) for _ in range(10)]
             assert all(reply.truncated and limit - 44 < len(reply.bytes) <= limit and len(reply.additional) < 3 for reply in replies)
             assert len({tuple(reply.data) for reply in replies}) == 1 < len({tuple(reply.answer) for reply in replies})
-        assert len({address for host in range(1, 60) for address in ask_from(server, f"127.0.0.{host}", "big.service.consul").data}) > 250
-        before = set(ask(server, "big.service.consul").data)
+        assert len({address for host in range(1, 60) for address in query_from(server, f"127.0.0.{host}", "big.service.consul").data}) > 250
+        before = set(query(server, "big.service.consul").data)
         register_many(server, "big", 301)
-        assert len(before - set(ask(server, "big.service.consul").data)) <= 1
+        assert len(before - set(query(server, "big.service.consul").data)) <= 1
         register_many(server, "big", 600)
-        whole = ask(server, "big.service.consul", "SRV", tcp=True)
+        whole = query(server, "big.service.consul", "SRV", tcp=True)
         same(sorted(data.split()[3] for data in whole.data), sorted({record.name for record in whole.additional}))
         same(len(whole.answer), 600)
         register_many(server, "big", 1600)
-        cut = ask(server, "big.service.consul", "SRV", tcp=True)
+        cut = query(server, "big.service.consul", "SRV", tcp=True)
         assert cut.code == "NOERROR" and not cut.truncated and 1450 < len(cut.answer) < 1600
 
 
@@ -117,19 +119,19 @@ def query_near_ip_puts_the_host_of_the_client_first():
             register(server, f"h{host}", f"127.0.0.{host}", {"Service": "cache"})
         server.call("POST", "query", {"Name": "close", "Service": {"Service": "cache", "Near": "_ip"}}).good
         for host in range(1, 40):
-            same(ask_from(server, f"127.0.0.{host}", "_close._tcp.query.consul").answer[0].data, f"127.0.0.{host}")
+            same(query_from(server, f"127.0.0.{host}", "_close._tcp.query.consul").answer[0].data, f"127.0.0.{host}")
 
 
 def all_nodes_give_the_same_dns_answer_even_without_a_quorum():
     with Quorate(3, dns=True) as servers:
         register_many(servers.members[0], "big", 100)
         for member in servers.members:
-            wait_for("all instances", lambda: len(ask(member, "big.service.consul", tcp=True).answer) == 100)
-        part, = {tuple(ask(member, "big.service.consul").data) for member in servers.members}
+            wait_for("all instances", lambda: len(query(member, "big.service.consul", tcp=True).answer) == 100)
+        part, = {tuple(query(member, "big.service.consul").data) for member in servers.members}
         *others, last = servers.leader_first()
         for member in others:
             member.kill()
-        same(tuple(ask(last, "big.service.consul").data), part)
+        same(tuple(query(last, "big.service.consul").data), part)
 
 
 def dns_answers_only_with_records_that_its_token_may_read():
@@ -138,27 +140,27 @@ def dns_answers_only_with_records_that_its_token_may_read():
         token = make_token(server, "dns", 'node "One" { policy = "read" } service_prefix "" { policy = "read" }')
         server.call("POST", "query", {"Name": "open", "Token": token, "Service": {"Service": "web"}}).good
         names = ["web.service.consul", "best.query.consul", "one.node.consul", "1.0.0.10.in-addr.arpa"]
-        same({ask(server, name, "ANY").code for name in names}, {"NXDOMAIN"})
-        same(ask(server, "open.query.consul").data, ["10.0.0.1"])
+        same({query(server, name, "ANY").code for name in names}, {"NXDOMAIN"})
+        same(query(server, "open.query.consul").data, ["10.0.0.1"])
         server.kill()
         wait_for("its return", server.start("--dns", f"token_file={token_file(servers, token)}").healthy)
-        same([ask(server, name).data for name in names[:3]], [["10.0.0.1"]] * 3)
+        same([query(server, name).data for name in names[:3]], [["10.0.0.1"]] * 3)
         server.delete("acl/token/" + server.get("acl/token/self", token=token).good["AccessorID"]).good
-        same(ask(server, names[0]).code, "NXDOMAIN")
+        same(query(server, names[0]).code, "NXDOMAIN")
 
 
 def untrusted_dns_clients_over_the_rate_limit_are_sent_to_tcp():
     with Quorate(dns=True, flags=["--dns", "rate=512,trusted=127.0.9.0/24"]) as servers:
         register_many(server := servers.members[0], "big", 200)
-        asked = ("big.service.consul", "SRV", 8192)
-        short = next(reply for reply in (ask_from(server, f"127.0.0.{host}", *asked) for host in range(1, 250)) if not reply.answer)
-        assert short.truncated and len(short.bytes) == len(question(*asked))
-        same(len(ask(server, "big.service.consul", tcp=True).answer), 200)
-        assert all(ask_from(server, "127.0.9.1", *asked).answer for _ in range(20))
+        query_args = ("big.service.consul", "SRV", 8192)
+        short = next(reply for reply in (query_from(server, f"127.0.0.{host}", *query_args) for host in range(1, 250)) if not reply.answer)
+        assert short.truncated and len(short.bytes) == len(question(*query_args))
+        same(len(query(server, "big.service.consul", tcp=True).answer), 200)
+        assert all(query_from(server, "127.0.9.1", *query_args).answer for _ in range(20))
         same(server.metric("quorate_dns_limited_total"), 1)
 
 
-def an_answer_comes_from_the_address_that_was_asked():
+def reply_comes_from_the_address_that_was_queried():
     port, = free_ports(1)
     with Quorate(flags=["--listen-dns", f"0.0.0.0:{port}"]), datagrams(port) as link:
         link.connect(("127.0.0.77", port))
@@ -166,7 +168,7 @@ def an_answer_comes_from_the_address_that_was_asked():
         same(Reply(link.recv(512)).data, ["127.0.0.1"])
 
 
-def bad_datagrams():
+def malformed_datagrams_get_an_error_or_no_reply():
     good, with_edns = question("n1.node.consul"), question("n1.node.consul", edns=512)
     with Quorate(dns=True) as servers, datagrams(port_of(servers.members[0].dns)) as link:
         for unanswered in (b"", good[:11], question("n1.node.consul", flags=0x8000)):
@@ -178,10 +180,10 @@ def bad_datagrams():
             link.send(message)
             reply = Reply(link.recv(65535))
             assert reply.code == code and len(reply.bytes) <= len(message), (message, reply.code)
-        chance = random.Random(1)
+        rng = random.Random(1)
         for _ in range(20):
             for _ in range(50):
-                link.send(good[:12] + chance.randbytes(chance.randrange(100)))
+                link.send(good[:12] + rng.randbytes(rng.randrange(100)))
             assert all(link.recv(512) for _ in range(50))
         link.send(good + bytes(60_000))
         same(Reply(link.recv(512)).data, ["127.0.0.1"])
@@ -205,14 +207,14 @@ def dns_port_survives_pipelining_stalled_and_non_reading_clients():
         cluster.assert_growth_below(30 << 20, before, server.resident_bytes())
         for _ in range(700):
             connect().send(b"\xff")
-        same(ask(server, "n1.node.consul", tcp=True).data, ["127.0.0.1"])
+        same(query(server, "n1.node.consul", tcp=True).data, ["127.0.0.1"])
         assert server.put("kv/still", "there").good
 
 
 if __name__ == "__main__":
-    run([dns_answers_match_consul, missing_names_get_nxdomain_and_missing_types_get_no_data, settings_count,
+    run([dns_answers_match_consul, missing_names_get_nxdomain_and_missing_types_get_no_data, dns_settings_change_domains_ttls_and_filtering,
          large_dns_answers_are_truncated_to_a_stable_subset,
          query_near_ip_puts_the_host_of_the_client_first, dns_answers_only_with_records_that_its_token_may_read,
          untrusted_dns_clients_over_the_rate_limit_are_sent_to_tcp,
-         an_answer_comes_from_the_address_that_was_asked, bad_datagrams],
+         reply_comes_from_the_address_that_was_queried, malformed_datagrams_get_an_error_or_no_reply],
         slow=[all_nodes_give_the_same_dns_answer_even_without_a_quorum, dns_port_survives_pipelining_stalled_and_non_reading_clients])

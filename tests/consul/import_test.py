@@ -6,22 +6,24 @@ import contextlib
 import json
 import signal
 
-from servers import Consul, Quorate, cluster, needs_consul, run, same, wait_for
-from discovery import LOOPBACK, Agent, Patient, addresses, becomes, make_token, quorate, register, running, token_file
+from harness import cluster
+from harness.cluster import wait_for
+from harness.consul.servers import Consul, Quorate, needs_consul, run, same
+from discovery import LOOPBACK, Agent, CheckTarget, addresses, make_token, quorate, register, running, token_file, wait_for_check
 
 
-def words(old, new, *more):
+def import_command(old, new, *more):
     tokens = [f"{flag}={token_file(side, side.token)}" for flag, side in (("--from-token-file", old), ("--token-file", new)) if side.token]
     return ["import", "consul", addresses(old), "--to", addresses(new), *tokens, *more]
 
 
-class Move(contextlib.ExitStack):
+class RunningImport(contextlib.ExitStack):
     """Runs an import that keeps following the source. The constructor returns when the initial copy is complete."""
 
     def __init__(self, old, new):
         super().__init__()
         self.log = new.directory / "import.log"
-        self.process = self.enter_context(running([cluster.QUORATE, *words(old, new)], self.log))
+        self.process = self.enter_context(running([cluster.QUORATE, *import_command(old, new)], self.log))
         wait_for("the copy", lambda: "following" in self.log.read_text() or self.process.poll() is not None)
         assert self.process.poll() is None, self.log.read_text()
 
@@ -68,7 +70,7 @@ class Clients(contextlib.ExitStack):
             self.call(number, "PUT", f"kv/count{number}?cas={index}", str(self.counts[number] + 1)).good
             self.counts[number] += 1
 
-    def go_on(self):
+    def wait_for_progress(self):
         enough = max(self.counts) + 10
         wait_for("the clients", lambda: [done.result() for done in self.runs if done.done()] or min(self.counts) >= enough)
 
@@ -97,36 +99,37 @@ def live_consul_is_imported_while_its_clients_keep_running():
         paths = fill(source)
         legacy = source.put("acl/create", {"Type": "client", "Rules": 'key "a/" { policy = "read" }'}).good["ID"]
         wait_for("its accessor", lambda: source.get("acl/token/self", token=legacy).good["AccessorID"])
-        with Clients(source) as clients, Move(old, new) as move:
-            clients.go_on()
+        with Clients(source) as clients, RunningImport(old, new) as importer:
+            clients.wait_for_progress()
             source.delete("kv/doomed").good
             token = make_token(source, "late", 'key_prefix "a/" { policy = "read" }')
             wait_for("it to follow", lambda: target.get("kv/doomed").code == 404 and target.get("kv/a/", token=token).good)
             clients.server = None
             wait_for("the clients to be held", lambda: len(clients.parked) == 2)
             last = {path: source.get(path) for path in paths}
-            wait_for("the switch", move.switch)
+            wait_for("the switch", importer.switch)
             new.token = old.token
             for path in paths:
                 same((path, without_hashes(target.get(path))), (path, without_hashes(last[path])))
                 assert target.get(path).index >= last[path].index, path
             clients.server = target
-            clients.go_on()
-            assert old.token not in move.log.read_text()
+            clients.wait_for_progress()
+            assert old.token not in importer.log.read_text()
         same([target.get(f"kv/{key}", token=secret).code for secret in (token, legacy) for key in ("a/", "held")], [200, 403] * 2)
         target.put("catalog/deregister", {"Node": "db", "CheckID": "up"}).good
         same(target.get("kv/held").code, 404)
-        refusals(old, new, token)
+        check_refusals(old, new, token)
 
 
-def refusals(old, new, weak):
+def check_refusals(old, new, weak_token):
     with Quorate() as open_to_all, Quorate(settings={"datacenter": "west"}) as west:
-        for command, why in ((words(old, new, "--from-token-file", token_file(old, weak)), "global-management"), (words(old, new), "--replace"),
-                             (words(old, open_to_all), "acl.enabled=true"), (words(old, west), "datacenter=dc1")):
+        for command, why in ((import_command(old, new, "--from-token-file", token_file(old, weak_token)), "global-management"),
+                             (import_command(old, new), "--replace"),
+                             (import_command(old, open_to_all), "acl.enabled=true"), (import_command(old, west), "datacenter=dc1")):
             done = quorate(*command, "--once")
             assert done.returncode == 2 and why in done.stderr, done
     new.members[0].put("kv/stray").good
-    same(json.loads(quorate(*words(old, new, "--once", "--replace", "--json")).stdout)["keys"], 6)
+    same(json.loads(quorate(*import_command(old, new, "--once", "--replace", "--json")).stdout)["keys"], 6)
     same(new.members[0].get("kv/?recurse").good, old.members[0].get("kv/?recurse").good)
 
 
@@ -134,32 +137,32 @@ def refusals(old, new, weak):
 def import_switches_when_only_the_consul_leader_is_left():
     with Consul(3, acl="deny") as old, Quorate(3, acl="deny") as new:
         wait_for("three voters", lambda: [s["Voter"] for s in old.leader().get("operator/raft/configuration").good["Servers"]] == [True] * 3)
-        with Clients(old.leader()) as clients, Move(old, new) as move:
-            clients.go_on()
+        with Clients(old.leader()) as clients, RunningImport(old, new) as importer:
+            clients.wait_for_progress()
             new.leader().kill()
             for follower in old.leader_first()[1:]:
                 follower.kill()
-            wait_for("the switch", move.switch)
+            wait_for("the switch", importer.switch)
             clients.server = new.leader()
             old.running()[0].kill()
-            clients.go_on()
+            clients.wait_for_progress()
 
 
 @needs_consul
 def switch_needs_an_idle_reachable_consul_and_ttls_start_after_it():
-    def relay(call):  # While `restless` is set, writes a key before each consistent read of the keys.
-        if "kv/" in call.path and "consistent" in call.path and restless:
+    def relay(call):  # While `keep_writing` is set, writes a key before each consistent read of the keys.
+        if "kv/" in call.path and "consistent" in call.path and keep_writing:
             source.put("kv/restless", str(source.get("kv/restless").index)).good
         answer = source.get(call.path)
         call.wfile.write(f"HTTP/1.0 {answer.code} X\r\nX-Consul-Index: {answer.headers.get('x-consul-index')}\r\n\r\n".encode() + answer.body)
-    with Consul() as old, Quorate() as new, Consul(start=False) as front, Patient(otherwise=relay) as between:
+    with Consul() as old, Quorate() as new, Consul(start=False) as proxied, CheckTarget(otherwise=relay) as proxy:
         source, target = old.members + new.members
-        front.members[0].address, restless = between.address, True
-        with Move(front, new) as move:
-            assert not move.switch() and "keys are still being written" in move.log.read_text()
+        proxied.members[0].address, keep_writing = proxy.address, True
+        with RunningImport(proxied, new) as importer:
+            assert not importer.switch() and "keys are still being written" in importer.log.read_text()
             source.kill()
-            assert not move.switch()
-            restless = False
+            assert not importer.switch()
+            keep_writing = False
             wait_for("its return", source.start().healthy)
             session = source.put("session/create", {"TTL": "10s"}).good["ID"]
             assert source.put(f"kv/lock?acquire={session}").good
@@ -167,7 +170,7 @@ def switch_needs_an_idle_reachable_consul_and_ttls_start_after_it():
             younger = target.put("session/create", {"TTL": "10s"}).good["ID"]
             wait_for("a whole TTL", lambda: source.put(f"session/renew/{session}") and not target.get(f"session/info/{younger}").good)
             assert target.get(f"session/info/{session}").good
-            wait_for("the switch", lambda: source.put(f"session/renew/{session}") and move.switch())
+            wait_for("the switch", lambda: source.put(f"session/renew/{session}") and importer.switch())
         same(target.get("kv/lock").good[0]["Session"], session)
         wait_for("the session's end", lambda: "Session" not in target.get("kv/lock").good[0])
 
@@ -175,23 +178,23 @@ def switch_needs_an_idle_reachable_consul_and_ttls_start_after_it():
 @needs_consul
 def checks_of_consul_agents_keep_running_after_the_import():
     """The checks move once to a node that has the old server's name, and once to a `quorate agent` that has it."""
-    with Consul() as old, Patient() as web:
+    with Consul() as old, CheckTarget() as web:
         source = old.members[0]
         source.put("agent/service/register", {"Name": "web", "Checks": [{"HTTP": web.url, "Interval": "1s"}, {"TTL": "10m"}]}).good
         for by_agent in (False, True):
             web.answers["/"] = 200
-            becomes(source, "n1", "service:web:1", "passing")
+            wait_for_check(source, "n1", "service:web:1", "passing")
             with Quorate(flags=LOOPBACK, start=False) as new:
                 target = new.members[0]
                 target.name = "other" if by_agent else "n1"
                 wait_for("its start", target.start().healthy)
-                done = quorate(*words(old, new, "--once", *(() if by_agent else ("--from-dir", source.data_dir))))
+                done = quorate(*import_command(old, new, "--once", *(() if by_agent else ("--from-dir", source.data_dir))))
                 assert done.returncode == 0 and ("`quorate agent` runs there" in done.stderr) == by_agent, done
-                heir = Agent(new, "--node", "n1", "--from-dir", source.data_dir)
-                heir.name = "n1"
-                with heir if by_agent else contextlib.nullcontext(target) as local:
+                agent = Agent(new, "--node", "n1", "--from-dir", source.data_dir)
+                agent.name = "n1"
+                with agent if by_agent else contextlib.nullcontext(target) as local:
                     web.answers["/"] = 429
-                    becomes(target, "n1", "service:web:1", "warning")
+                    wait_for_check(target, "n1", "service:web:1", "warning")
                     wait_for("the TTL check", lambda: local.put("agent/check/pass/service:web:2").code == 200)
 
 

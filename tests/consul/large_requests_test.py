@@ -5,7 +5,8 @@ import contextlib
 import pathlib
 import urllib.parse
 
-from servers import cluster, datacenter, ours, run, same
+from harness import cluster
+from harness.consul.servers import datacenter, quorate_only, run, same
 
 
 def peak_bytes(member):
@@ -13,7 +14,7 @@ def peak_bytes(member):
     return int(status.split("VmHWM:")[1].split()[0]) * 1024
 
 
-@ours
+@quorate_only
 def service_with_many_tags_and_checks_stores_its_tags_once():
     with datacenter() as servers:
         member = servers.members[0]
@@ -22,13 +23,13 @@ def service_with_many_tags_and_checks_stores_its_tags_once():
             if restarted:
                 member.kill()
                 member.start()
-            check = member.insist("PUT", "txn", [{"Check": {"Verb": "get", "Check": {"Node": member.name, "CheckID": "service:fat:400"}}}])
+            check = member.retry("PUT", "txn", [{"Check": {"Verb": "get", "Check": {"Node": member.name, "CheckID": "service:fat:400"}}}])
             same(len(check.good["Results"][0]["Check"]["ServiceTags"]), 100_000)
             assert member.metric("quorate_consul_state_bytes") < 1 << 20
             cluster.assert_growth_below(1 << 30, 0, peak_bytes(member))  # A copy of the tags for each check would take 1.3 GB.
 
 
-@ours
+@quorate_only
 def expensive_filter_delays_no_other_client_and_stops_when_its_client_leaves():
     def filtered(count):
         patterns = " or ".join(['ServiceAddress matches "(.?){300}[0-7].{20}z"'] * count)
@@ -51,7 +52,7 @@ def expensive_filter_delays_no_other_client_and_stops_when_its_client_leaves():
         same(member.get(filtered(1)).good, {})
 
 
-@ours
+@quorate_only
 def concurrent_listings_stay_consistent_while_the_keys_change():
     with datacenter() as servers, contextlib.ExitStack() as stack:
         member = servers.members[0]

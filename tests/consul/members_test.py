@@ -8,30 +8,32 @@ import re
 import subprocess
 import time
 
-from servers import PATIENCE_SECONDS, cluster, datacenter, ours, run, same, wait_for
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.consul.servers import datacenter, quorate_only, run, same
 
 SHORT_TTLS = {"session_ttl_min": "1s"}
-CLOCKS_AGREE = 0.95
+CLOCK_TOLERANCE = 0.95
 # None of these responses includes the health of a cluster member.
 PATHS = ["kv/app/kept", "kv/app/gone", "kv/never", "kv/app/?recurse", "kv/?keys", "session/list", "health/service/web", "health/service/gone",
          "catalog/service/web", "catalog/service/never", "health/checks/web"]
 
 
 def fill(member):
-    member.insist("PUT", f"kv/app/kept?acquire={member.session()}", "x")
-    member.insist("PUT", "kv/app/gone")
-    member.insist("DELETE", "kv/app/gone")
+    member.retry("PUT", f"kv/app/kept?acquire={member.session()}", "x")
+    member.retry("PUT", "kv/app/gone")
+    member.retry("DELETE", "kv/app/gone")
     for node, service in (("a", "web"), ("b", "web"), ("b", "gone")):
         member.register(node, service)
-    member.insist("PUT", "catalog/deregister", {"Node": "b"})
+    member.retry("PUT", "catalog/deregister", {"Node": "b"})
 
 
 def view(member, mode="consistent"):
-    answers = {path: member.insist("GET", f"{path}{'&' if '?' in path else '?'}{mode}") for path in PATHS}
+    answers = {path: member.retry("GET", f"{path}{'&' if '?' in path else '?'}{mode}") for path in PATHS}
     return {path: (answer.index, answer.body) for path, answer in answers.items()}
 
 
-@ours
+@quorate_only
 def indexes_are_equal_on_all_members_and_after_a_restart():
     with datacenter(3) as servers:
         fill(servers.members[0])
@@ -46,7 +48,7 @@ def indexes_are_equal_on_all_members_and_after_a_restart():
             same(view(member), before)
 
 
-@ours
+@quorate_only
 def no_consul_index_decreases_after_a_restore():
     def quorate(*words):
         subprocess.run([cluster.QUORATE, "snapshot", *words], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
@@ -68,7 +70,7 @@ def no_consul_index_decreases_after_a_restore():
             assert index >= last[path][0] + (body != last[path][1]), f"{path}: {index} after {last[path][0]}"
 
 
-@ours
+@quorate_only
 def blocking_query_returns_only_when_its_own_result_changes():
     with datacenter(3) as servers, contextlib.ExitStack() as stack:
         writer, reader, _ = servers.leader_first()
@@ -78,12 +80,12 @@ def blocking_query_returns_only_when_its_own_result_changes():
                    for path in paths]
         for n in range(100):
             writer.register("a", f"other{n}")
-            writer.insist("PUT", f"kv/other/{n}")
-        writer.insist("PUT", "catalog/deregister", {"Node": "a", "ServiceID": "other0"})
-        writer.insist("DELETE", "kv/other/?recurse")
+            writer.retry("PUT", f"kv/other/{n}")
+        writer.retry("PUT", "catalog/deregister", {"Node": "a", "ServiceID": "other0"})
+        writer.retry("DELETE", "kv/other/?recurse")
         writer.kill()
-        reader.insist("PUT", "kv/never")
-        reader.insist("DELETE", "kv/app/kept")
+        reader.retry("PUT", "kv/never")
+        reader.retry("DELETE", "kv/app/kept")
         reader.register("a", "web", "critical")
         reader.register("c", "never")
         now = view(reader)
@@ -92,29 +94,29 @@ def blocking_query_returns_only_when_its_own_result_changes():
             same((path, answer.index, answer.body), (path, *now[path]))
 
 
-@ours
+@quorate_only
 def sessions_and_lock_delays_outlive_the_leader():
     with datacenter(3) as servers:
         leader, other, _ = servers.leader_first()
-        ended, heir, delay = leader.session(LockDelay="6s"), leader.session(TTL="1h"), 6
-        assert leader.insist("PUT", f"kv/lock?acquire={ended}").good
+        ended, successor, delay = leader.session(LockDelay="6s"), leader.session(TTL="1h"), 6
+        assert leader.retry("PUT", f"kv/lock?acquire={ended}").good
         begun = time.monotonic()
-        leader.insist("PUT", f"session/destroy/{ended}")
+        leader.retry("PUT", f"session/destroy/{ended}")
         leader.kill()
-        wait_for("the lock", lambda: other.put(f"kv/lock?acquire={heir}").good)
-        assert time.monotonic() - begun > delay * CLOCKS_AGREE
-        same(other.insist("PUT", f"session/renew/{heir}").good[0]["Node"], leader.name)
-        same([(entry["Session"], entry["LockIndex"]) for entry in other.insist("GET", "kv/lock").good], [(heir, 2)])
+        wait_for("the lock", lambda: other.put(f"kv/lock?acquire={successor}").good)
+        assert time.monotonic() - begun > delay * CLOCK_TOLERANCE
+        same(other.retry("PUT", f"session/renew/{successor}").good[0]["Node"], leader.name)
+        same([(entry["Session"], entry["LockIndex"]) for entry in other.retry("GET", "kv/lock").good], [(successor, 2)])
 
 
-@ours
+@quorate_only
 def a_dead_member_turns_critical_and_its_sessions_stay():
     with datacenter(3) as servers:
         other, dead, _ = servers.leader_first()
         session = dead.session()
         dead.kill()
         wait_for("its check", lambda: dead.name in [check["Node"] for check in other.get("health/state/critical").good])
-        assert other.insist("PUT", f"kv/lock?acquire={session}").good
+        assert other.retry("PUT", f"kv/lock?acquire={session}").good
         dead.start()
         wait_for("it to pass again", lambda: other.get("health/state/critical").good == [])
 
@@ -127,11 +129,11 @@ def session_expires_after_twice_its_ttl_and_check_after_its_ttl():
         member.put("agent/check/register", {"Name": "pulse", "TTL": "1s", "Status": "passing"}).good
         same(wait_for("the check to expire", lambda: member.get("health/state/critical").good)[0]["Output"], "TTL expired")
         renewed = time.monotonic()
-        assert renewed - begun > CLOCKS_AGREE
+        assert renewed - begun > CLOCK_TOLERANCE
         if member.put(f"session/renew/{session}").code == 200:  # On a busy machine, the session may already have expired.
             begun = renewed
         wait_for("the key to go", lambda: member.get("kv/lock").code == 404)
-        assert time.monotonic() - begun > 2 * CLOCKS_AGREE
+        assert time.monotonic() - begun > 2 * CLOCK_TOLERANCE
         same(member.put(f"session/renew/{session}").text, f"Session id '{session}' not found")
 
 
@@ -139,10 +141,10 @@ def without_a_quorum_only_stale_reads_are_served():
     with datacenter(3) as servers, contextlib.ExitStack() as stack:
         *others, alone = servers.leader_first()
         for query, mode in (("", "leader"), ("&consistent", "consistent"), ("&stale", "stale")):
-            same(alone.insist("GET", f"catalog/nodes?dc=dc1{query}").headers["x-consul-effective-consistency"], mode)
+            same(alone.retry("GET", f"catalog/nodes?dc=dc1{query}").headers["x-consul-effective-consistency"], mode)
         for n in range(20):
-            others[0].insist("PUT", "kv/a", str(n))
-            same(alone.insist("GET", "kv/a?raw").good, n)
+            others[0].retry("PUT", "kv/a", str(n))
+            same(alone.retry("GET", "kv/a?raw").good, n)
         wait_for("its own copy", lambda: alone.get("kv/a?raw&stale").good == n)
         for member in others:
             member.kill()

@@ -6,12 +6,11 @@ import pathlib
 import shutil
 import ssl
 import subprocess
-import sys
 
-from servers import Quorate, cluster, free_ports, run, same, wait_for
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "formats"))
-import consul_rows  # noqa: E402
+from harness import cluster
+from harness.cluster import free_ports, wait_for
+from harness.consul.servers import Quorate, run, same
+from harness.formats import consul_rows
 
 
 def quorate(*words):
@@ -20,10 +19,10 @@ def quorate(*words):
 
 def wrong_settings_are_named_and_secrets_not_shown():
     for setting in ("datacentre=x", "session_ttl_min=10ms", "acl.default_policy=deny", "kv_max_value_size=1GiB", "node_meta.a b=c"):
-        said = quorate("serve", "--check-config", "--consul", setting)
-        assert said.returncode and f"--consul: {setting.split('=')[0]}: " in said.stderr, said
-    said = quorate("serve", "--check-config", "--consul", "acl.tokens.master=sesame", "--consul", "acl.enabled=true")
-    assert "acl.enabled=true,acl.tokens.master=(hidden)" in said.stdout, said
+        result = quorate("serve", "--check-config", "--consul", setting)
+        assert result.returncode and f"--consul: {setting.split('=')[0]}: " in result.stderr, result
+    result = quorate("serve", "--check-config", "--consul", "acl.tokens.master=sesame", "--consul", "acl.enabled=true")
+    assert "acl.enabled=true,acl.tokens.master=(hidden)" in result.stdout, result
 
 
 def ports_of(member):
@@ -51,7 +50,7 @@ def consul_api_serves_tls_and_plain_http_on_separate_ports():
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=n1", "-addext", "subjectAltName=IP:127.0.0.1",
                         "-out", certificate, "-keyout", key], check=True, capture_output=True)
         member.start("--listen-consul", f"http://{member.address},127.0.0.1:{port}", "--cert-file", str(certificate), "--key-file", str(key))
-        assert member.insist("PUT", "kv/a", "x").good
+        assert member.retry("PUT", "kv/a", "x").good
         secure = http.client.HTTPSConnection("127.0.0.1", port, context=ssl.create_default_context(cafile=certificate))
         secure.request("GET", "/v1/kv/a?raw")
         same(secure.getresponse().read(), b"x")
@@ -74,13 +73,13 @@ def consul_state_is_restored_from_an_etcdctl_snapshot():
         member, port, backup = servers.members[0], consul_rows.open_port(servers), servers.directory / "etcd.db"
         member.start()
         consul_rows.fill(port, "a")
-        before = consul_rows.holdings(port)
+        before = consul_rows.read_state(port)
         servers.etcdctl("snapshot", "save", str(backup))
         member.kill()
         shutil.rmtree(member.data_dir)
         same(quorate("snapshot", "restore", backup, "--name", "n1", "--data-dir", member.data_dir).returncode, 0)
         member.start()
-        same(consul_rows.holdings(port), before)
+        same(consul_rows.read_state(port), before)
 
 
 def agent_calls_work_on_any_node_and_removed_peer_leaves_the_catalog():
@@ -88,15 +87,15 @@ def agent_calls_work_on_any_node_and_removed_peer_leaves_the_catalog():
         first, second, third = servers.leader_first()
 
         def nodes(path):
-            return [found["Node"]["Node"] for found in first.insist("GET", f"health/service/{path}").good]
+            return [found["Node"]["Node"] for found in first.retry("GET", f"health/service/{path}").good]
 
         for member in (first, second):
-            member.insist("PUT", "agent/service/register", {"Name": "far", "Address": "192.0.2.1", "Check": {"TTL": "1h"}})
-        third.insist("PUT", "agent/check/pass/service:far")
+            member.retry("PUT", "agent/service/register", {"Name": "far", "Address": "192.0.2.1", "Check": {"TTL": "1h"}})
+        third.retry("PUT", "agent/check/pass/service:far")
         same(nodes("far") + nodes("far?passing"), 2 * [first.name])
-        first.insist("PUT", "agent/service/register", {"Name": "beside"})
+        first.retry("PUT", "agent/service/register", {"Name": "beside"})
         for name in ("far", "beside"):
-            second.insist("PUT", f"agent/service/deregister/{name}")
+            second.retry("PUT", f"agent/service/deregister/{name}")
         same((nodes("far"), nodes("beside")), ([], [first.name]))
         third.kill()
         wait_for("its node to go", lambda: first.delete(f"operator/raft/peer?address={third.peer}") and len(first.get("catalog/nodes").good) == 2)

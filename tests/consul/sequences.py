@@ -13,7 +13,7 @@ import random
 import typing
 import urllib.parse
 
-from api import encoded
+from harness.consul.api import encoded
 
 KEYS = [f"<run>/{key}" for key in ("a", "a", "a/b", "a/b/c", "a/", "ab", "ç d")]
 PREFIXES = ["<run>", "<run>/", "<run>/a", "<run>/a/", "<run>/z"]
@@ -47,7 +47,7 @@ def quoted(text):
     return urllib.parse.quote(text, safe="/<>")
 
 
-class Draw(random.Random):
+class Generator(random.Random):
     def one(self, *choices):
         return self.choice(choices)
 
@@ -184,10 +184,11 @@ class Draw(random.Random):
         plain = {"Name": name, "Service": service, **self.some(0.2, DNS={"TTL": "10s"}, Session=self.session_id())}
         template = {"Name": "any-", "Template": {"Type": "name_prefix_match", "Regexp": "^any-(.*)$"},
                     "Service": service | {"Service": self.one("${name.suffix}", "${match(1)}", "${name.full}")}}
-        asked = self.one(name, f"<{name}>", "any-web")
+        reference = self.one(name, f"<{name}>", "any-web")
         return self.one(Step("POST", "query", plain, name), Step("POST", "query", self.one(plain, template), name),
                         self.one(Step("PUT", f"query/<{name}>", plain), Step("DELETE", f"query/<{name}>")),
-                        Step("GET", self.one("query", f"query/<{name}>", f"query/{asked}/explain")), *2 * [Step("GET", f"query/{asked}/execute")])
+                        Step("GET", self.one("query", f"query/<{name}>", f"query/{reference}/explain")),
+                        *2 * [Step("GET", f"query/{reference}/execute")])
 
     def policy(self, name):
         names = {"key": KEYS[1:4], "node": NODES, "service": SERVICES, "session": ["n1"], "event": ["<run>-stop"], "query": ["q1"]}
@@ -219,32 +220,34 @@ class Draw(random.Random):
 
 # Each sequence draws its steps from the generators of one theme.
 THEMES = {
-    "keys": [Draw.kv, Draw.kv, Draw.txn],
-    "locks": [Draw.kv, Draw.session, Draw.session, Draw.txn],
-    "catalogue": [Draw.catalogue, Draw.discovery],
-    "checked": [Draw.catalogue, Draw.checked_session, Draw.session],
-    "transactions": [Draw.catalogue, Draw.catalogue_txn, Draw.catalogue_txn, Draw.discovery],
-    "agent": [*4 * [Draw.agent], Draw.maintenance, Draw.discovery, Draw.discovery],
-    "queries": [Draw.catalogue, Draw.catalogue, *4 * [Draw.query], Draw.session, Draw.event],
+    "keys": [Generator.kv, Generator.kv, Generator.txn],
+    "locks": [Generator.kv, Generator.session, Generator.session, Generator.txn],
+    "catalogue": [Generator.catalogue, Generator.discovery],
+    "checked": [Generator.catalogue, Generator.checked_session, Generator.session],
+    "transactions": [Generator.catalogue, Generator.catalogue_txn, Generator.catalogue_txn, Generator.discovery],
+    "agent": [*4 * [Generator.agent], Generator.maintenance, Generator.discovery, Generator.discovery],
+    "queries": [Generator.catalogue, Generator.catalogue, *4 * [Generator.query], Generator.session, Generator.event],
 }
-GUARDED = [Draw.acl, Draw.acl, Draw.kv, Draw.kv, Draw.txn, Draw.session, Draw.catalogue, Draw.discovery, Draw.discovery, Draw.query, Draw.event]
+GUARDED = [Generator.acl, Generator.acl, Generator.kv, Generator.kv, Generator.txn, Generator.session, Generator.catalogue, Generator.discovery,
+           Generator.discovery, Generator.query, Generator.event]
 STEPS = 40
 
 
 def sequence(seed, themes=tuple(THEMES)):
-    draw, families = Draw(seed), THEMES[themes[seed % len(themes)]]
-    steps = [draw.new_session("s1"), draw.new_session("s2")] if Draw.session in families else []
-    return [*steps, *(draw.choice(families)(draw) for _ in range(STEPS)), Step("GET", "kv/<run>?recurse")]
+    generator, families = Generator(seed), THEMES[themes[seed % len(themes)]]
+    steps = [generator.new_session("s1"), generator.new_session("s2")] if Generator.session in families else []
+    return [*steps, *(generator.choice(families)(generator) for _ in range(STEPS)), Step("GET", "kv/<run>?recurse")]
 
 
 def guarded_sequence(seed):
     """Returns a sequence for servers with ACLs. It has no WATCH steps, because a token's permissions can change without a new index."""
-    draw = Draw(seed)
-    steps = [*(Step("PUT", "acl/policy", draw.policy(name), name) for name in ("p1", "p2")),
-             *(Step("PUT", "acl/token", draw.token() | {"Roles": []}, name) for name in ("t1", "t2")),
-             draw.new_session("s1"), draw.register(), draw.register(), *(Step("PUT", f"kv/{key}", "x") for key in KEYS[1:4])]
-    for family in draw.choices(GUARDED, k=STEPS):
-        step, token = family(draw), draw.one("<t1.secret>", "<t1.secret>", "<t2.secret>", "", *[None] * (5 if family is Draw.acl else 1))
+    generator = Generator(seed)
+    steps = [*(Step("PUT", "acl/policy", generator.policy(name), name) for name in ("p1", "p2")),
+             *(Step("PUT", "acl/token", generator.token() | {"Roles": []}, name) for name in ("t1", "t2")),
+             generator.new_session("s1"), generator.register(), generator.register(), *(Step("PUT", f"kv/{key}", "x") for key in KEYS[1:4])]
+    for family in generator.choices(GUARDED, k=STEPS):
+        step, token = family(generator), generator.one("<t1.secret>", "<t1.secret>", "<t2.secret>", "",
+                                                       *[None] * (5 if family is Generator.acl else 1))
         steps.append(step._replace(method=step.method.replace("WATCH", "GET"), token=token))
     return steps
 

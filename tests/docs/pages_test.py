@@ -23,11 +23,9 @@ import re
 import shlex
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run  # noqa: E402
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
 
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|alarm list)\b|curl |grep ")
@@ -108,11 +106,12 @@ def pages_named_in_source_files_exist():
 def documented_folder_dependencies_match_check_layers():
     """The table of folders in docs/dev/architecture.md lists the dependencies that tools/check_layers allows for each folder."""
     checked = re.findall(r'^    "(\w+)": (set\(\)|\{[^}]*\})', (ROOT / "tools/check_layers").read_text(), re.MULTILINE)
-    drawn = dict(re.findall(r"^\| `src/(\w+)` \| .* \| ([^|]*) \|$", (ROOT / "docs/dev/architecture.md").read_text(), re.MULTILINE))
+    documented = dict(re.findall(r"^\| `src/(\w+)` \| .* \| ([^|]*) \|$", (ROOT / "docs/dev/architecture.md").read_text(), re.MULTILINE))
     folders = {folder for folder, _ in checked}
     for folder, names in checked:
-        may = "nothing" if names == "set()" else " ".join(n for n in re.findall(r"\w+", names) if n in folders)
-        assert set(drawn.get(folder, "").partition(",")[0].split()) == set(may.split()), f"src/{folder}: {drawn.get(folder)}, checked is {may}"
+        allowed = "nothing" if names == "set()" else " ".join(n for n in re.findall(r"\w+", names) if n in folders)
+        assert set(documented.get(folder, "").partition(",")[0].split()) == set(allowed.split()), \
+            f"src/{folder}: {documented.get(folder)}, checked is {allowed}"
 
 
 # ---- commands that are not run
@@ -224,7 +223,7 @@ def run_page(page):
                 ports[named[0]] = str(free_ports(1)[0])
             return ports[named[0]]
 
-        def here(text):
+        def localize(text):
             text = re.sub(r"PID-OF-n(\d)", lambda match: str(cluster.members[int(match[1]) - 1].process.pid), text)
             return re.sub(r"(?<=127\.0\.0\.1:)\d+", port, text)
 
@@ -244,9 +243,9 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
         try:
             for place, command, expected in typed:
                 until = time.monotonic() + PATIENCE_SECONDS
-                wanted = here("\n".join(expected)).splitlines()
+                wanted = localize("\n".join(expected)).splitlines()
                 while True:
-                    output, status = shell.type(here(command))
+                    output, status = shell.type(localize(command))
                     good = matches(wanted, output) and (status == 0 or expected)
                     # Retry failed commands and reads: the leader may have just been killed, or a server may still be starting.
                     if good or not (status or READS.search(command)) or time.monotonic() > until:

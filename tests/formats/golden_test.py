@@ -9,17 +9,14 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
 import urllib.error
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "process"))
-import spaces  # noqa: E402
-import znodes  # noqa: E402
-from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
-from everything import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
-                        feature_level, holdings, rows, text)
+from harness.cluster import QUORATE, Cluster, run, wait_for
+from harness.formats import spaces, znodes
+from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,
+                                        feature_level, read_state, rows, text)
 
+HERE = pathlib.Path(__file__).resolve().parent
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
 WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft", "level-10-raft",
          "level-11-raft")
@@ -113,7 +110,7 @@ def everything_of_an_earlier_build_is_opened(name):
             member.start()
             wait_for("an answer", lambda: call(member, "kv/range", {"key": text("a")}, token))
             opened_at.append(int(re.findall(r"the keyspace is open at index (\d+)", member.log_text())[-1]))
-            expect_equal(holdings(member, token), expected)
+            expect_equal(read_state(member, token), expected)
             expect_rows(saved_rows(cluster), rows(golden_snapshot(name)), token)
             member.kill(how)
         assert 0 < opened_at[0] < opened_at[1] - 20, opened_at  # the entries between were executed by this build
@@ -150,7 +147,7 @@ def a_damaged_table_file_of_an_earlier_build_is_never_served_in_part(name):
             # The keys are compared by themselves first, because a later call may be what finds the damage and stops the member.
             if (keys := exit_or(lambda: call(member, "kv/range", ALL, token))) is not True:
                 assert keys["kvs"] == expected["keys"]["kvs"], table
-            if (found := exit_or(lambda: holdings(member, token))) is not True:
+            if (found := exit_or(lambda: read_state(member, token))) is not True:
                 expect_equal(found, expected)
             else:
                 assert "damaged" in member.log_text(), member.log_text()
@@ -169,7 +166,7 @@ def a_snapshot_of_an_earlier_build_is_restored(name):
                        check=True, capture_output=True)
         member.start()
         token = wait_for("an answer", lambda: authenticate(member))
-        expect_equal(holdings(member, token), expected, but=("header", "hash", "members", "alarms"))  # a restore begins another cluster
+        expect_equal(read_state(member, token), expected, but=("header", "hash", "members", "alarms"))  # a restore begins another cluster
 
 
 def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot():
@@ -180,7 +177,7 @@ def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapsh
         ours.write_bytes(golden_snapshot("level-7-raft"))
         subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "level-7-raft.tar.xz")], check=True)
         member.start()
-        assert znodes.holdings(port, expected["session"]) == expected["tree"]
+        assert znodes.read_state(port, expected["session"]) == expected["tree"]
         cluster.etcdctl("--user", f"root:{PASSWORD}", "snapshot", "save", str(etcds))
         for snapshot in (ours, etcds):
             member.kill(signal.SIGKILL)
@@ -188,7 +185,7 @@ def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapsh
             subprocess.run([QUORATE, "snapshot", "restore", str(snapshot), "--name", "n1", "--data-dir", str(member.data_dir)], check=True,
                            capture_output=True)
             member.start()
-            assert znodes.holdings(port, expected["session"]) == expected["tree"], snapshot
+            assert znodes.read_state(port, expected["session"]) == expected["tree"], snapshot
 
 
 def spaces_of_an_earlier_build_are_opened_and_restored():
@@ -200,13 +197,13 @@ def spaces_of_an_earlier_build_are_opened_and_restored():
         assert json.loads(subprocess.check_output([QUORATE, "snapshot", "verify", deleted, "--json"]))["keys"] == len(expected["raft-b"]["keys"])
         for how in (signal.SIGTERM, signal.SIGKILL):
             member.start()
-            assert spaces.holdings(member) == expected
+            assert spaces.read_state(member) == expected
             member.kill(how)
         shutil.rmtree(member.data_dir)
         snapshot.write_bytes(golden_snapshot("spaces-1"))
         subprocess.check_output([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", member.data_dir])
         member.start()
-        assert spaces.holdings(member) == expected
+        assert spaces.read_state(member) == expected
 
 
 def a_snapshot_file_is_restored():

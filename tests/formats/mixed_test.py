@@ -8,15 +8,13 @@ import os
 import pathlib
 import signal
 import subprocess
-import sys
+
+from harness.catch_up import FLAGS, leave_behind
+from harness.cluster import QUORATE, Cluster, run, wait_for
+from harness.formats.etcd_state import case, fill, read_state, requests
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path.insert(0, str(HERE.parent / "process"))
-from catch_up_test import FLAGS, leave_behind  # noqa: E402
-from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
-from everything import case, fill, holdings, requests  # noqa: E402
-
 LOAD_SECONDS = 4
 # A cluster can also go back to these, when the new members stay at their feature level.
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
@@ -117,7 +115,7 @@ def everything_is_understood(cluster, life):
     cluster.wait_equal_hashes()
 
     def held(member):
-        return json.dumps({name: value for name, value in holdings(member, "").items() if name != "header"}, sort_keys=True)
+        return json.dumps({name: value for name, value in read_state(member, "").items() if name != "header"}, sort_keys=True)
 
     wait_for("the same state on all members", lambda: len({held(member) for member in cluster.members}) == 1)
 

@@ -17,7 +17,7 @@ import threading
 import time
 import urllib.request
 
-from cluster import PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, wait_for
+from harness.cluster import PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, wait_for
 
 ADDRESSES = (f"127.1.{n // 250}.{n % 250 + 1}" for n in itertools.count())
 
@@ -52,8 +52,8 @@ class Pod:
         for source in self.container.get("envFrom", []):
             self.variables |= kubelet.plane.data("configmaps", source["configMapRef"]["name"]) | {"QUORATE_PROTOCOL": PROTOCOL}
         for entry in self.container["env"]:
-            self.variables[entry["name"]] = self.expand(entry["value"]) if "value" in entry else self.look_up(entry["valueFrom"])
-        host, port = kubelet.way.address.split(":")
+            self.variables[entry["name"]] = self.expand(entry["value"]) if "value" in entry else self.resolve(entry["valueFrom"])
+        host, port = kubelet.api_proxy.address.split(":")
         self.variables |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port, "QUORATE_SERVICE_ACCOUNT": str(self.account())}
 
     def account(self):
@@ -65,7 +65,7 @@ class Pod:
                 (folder / name).write_text(text)
         return folder
 
-    def look_up(self, source):
+    def resolve(self, source):
         if secret := source.get("secretKeyRef"):
             return base64.b64decode(self.kubelet.plane.data("secrets", secret["name"]).get(secret["key"], "")).decode()
         return {"status.podIP": self.address, "metadata.name": self.name, "metadata.namespace": "quorate"}[source["fieldRef"]["fieldPath"]]
@@ -88,7 +88,7 @@ class Pod:
         variables = {"QUORATE_ENDPOINTS": f"{self.name}.quorate-peers.quorate.svc:2379", **self.variables}
         return subprocess.run([QUORATE, *words] if words else self.command(), env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
-    def passes(self, probe):
+    def probe_succeeds(self, probe):
         get = self.container[probe]["httpGet"]
         port = next(port["containerPort"] for port in self.container["ports"] if port["name"] == get["port"])
         try:
@@ -97,13 +97,13 @@ class Pod:
         except OSError:
             return False
 
-    def live(self):
+    def run(self):
         """Runs the pod's container, and restarts it as its restart policy requires, until the pod is deleted."""
         kubelet = self.kubelet
         while not self.deleted:
             time.sleep(0.1)
             with kubelet.lock:
-                if self.name in kubelet.held or self.deleted:
+                if self.name in kubelet.blocked or self.deleted:
                     continue
                 with open(kubelet.folder / f"{self.name}.log", "ab") as log:
                     self.process = subprocess.Popen(self.command(), env=self.variables, stdout=log, stderr=log)
@@ -118,14 +118,14 @@ class Pod:
         self.gone = True
 
     def watch(self):
-        started = told = False
+        started = signalled = False
         while True:
             ended = self.process.poll() is not None
-            if self.deleted and not told:
-                told = True
+            if self.deleted and not signalled:
+                signalled = True
                 self.process.terminate()
-            started = started or ("startupProbe" in self.container and self.passes("startupProbe"))
-            ready = started and not ended and not told and self.passes("readinessProbe")
+            started = started or ("startupProbe" in self.container and self.probe_succeeds("startupProbe"))
+            ready = started and not ended and not signalled and self.probe_succeeds("readinessProbe")
             if ready != self.ready:
                 self.ready = ready
                 self.kubelet.plane.report(self, "Running")
@@ -137,8 +137,8 @@ class Pod:
 class Kubelet:
     def __init__(self, plane, folder):
         self.plane, self.folder, self.lock = plane, pathlib.Path(folder), threading.Lock()
-        self.way = Proxy(plane.address)  # Pods reach the API server through this proxy.
-        self.known, self.held, self.failures, self.closed = {}, set(), [], False
+        self.api_proxy = Proxy(plane.address)  # Pods reach the API server through this proxy.
+        self.known, self.blocked, self.failures, self.closed = {}, set(), [], False
         self.hosts = self.folder / "hosts"
         self.hosts.touch()
         subprocess.run(["mount", "--bind", self.hosts, "/etc/hosts"], check=True)
@@ -152,7 +152,7 @@ class Kubelet:
                 if uid not in self.known:
                     self.known[uid] = Pod(self, manifest)
                     self.name_pods()
-                    threading.Thread(target=self.known[uid].live, daemon=True).start()
+                    threading.Thread(target=self.known[uid].run, daemon=True).start()
                 self.known[uid].deleted = "deletionTimestamp" in manifest["metadata"]
             self.name_pods()
             time.sleep(0.2)
@@ -196,17 +196,17 @@ class Kubelet:
     @contextlib.contextmanager
     def down(self, *names):
         """Kills the named pods with SIGKILL, and keeps them from restarting until the block ends."""
-        self.held |= set(names)
+        self.blocked |= set(names)
         self.kill(*names)
         yield
-        self.held -= set(names)
+        self.blocked -= set(names)
 
     @contextlib.contextmanager
     def without_api_server(self):
-        self.way.target = "127.0.0.1:1"
-        self.way.cut()
+        self.api_proxy.target = "127.0.0.1:1"
+        self.api_proxy.cut()
         yield
-        self.way.target = self.plane.address
+        self.api_proxy.target = self.plane.address
 
     def close(self):
         self.closed = True
@@ -215,5 +215,5 @@ class Kubelet:
             pod.deleted = True
         self.kill(*self.pods())
         wait_for("the pods to end", lambda: not self.pods())
-        self.way.close()
+        self.api_proxy.close()
         subprocess.run(["umount", "--lazy", "/etc/hosts"], check=True)

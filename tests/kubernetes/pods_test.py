@@ -11,7 +11,6 @@ import contextlib
 import http.client
 import itertools
 import json
-import pathlib
 import random
 import re
 import shutil
@@ -23,20 +22,19 @@ import threading
 import time
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from cluster import QUORATE, ROOT, run, wait_for  # noqa: E402
-from kubelet import Kubelet, isolate  # noqa: E402
-from mock_plane import BASE, MockPlane  # noqa: E402
-from real_plane import CORE, KUBECTL, PROGRAMS, SCALE, RealPlane  # noqa: E402
+from harness.cluster import QUORATE, ROOT, run, wait_for
+from kubelet import Kubelet, isolate
+from mock_control_plane import BASE, MockControlPlane
+from real_control_plane import CORE, KUBECTL, PROGRAMS, SCALE, RealControlPlane
 
-Q = [f"quorate-{n}" for n in range(5)]
+PODS = [f"quorate-{n}" for n in range(5)]
 
 
 def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-class Site(Kubelet):
+class Installation(Kubelet):
     """The pods of one installation, and a client thread that continuously writes through the ready pods."""
 
     def __init__(self, folder):
@@ -56,7 +54,7 @@ class Site(Kubelet):
         except http.client.HTTPException as error:
             raise OSError(error) from error
 
-    def ask(self, name, path, /, **body):
+    def retry(self, name, path, /, **body):
         return wait_for(f"{name} to answer {path}", lambda: self.call(name, path, **body))
 
     def write(self):
@@ -67,28 +65,28 @@ class Site(Kubelet):
                     self.call(random.choice(ready), "kv/put", key=key)
                     self.acknowledged.add(key)
 
-    def members(self, name=Q[0]):
+    def members(self, name=PODS[0]):
         return {member.get("name", member["ID"]): member["ID"] for member in self.call(name, "cluster/member/list", linearizable=True)["members"]}
 
-    def settled(self, size):
+    def wait_settled(self, size):
         """Waits until `size` pods are ready members and accept writes, and checks that each has every acknowledged write. Returns {name:
         id}.
         """
-        def whole():
-            pods = {name: pod for name, pod in self.pods().items() if name in Q}
-            return sorted(pods) == Q[:size] and all(pod.passes("readinessProbe") and sorted(self.members(name)) == Q[:size]
-                                                    for name, pod in pods.items()) and self.members()
-        members = wait_for(f"{size} members", whole)
+        def complete():
+            pods = {name: pod for name, pod in self.pods().items() if name in PODS}
+            return sorted(pods) == PODS[:size] and all(pod.probe_succeeds("readinessProbe") and sorted(self.members(name)) == PODS[:size]
+                                                       for name, pod in pods.items()) and self.members()
+        members = wait_for(f"{size} members", complete)
         before = set(self.acknowledged)
         wait_for("more writes", lambda: len(self.acknowledged) > len(before) + 3)
         for name in members:
-            answer = self.ask(name, "kv/range", key=encoded("load/"), range_end=encoded("load0"))
+            answer = self.retry(name, "kv/range", key=encoded("load/"), range_end=encoded("load0"))
             assert before <= {kv["key"] for kv in answer["kvs"]}, f"{name} has lost writes"
         return members
 
-    def scaled(self, size):
+    def scale_and_wait(self, size):
         plane.scale(size)
-        return self.settled(size) if size else wait_for("no pods", lambda: not self.pods() and plane.pod_count() == 0)
+        return self.wait_settled(size) if size else wait_for("no pods", lambda: not self.pods() and plane.pod_count() == 0)
 
     def delete(self, *names):
         pods = [self.pods()[name] for name in names]
@@ -99,13 +97,13 @@ class Site(Kubelet):
     def volume(self, name):
         return self.folder / f"data-{name}"
 
-    def lose(self, *names):
+    def wipe(self, *names):
         with self.down(*names):
             for name in names:
                 shutil.rmtree(self.volume(name))
 
     @contextlib.contextmanager
-    def saying(self, name, words):
+    def expect_log(self, name, words):
         """At the end of the block, waits until the pod has logged `words` more often than at the start."""
         before = self.log(name).count(words)
         yield
@@ -113,26 +111,26 @@ class Site(Kubelet):
 
     def enable_auth(self):
         for words in ("user add root:secret", "role add root", "user grant-role root root", "auth enable"):
-            wait_for(words, lambda: (done := self.pods()[Q[0]].execute(*words.split())).returncode == 0 or
+            wait_for(words, lambda: (done := self.pods()[PODS[0]].execute(*words.split())).returncode == 0 or
                      re.search("already exists|user name is empty", done.stderr))
-        self.headers = {"Authorization": self.ask(Q[0], "auth/authenticate", name="root", password="secret")["token"]}
+        self.headers = {"Authorization": self.retry(PODS[0], "auth/authenticate", name="root", password="secret")["token"]}
 
 
 @contextlib.contextmanager
 def installed(replicas, overlay="base"):
     with tempfile.TemporaryDirectory(prefix="quorate-test-") as folder:
         plane.install(replicas, overlay)
-        site = Site(folder)
+        deployment = Installation(folder)
         try:
-            yield site
-            assert not site.failures, f"these ended with an error: {site.failures}"
+            yield deployment
+            assert not deployment.failures, f"these ended with an error: {deployment.failures}"
         except Exception:
             print(f"---- the record: {record()}", file=sys.stderr)
-            for log in sorted(site.folder.glob("*.log")):
+            for log in sorted(deployment.folder.glob("*.log")):
                 print(f"---- the end of {log.name}", *log.read_text().splitlines()[-15:], sep="\n", file=sys.stderr)
             raise
         finally:
-            site.close()
+            deployment.close()
             plane.uninstall()
 
 
@@ -150,207 +148,208 @@ def the_manifests_name_the_image_of_this_version():
 
 
 def membership_follows_replicas_and_old_volumes_join_as_new_members():
-    with installed(1) as site:
-        one = site.settled(1)
-        site.enable_auth()
-        three, five = site.scaled(3), site.scaled(5)
-        with site.down(Q[4]):  # This pod never learns that it was removed.
-            assert site.scaled(3) == three
-        assert "has left the cluster" in site.log(Q[3])
-        assert changed(five, site.scaled(5)) == Q[3:]
-        assert all((site.volume(name) / "former/cluster").exists() for name in Q[3:])
-        assert site.scaled(1) == one
+    with installed(1) as deployment:
+        one = deployment.wait_settled(1)
+        deployment.enable_auth()
+        three, five = deployment.scale_and_wait(3), deployment.scale_and_wait(5)
+        with deployment.down(PODS[4]):  # This pod never learns that it was removed.
+            assert deployment.scale_and_wait(3) == three
+        assert "has left the cluster" in deployment.log(PODS[3])
+        assert changed(five, deployment.scale_and_wait(5)) == PODS[3:]
+        assert all((deployment.volume(name) / "former/cluster").exists() for name in PODS[3:])
+        assert deployment.scale_and_wait(1) == one
 
 
 def restarted_pods_keep_their_ids_and_an_empty_pod_0_joins():
-    with installed(3) as site:
-        members, cluster = site.settled(3), record()["cluster"]
-        with site.saying(Q[2], "stays a member"):
-            site.delete(Q[2])
-        site.scaled(0)
-        with site.without_api_server():
-            assert site.scaled(3) == members
-            with site.saying(Q[0], "the API server at"):
-                site.lose(Q[0])
-            assert not (site.volume(Q[0]) / "member").exists()
-        assert changed(members, site.settled(3)) == [Q[0]] and record()["cluster"] == cluster
+    with installed(3) as deployment:
+        members, cluster = deployment.wait_settled(3), record()["cluster"]
+        with deployment.expect_log(PODS[2], "stays a member"):
+            deployment.delete(PODS[2])
+        deployment.scale_and_wait(0)
+        with deployment.without_api_server():
+            assert deployment.scale_and_wait(3) == members
+            with deployment.expect_log(PODS[0], "the API server at"):
+                deployment.wipe(PODS[0])
+            assert not (deployment.volume(PODS[0]) / "member").exists()
+        assert changed(members, deployment.wait_settled(3)) == [PODS[0]] and record()["cluster"] == cluster
 
 
 def a_lost_majority_waits_and_is_restored_from_a_survivor():
-    with installed(3) as site:
-        members, cluster, restore = site.settled(3), record()["cluster"], site.job("quorate-restore")
+    with installed(3) as deployment:
+        members, cluster, restore = deployment.wait_settled(3), record()["cluster"], deployment.job("quorate-restore")
         assert "--replicas 0" in restore.execute().stderr
-        with site.writing:
-            revision = int(site.ask(Q[1], "kv/range", key=encoded("any"))["header"]["revision"])
-            with site.saying(Q[0], "restore a backup"):
-                site.lose(Q[0], Q[2])
-            assert wait_for("the survivor to count as alive", lambda: site.pods()[Q[1]].passes("livenessProbe"))
-            wait_for("a snapshot", lambda: site.pods()[Q[1]].execute("snapshot", "save", str(site.folder / "last.snap")).returncode == 0)
-            site.scaled(0)
-        (site.folder / "quorate-backups/last.snap").write_text("no snapshot")
+        with deployment.writing:
+            revision = int(deployment.retry(PODS[1], "kv/range", key=encoded("any"))["header"]["revision"])
+            with deployment.expect_log(PODS[0], "restore a backup"):
+                deployment.wipe(PODS[0], PODS[2])
+            assert wait_for("the survivor to count as alive", lambda: deployment.pods()[PODS[1]].probe_succeeds("livenessProbe"))
+            wait_for("a snapshot",
+                     lambda: deployment.pods()[PODS[1]].execute("snapshot", "save", str(deployment.folder / "last.snap")).returncode == 0)
+            deployment.scale_and_wait(0)
+        (deployment.folder / "quorate-backups/last.snap").write_text("no snapshot")
         assert restore.execute().returncode == 2 and record()["cluster"] == cluster
-        shutil.copy(site.folder / "last.snap", site.folder / "quorate-backups")
+        shutil.copy(deployment.folder / "last.snap", deployment.folder / "quorate-backups")
         assert (done := restore.execute()).returncode == 0, done.stderr
-        assert changed(members, site.scaled(3)) == Q[:3]
-        assert int(site.ask(Q[1], "kv/range", key=encoded("any"))["header"]["revision"]) > revision + 10**9
-        assert (site.volume(Q[1]) / f"cluster-{cluster}/cluster").exists()
+        assert changed(members, deployment.scale_and_wait(3)) == PODS[:3]
+        assert int(deployment.retry(PODS[1], "kv/range", key=encoded("any"))["header"]["revision"]) > revision + 10**9
+        assert (deployment.volume(PODS[1]) / f"cluster-{cluster}/cluster").exists()
 
 
 def pod_killed_during_an_api_request_bootstraps_or_joins_only_once():
-    with installed(0) as site:
+    with installed(0) as deployment:
         killed, clusters = set(), set()
 
         def kill(code, written):
             if code == 200:
                 clusters.add(written.get("cluster"))
-                for name in written.keys() & set(Q) - killed:
+                for name in written.keys() & set(PODS) - killed:
                     killed.add(name)
-                    site.kill(name)
+                    deployment.kill(name)
         plane.before_answer = kill
-        site.scaled(3)
-        assert killed == set(Q[:3]) and clusters - {None} == {record()["cluster"]}
+        deployment.scale_and_wait(3)
+        assert killed == set(PODS[:3]) and clusters - {None} == {record()["cluster"]}
 
 
 def membership_converges_when_pods_are_killed_during_scaling():
-    with installed(0) as site:
+    with installed(0) as deployment:
         for size in (3, 5, 3, 5, 3):
             plane.scale(size)
             for _ in range(8):
                 time.sleep(random.uniform(0, 0.7))
-                site.kill(random.choice(Q))
-            site.settled(size)
+                deployment.kill(random.choice(PODS))
+            deployment.wait_settled(size)
 
 
 def membership_survives_killing_or_deleting_all_pods_at_once():
-    with installed(3) as site:
-        members = site.settled(3)
-        site.kill(*Q)
-        assert site.settled(3) == members
-        site.delete(*Q[:3])
-        assert site.settled(3) == members
+    with installed(3) as deployment:
+        members = deployment.wait_settled(3)
+        deployment.kill(*PODS)
+        assert deployment.wait_settled(3) == members
+        deployment.delete(*PODS[:3])
+        assert deployment.wait_settled(3) == members
 
 
 def leaving_pod_waits_while_the_quorum_depends_on_it():
-    with installed(3) as site:
-        members = site.settled(3)
-        with site.down(Q[0]):
-            with site.saying(Q[1], "leaves the cluster"), site.saying(Q[2], "leaves the cluster"):
+    with installed(3) as deployment:
+        members = deployment.wait_settled(3)
+        with deployment.down(PODS[0]):
+            with deployment.expect_log(PODS[1], "leaves the cluster"), deployment.expect_log(PODS[2], "leaves the cluster"):
                 plane.scale(1)
-            site.ask(Q[1], "kv/put", key=encoded("meanwhile"))
-            assert wait_for("the members", lambda: site.members(Q[2])) == members
-        assert site.settled(1) == {Q[0]: members[Q[0]]}
+            deployment.retry(PODS[1], "kv/put", key=encoded("meanwhile"))
+            assert wait_for("the members", lambda: deployment.members(PODS[2])) == members
+        assert deployment.wait_settled(1) == {PODS[0]: members[PODS[0]]}
 
 
 def pod_that_could_not_leave_is_removed_later_or_requested_back():
-    with installed(5) as site:
-        site.settled(5)
-        with site.without_api_server():
+    with installed(5) as deployment:
+        deployment.wait_settled(5)
+        with deployment.without_api_server():
             plane.scale(3)
-            wait_for("two pods to stop", lambda: sorted(site.pods()) == Q[:3])
-        members = site.settled(3)
-        with site.down(Q[1], Q[2]), site.saying(Q[0], "kubectl scale statefulset quorate --replicas 3"):
+            wait_for("two pods to stop", lambda: sorted(deployment.pods()) == PODS[:3])
+        members = deployment.wait_settled(3)
+        with deployment.down(PODS[1], PODS[2]), deployment.expect_log(PODS[0], "kubectl scale statefulset quorate --replicas 3"):
             plane.scale(1)
-        assert site.scaled(3).keys() == members.keys()
+        assert deployment.scale_and_wait(3).keys() == members.keys()
 
 
 def members_with_lost_or_rolled_back_volumes_are_replaced():
-    with installed(5) as site:
-        before = site.settled(5)
-        site.enable_auth()
-        site.lose(Q[0], Q[3])
-        members = site.settled(5)
-        assert changed(before, members) == [Q[0], Q[3]]
-        with site.down(Q[1]):
-            shutil.copytree(site.volume(Q[1]), site.folder / "yesterday")
-        site.settled(5)
-        site.delete(Q[1])
-        site.settled(5)
-        with site.saying(Q[1], "joins cluster"), site.down(Q[1]):
-            shutil.rmtree(site.volume(Q[1]))
-            (site.folder / "yesterday").rename(site.volume(Q[1]))
-        assert changed(members, site.settled(5)) == [Q[1]]
+    with installed(5) as deployment:
+        before = deployment.wait_settled(5)
+        deployment.enable_auth()
+        deployment.wipe(PODS[0], PODS[3])
+        members = deployment.wait_settled(5)
+        assert changed(before, members) == [PODS[0], PODS[3]]
+        with deployment.down(PODS[1]):
+            shutil.copytree(deployment.volume(PODS[1]), deployment.folder / "yesterday")
+        deployment.wait_settled(5)
+        deployment.delete(PODS[1])
+        deployment.wait_settled(5)
+        with deployment.expect_log(PODS[1], "joins cluster"), deployment.down(PODS[1]):
+            shutil.rmtree(deployment.volume(PODS[1]))
+            (deployment.folder / "yesterday").rename(deployment.volume(PODS[1]))
+        assert changed(members, deployment.wait_settled(5)) == [PODS[1]]
 
 
 def lost_or_wrong_cluster_configmap_loses_no_data():
-    with installed(3) as site:
-        members, cluster = site.settled(3), record()["cluster"]
-        site.scaled(0)
+    with installed(3) as deployment:
+        members, cluster = deployment.wait_settled(3), record()["cluster"]
+        deployment.scale_and_wait(0)
         plane.set_record({"cluster": "abc"})
-        with site.saying(Q[0], "nothing was touched"):
+        with deployment.expect_log(PODS[0], "nothing was touched"):
             plane.scale(1)
-        site.scaled(0)
-        site.failures.clear()
+        deployment.scale_and_wait(0)
+        deployment.failures.clear()
         plane.set_record({})
-        site.lose(Q[0])
-        with site.down(Q[1], Q[2]), site.saying(Q[0], "waits for quorate-1 to start"):
+        deployment.wipe(PODS[0])
+        with deployment.down(PODS[1], PODS[2]), deployment.expect_log(PODS[0], "waits for quorate-1 to start"):
             plane.scale(3)
-        assert changed(members, site.settled(3)) == [Q[0]] and record()["cluster"] == cluster
+        assert changed(members, deployment.wait_settled(3)) == [PODS[0]] and record()["cluster"] == cluster
 
 
 def drain_evicts_only_one_pod_and_the_role_denies_other_requests():
-    with installed(3) as site:
-        members, drained = site.settled(3), site.pods()[Q[2]]
-        site.held.add(Q[2])
-        wait_for("the eviction", lambda: plane.evict(Q[2]) == 201)
-        assert plane.evict(Q[1]) == 429
+    with installed(3) as deployment:
+        members, drained = deployment.wait_settled(3), deployment.pods()[PODS[2]]
+        deployment.blocked.add(PODS[2])
+        wait_for("the eviction", lambda: plane.evict(PODS[2]) == 201)
+        assert plane.evict(PODS[1]) == 429
         wait_for("the pod to end", lambda: drained.gone)
-        site.held.clear()
-        assert site.settled(3) == members
+        deployment.blocked.clear()
+        assert deployment.wait_settled(3) == members
         for request in (("PATCH", SCALE, {"spec": {"replicas": 1}}), ("GET", SCALE.removesuffix("/scale")), ("GET", f"{CORE}/configmaps"),
                         ("GET", f"{CORE}/secrets"), ("DELETE", f"{CORE}/configmaps/quorate-cluster")):
-            assert plane.ask(*request, token=plane.token("quorate"))[0] == 403, request
+            assert plane.request(*request, token=plane.token("quorate"))[0] == 403, request
 
 
 def cluster_switched_to_tls_overlay_scales_and_restores_with_auth():
-    with installed(3) as site:
-        members = site.settled(3)
-        site.scaled(0)
+    with installed(3) as deployment:
+        members = deployment.wait_settled(3)
+        deployment.scale_and_wait(0)
         plane.install(3, "tls")
-        assert site.settled(3) == members
-        site.enable_auth()
-        site.scaled(5)
-        assert site.scaled(3) == members
-        plain = http.client.HTTPConnection(site.pods()[Q[0]].address, 2381)
-        plain.request("POST", "/v3/kv/range", json.dumps({"key": encoded("load/1")}), site.headers)
+        assert deployment.wait_settled(3) == members
+        deployment.enable_auth()
+        deployment.scale_and_wait(5)
+        assert deployment.scale_and_wait(3) == members
+        plain = http.client.HTTPConnection(deployment.pods()[PODS[0]].address, 2381)
+        plain.request("POST", "/v3/kv/range", json.dumps({"key": encoded("load/1")}), deployment.headers)
         assert plain.getresponse().status in (404, 405)
-        with site.writing:
+        with deployment.writing:
             for name in members:
                 # A linearizable read makes each member catch up, so the backup may use any of them.
-                site.ask(name, "kv/range", key=encoded("any"))
-            assert (done := site.job("quorate-backup").execute()).returncode == 0, done.stderr
-            site.scaled(0)
-        assert (done := site.job("quorate-restore").execute()).returncode == 0, done.stderr
+                deployment.retry(name, "kv/range", key=encoded("any"))
+            assert (done := deployment.job("quorate-backup").execute()).returncode == 0, done.stderr
+            deployment.scale_and_wait(0)
+        assert (done := deployment.job("quorate-restore").execute()).returncode == 0, done.stderr
         plane.scale(3)
-        site.headers = {}
-        site.headers = {"Authorization": site.ask(Q[0], "auth/authenticate", name="root", password="secret")["token"]}
-        assert changed(members, site.settled(3)) == Q[:3]
+        deployment.headers = {}
+        deployment.headers = {"Authorization": deployment.retry(PODS[0], "auth/authenticate", name="root", password="secret")["token"]}
+        assert changed(members, deployment.wait_settled(3)) == PODS[:3]
 
 
-def type_section(site, title):
+def run_guide_section(deployment, title):
     section = (ROOT / "docs/guide/kubernetes.md").read_text().split(f"\n## {title}\n")[1].split("\n## ")[0]
     for line in "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)).replace("\\\n", "").splitlines():
         if inside := re.fullmatch(r"kubectl exec (\S+) -- quorate (.*)", line):
-            assert site.pods()[inside[1]].execute(*inside[2].split()).returncode == 0, line
+            assert deployment.pods()[inside[1]].execute(*inside[2].split()).returncode == 0, line
         else:
             plane.execute("bash", "-o", "pipefail", "-c", line)
 
 
 def commands_of_the_kubernetes_guide_work():
-    with installed(None) as site:
-        type_section(site, "Install")
-        members, before = site.settled(3), site.pods()
+    with installed(None) as deployment:
+        run_guide_section(deployment, "Install")
+        members, before = deployment.wait_settled(3), deployment.pods()
         plane.kubectl("set", "image", "statefulset/quorate", "quorate=quorate:another")
         wait_for("every pod to be replaced", lambda: all(pod.gone for pod in before.values()))
-        assert site.settled(3) == members
-        type_section(site, "Upgrade")
-        assert site.settled(3) == members
-        type_section(site, "Scale")
-        site.settled(5)
-        with site.writing:
-            type_section(site, "Back up")
-            site.ask(Q[0], "kv/deleterange", key=encoded("load/"), range_end=encoded("load0"))
-            type_section(site, "Restore")
-        assert changed(members, site.settled(3)) == Q[:3]
+        assert deployment.wait_settled(3) == members
+        run_guide_section(deployment, "Upgrade")
+        assert deployment.wait_settled(3) == members
+        run_guide_section(deployment, "Scale")
+        deployment.wait_settled(5)
+        with deployment.writing:
+            run_guide_section(deployment, "Back up")
+            deployment.retry(PODS[0], "kv/deleterange", key=encoded("load/"), range_end=encoded("load0"))
+            run_guide_section(deployment, "Restore")
+        assert changed(members, deployment.wait_settled(3)) == PODS[:3]
 
 
 SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
@@ -373,5 +372,5 @@ if __name__ == "__main__":
         print(f"no Kubernetes {which} in {PROGRAMS} (tools/install-packages kubernetes)")
         sys.exit(77)
     with tempfile.TemporaryDirectory(prefix="quorate-test-", ignore_cleanup_errors=True) as scratch:
-        plane = RealPlane(scratch, which) if real else MockPlane(scratch)
+        plane = RealControlPlane(scratch, which) if real else MockControlPlane(scratch)
         run(CASES[which])

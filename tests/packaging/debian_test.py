@@ -37,7 +37,7 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     before = server()
     machine.run("dpkg", "-i", new["quorate"])
     machine.wait_until_ready("quorate.service", 2)
-    assert "STOPPING=1" in machine.told() and server() != before
+    assert "STOPPING=1" in machine.notifications() and server() != before
     assert machine.run("quorate", "kv", "get", "greeting") == "greeting\nhello\n"
     assert machine.path(CONFIGURATION).read_text().endswith("# ours\n")
 
@@ -54,13 +54,13 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
 
 
 def purge_deletes_the_data_only_on_request(machine, new):
-    said = machine.run("dpkg", "-P", "quorate")
-    assert f"the data stays in {DATA}" in said, said
+    output = machine.run("dpkg", "-P", "quorate")
+    assert f"the data stays in {DATA}" in output, output
     assert machine.path(DATA + "/wal").exists() and not machine.path(CONFIGURATION).exists()
     machine.run("dpkg", "-i", new["quorate"])
     machine.path(DATA + "/purge-with-package").touch()
-    said = machine.run("dpkg", "-P", "quorate")
-    assert "the data stays" not in said and not machine.path(DATA).exists(), said
+    output = machine.run("dpkg", "-P", "quorate")
+    assert "the data stays" not in output and not machine.path(DATA).exists(), output
     left = machine.run("find", "/etc", "/usr", "/lib/systemd", "/var/lib/systemd", "-name", "*quorate*")
     assert left == "", left
 
@@ -68,9 +68,9 @@ def purge_deletes_the_data_only_on_request(machine, new):
 def the_unit_is_hardened():
     """systemd-analyze must rate the unit's exposure at no more than 2.5 out of 10."""
     if shutil.which("systemd-analyze"):
-        judged = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=25", ROOT / "packaging/quorate.service"],
-                                capture_output=True, text=True, check=False)
-        assert judged.returncode == 0 and re.search(r"exposure level.*: [0-2]\.", judged.stdout), judged.stdout + judged.stderr
+        analysis = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=25", ROOT / "packaging/quorate.service"],
+                                  capture_output=True, text=True, check=False)
+        assert analysis.returncode == 0 and re.search(r"exposure level.*: [0-2]\.", analysis.stdout), analysis.stdout + analysis.stderr
     else:
         print("skip  the_unit_is_hardened: systemd-analyze is missing")
 

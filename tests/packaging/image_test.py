@@ -15,14 +15,14 @@ import tarfile
 import tempfile
 import time
 
-from machine import PATIENCE_SECONDS, SKIPPED, first_process, isolated
+from machine import SKIPPED, TIMEOUT_SECONDS, first_process, isolated
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILD = pathlib.Path(os.environ["QUORATE_BINARY"]).resolve().parent
 
 
 def wait_for(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not condition():
         assert time.monotonic() < deadline, f"waited in vain for {what}"
         time.sleep(0.05)
@@ -81,9 +81,9 @@ class Container:
         wait_for("orphans to be gone", lambda: children.read_text() == "")
         return self
 
-    def ends_when_told(self):
+    def stops_on_sigterm(self):
         os.kill(first_process(self.process), signal.SIGTERM)
-        assert self.process.wait(PATIENCE_SECONDS) == 0, self.log.read_text()
+        assert self.process.wait(TIMEOUT_SECONDS) == 0, self.log.read_text()
         assert "stopping" in self.log.read_text()
 
 
@@ -95,10 +95,10 @@ def main():
         folder = pathlib.Path(name)
         subprocess.run([ROOT / "tools/make-image", BUILD, folder / "image.tar"], check=True, stdout=subprocess.DEVNULL)
         config = unpack(folder / "image.tar", folder)
-        Container(folder, config, config["Cmd"]).serves().has_drivers().reaps().ends_when_told()
+        Container(folder, config, config["Cmd"]).serves().has_drivers().reaps().stops_on_sigterm()
         Container(folder, config, ["/usr/local/bin/etcd", "--name", "infra0", "--data-dir", config["WorkingDir"] + "/infra0",
                                    "--listen-client-urls", "http://0.0.0.0:2379",
-                                   "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().ends_when_told()
+                                   "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().stops_on_sigterm()
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import sys
 import tempfile
 import time
 
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 SKIPPED = 77
 
 SYSTEMCTL = r"""#!/bin/sh
@@ -80,7 +80,7 @@ class Machine:
         self.root = pathlib.Path(self.folder.name) / "root"
         self.root.mkdir()
         self._copy_packages(minimal_packages())
-        self._play_systemd()
+        self._simulate_systemd()
         mounts = f"mount -t proc proc {self.root}/proc && mount --bind /dev {self.root}/dev"
         self.holder, self.enter = isolated(mounts + " && echo up && (sleep infinity & wait)")  # The waiting shell reaps orphaned processes.
         self.run("ldconfig")
@@ -105,18 +105,18 @@ class Machine:
 
     def wait_until_ready(self, service, times=1):
         """Waits until READY=1 has been received `times` times since the machine was created."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.told().count("READY=1") < times:
-            assert time.monotonic() < deadline, f"{service} is not ready: {self.heard}\n" + self.run("cat", f"/var/log/{service}.log", check=False)
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while self.notifications().count("READY=1") < times:
+            assert time.monotonic() < deadline, f"{service} is not ready: {self.received}\n" + self.run("cat", f"/var/log/{service}.log", check=False)
             time.sleep(0.05)
 
-    def told(self):
+    def notifications(self):
         """All lines that services have sent to the service manager so far."""
         try:
             while True:
-                self.heard += self.notify.recv(4096).decode().splitlines()
+                self.received += self.notify.recv(4096).decode().splitlines()
         except BlockingIOError:
-            return self.heard
+            return self.received
 
     def _copy_packages(self, packages):
         listed = subprocess.check_output(["dpkg-query", "-L", *packages], text=True).splitlines()
@@ -149,13 +149,13 @@ class Machine:
             if file.name == "format" or file.name.rsplit(".", 1)[0].split(":")[0] in packages:
                 shutil.copy(file, database / "info")
 
-    def _play_systemd(self):
+    def _simulate_systemd(self):
         for name in ("proc", "dev", "run/systemd/system", "tmp", "var/log", "packages"):
             (self.root / name).mkdir(parents=True, exist_ok=True)
         self.path("/etc/dpkg/dpkg.cfg.d/fast").write_text("force-unsafe-io\n")
         self.path("/usr/bin/systemctl").write_text(SYSTEMCTL)
         self.path("/usr/bin/systemctl").chmod(0o755)
-        self.notify, self.heard = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), []
+        self.notify, self.received = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), []
         self.notify.bind(str(self.path("/run/systemd/notify")))
         self.path("/run/systemd/notify").chmod(0o777)
         self.notify.setblocking(False)

@@ -8,7 +8,7 @@ import re
 import struct
 import subprocess
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 
 PASSWORD = "rootpw"
 BAD_TOKEN = (16, "etcdserver: invalid auth token")

@@ -4,8 +4,8 @@ import json
 import shlex
 import subprocess
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
-from mending import must, quorate
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from commands import quorate, quorate_ok
 
 
 def scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss():
@@ -19,7 +19,7 @@ def scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss():
 
         def names():
             return {path.name for path in folder.iterdir()}
-        must("put", "k", "v", at=cluster.members)
+        quorate_ok("put", "k", "v", at=cluster.members)
         cluster.members[1].kill()
         with open(log, "wb") as output:
             schedule = subprocess.Popen([QUORATE, "snapshot", "save", "--to", folder, "--every", "1s", "--keep", "2", "--timeout", "1",
@@ -35,7 +35,7 @@ def scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss():
             schedule.kill()
         assert names() > foreign and len(names() - foreign) == 2, names()
         for name in names() - foreign:
-            assert json.loads(must("snapshot", "verify", folder / name, "--json"))["keys"] == 1
+            assert json.loads(quorate_ok("snapshot", "verify", folder / name, "--json"))["keys"] == 1
         for wrong in ((), ("f", "--to", folder), ("f", "--keep", "1"), ("--to", folder, "--keep", "0"), ("--to", folder, "--every", "0")):
             assert quorate("snapshot", "save", *wrong, at=cluster.members).returncode == 2, wrong
 
@@ -46,23 +46,24 @@ def a_verified_backup_restores_and_starts_with_the_printed_commands():
         scratch.mkdir()
         cluster.fill(9)  # This is more data than one read returns.
         keys = (9 << 20) // 16_000
-        must("snapshot", "save", "--to", folder, at=cluster.members)
+        quorate_ok("snapshot", "save", "--to", folder, at=cluster.members)
         cluster.etcdctl("snapshot", "save", str(folder / "etcds.db"))
         for source in (folder / "etcds.db", folder):
-            proof = json.loads(must("snapshot", "verify", source, "--scratch", scratch, "--json"))
-            assert (proof["keys"], proof["value_bytes"]) == (keys, keys * 16_000), proof
-        good = (folder / proof["file"]).read_bytes()
+            report = json.loads(quorate_ok("snapshot", "verify", source, "--scratch", scratch, "--json"))
+            assert (report["keys"], report["value_bytes"]) == (keys, keys * 16_000), report
+        good = (folder / report["file"]).read_bytes()
         for bad in (b"", good[:-1], good[:5000] + bytes([good[5000] ^ 1]) + good[5001:]):
             (folder / "bad").write_bytes(bad)
             assert quorate("snapshot", "verify", folder / "bad", "--scratch", scratch).returncode == 1
         assert not list(scratch.iterdir())
         for member in restored.members:
-            said = must("snapshot", "restore", proof["file"], "--name", member.name, "--data-dir", restored.directory / "it's $here" / member.name,
-                        "--protocol", "zab", "--initial-cluster", ",".join(f"{m.name}={m.peer}" for m in restored.members))
-        for member, command in zip(restored.members, said.splitlines()[-2:]):
+            output = quorate_ok("snapshot", "restore", report["file"], "--name", member.name, "--data-dir",
+                                restored.directory / "it's $here" / member.name,
+                                "--protocol", "zab", "--initial-cluster", ",".join(f"{m.name}={m.peer}" for m in restored.members))
+        for member, command in zip(restored.members, output.splitlines()[-2:]):
             with open(member.log, "wb") as log:
                 member.process = subprocess.Popen([*shlex.split(command)[:-1], member.etcd], stderr=log)
-        assert len(must("get", "", "--prefix", "--keys-only", at=restored.members).split()) == keys
+        assert len(quorate_ok("get", "", "--prefix", "--keys-only", at=restored.members).split()) == keys
 
 
 run([scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss, a_verified_backup_restores_and_starts_with_the_printed_commands])

@@ -5,17 +5,13 @@ Some bursts can be served in time slices. Others have single steps that are long
 """
 import concurrent.futures
 import json
-import pathlib
 import socket
 import subprocess
-import sys
 import urllib.request
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
-
-sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / folder) for folder in ("zookeeper", "consul")]
-import dns_wire  # noqa: E402
-import wire as zk  # noqa: E402
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.consul import dns_wire
+from harness.zookeeper import wire as zk
 
 KEYS, ZNODES, CONSUL_KEYS, SERVICES = 400_000, 200_000, 100_000, 10_000
 CLIENTS = 12
@@ -70,7 +66,7 @@ class WatchedCluster:
     def term(self):
         return wait_for("a read", lambda: call(self.cluster.members[0].etcd, "POST", "/v3/kv/range", {"key": "AA=="}))["header"]["raft_term"]
 
-    def survives(self, name, burst):
+    def check_no_election(self, name, burst):
         term = self.term()
         burst(self.cluster.leader())
         assert self.term() == term, f"{name} caused an election"
@@ -88,7 +84,7 @@ def bursts_on_the_etcd_port_cause_no_election():
                 ("compares", "kv/txn", {"compare": [{**ALL, "target": "VERSION", "result": "GREATER"}] * 3}),
                 ("writing transactions", "kv/txn", {"success": [first, first, {"request_put": {"key": "eg=="}}]}),
                 ("cross-space transactions", "dtx/run", {"parts": [{"success": [first] * 3}]})):
-            watched.survives(name, lambda member: http_burst(member.etcd, "POST", "/v3/" + path, body))
+            watched.check_no_election(name, lambda member: http_burst(member.etcd, "POST", "/v3/" + path, body))
 
 
 def bursts_on_the_zookeeper_ports_cause_no_election():
@@ -106,11 +102,11 @@ def bursts_on_the_zookeeper_ports_cause_no_election():
             send_at_once(member.zookeeper, greeting)
 
         for request in (zk.get_children("/a"), zk.multi_read([zk.get_children("/a")])):
-            watched.survives(repr(request), lambda member: in_sessions(member, request))
+            watched.check_no_election(repr(request), lambda member: in_sessions(member, request))
         for word in ("dump", "wchc", "wchp"):
-            watched.survives(word, lambda member: send_at_once(member.zookeeper, word.encode()))
+            watched.check_no_election(word, lambda member: send_at_once(member.zookeeper, word.encode()))
         for command in ("dump", "watches", "watches_by_path"):
-            watched.survives(command, lambda member: http_burst(member.admin_server, "GET", "/commands/" + command))
+            watched.check_no_election(command, lambda member: http_burst(member.admin_server, "GET", "/commands/" + command))
 
 
 def bursts_on_the_consul_ports_cause_no_election():
@@ -126,9 +122,9 @@ def bursts_on_the_consul_ports_cause_no_election():
             call(address, "PUT", "/v1/txn", operations[first:first + 64])
         nothing = "?filter=Node==nobody"
         for path in ("kv/?keys", "catalog/services", "catalog/service/web" + nothing, "health/state/any" + nothing, "snapshot"):
-            watched.survives(path, lambda member: http_burst(member.consul, "GET", "/v1/" + path))
+            watched.check_no_election(path, lambda member: http_burst(member.consul, "GET", "/v1/" + path))
         tree = [{"KV": {"Verb": "get-tree", "Key": "k"}}]
-        watched.survives("get-tree", lambda member: http_burst(member.consul, "PUT", "/v1/txn", tree))
+        watched.check_no_election("get-tree", lambda member: http_burst(member.consul, "PUT", "/v1/txn", tree))
 
         def lookups(member):
             with dns_wire.datagrams(int(member.dns.split(":")[1])) as link:
@@ -136,7 +132,7 @@ def bursts_on_the_consul_ports_cause_no_election():
                     link.send(dns_wire.question("web.service.consul", "SRV"))
                 for _ in range(CLIENTS):
                     assert dns_wire.Reply(link.recv(65535)).answer
-        watched.survives("DNS", lookups)
+        watched.check_no_election("DNS", lookups)
 
 
 if __name__ == "__main__":

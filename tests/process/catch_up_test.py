@@ -2,23 +2,12 @@
 """Members that are too far behind for the log are fed by a snapshot while the cluster serves; a cut link costs the rest of it, not all."""
 import re
 
-from cluster import Cluster, run, wait_for
+from harness.catch_up import FLAGS, leave_behind
+from harness.cluster import Cluster, run, wait_for
 from kill_test import Load
 from membership_test import Growing
 
-# Little memory, so that what was written goes down and the log above it may go; little of the log kept.
-FLAGS = ["--memory", "64MiB", "--log-keep", "1MiB"]
 RATE_BYTES = 6 << 20
-
-
-def leave_behind(cluster, victim, mib):
-    """Stops `victim` and writes until the log no longer reaches back to where it was."""
-    applied = victim.metric("quorate_applied_index")
-    victim.kill()
-    rest = [member for member in cluster.members if member is not victim]
-    cluster.fill(mib, endpoints=",".join(member.etcd for member in rest))
-    for member in rest:
-        wait_for(f"{member.name} to release its log", lambda member=member: member.metric("quorate_log_first_index") > applied + 1)
 
 
 def a_follower(cluster):

@@ -6,7 +6,7 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Cluster, run, wait_for
+from harness.cluster import Cluster, run, wait_for
 from damage_test import flip, last_written_byte, refused, segments
 
 KEYS = 60

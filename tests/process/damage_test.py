@@ -4,7 +4,8 @@ import shutil
 import signal
 import subprocess
 
-from cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.checksums import crc32c
+from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 
 
 def segments(member):
@@ -140,15 +141,6 @@ def is_healthy(member):
         return member.healthy()
     except OSError:
         return False
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return (crc ^ 0xFFFFFFFF).to_bytes(4, "little")
 
 
 def a_newer_format_is_named_and_not_called_damage():

@@ -8,7 +8,7 @@ import errno
 import os
 import signal
 
-from cluster import Cluster, run, wait_for
+from harness.cluster import Cluster, run, wait_for
 from failing_calls import Faults, put
 
 CALLS = ["open", "create", "read", "write", "sync", "rename", "link", "delete", "truncate", "allocate", "lock", "list", "stat"]
@@ -31,7 +31,7 @@ def ended(member):
     return member.process.poll() is not None
 
 
-def judged(prepare, case):
+def run_with_each_fault(prepare, case):
     """Runs case(cluster, faults, call, error, part) for each fault in the keyspace and in the log, and reports all failures together."""
     wrong = []
     with Cluster(1) as cluster:
@@ -45,7 +45,7 @@ def judged(prepare, case):
                 try:
                     case(cluster, faults, call, error, part)
                     assert not list(member.data_dir.glob("keyspace.damaged*")), "a healthy keyspace was moved aside"
-                except Exception as problem:  # noqa: BLE001: the other cases are judged all the same
+                except Exception as problem:  # noqa: BLE001: the other cases must still run
                     wrong.append(f"{what}: {problem}\n{member.log_text()[before:][-1500:]}")
                 faults.heal()
                 if not ended(member):
@@ -67,16 +67,16 @@ def a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error():
         faults.start(member)
         wait_for("the start's end", lambda: ended(member) or member.healthy())
         if ended(member):
-            said = member.log_text()[before:]
+            output = member.log_text()[before:]
             assert member.process.returncode > 0, f"status {member.process.returncode}"
-            assert os.strerror(error) in said, "the error is not named"
+            assert os.strerror(error) in output, "the error is not named"
         else:
             member.kill()
         faults.heal()
         member.start()
         cluster.wait_healthy()
         assert keys <= keys_of(cluster), f"lost: {keys - keys_of(cluster)}"
-    judged(prepare, case)
+    run_with_each_fault(prepare, case)
 
 
 def after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error():
@@ -109,7 +109,7 @@ def after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error():
         cluster.wait_healthy()
         lost = acknowledged - keys_of(cluster)
         assert not lost, f"lost: {lost}"
-    judged(lambda _: None, case)
+    run_with_each_fault(lambda _: None, case)
 
 
 if __name__ == "__main__":

@@ -18,11 +18,11 @@ import unittest.mock
 import urllib.error
 import urllib.request
 
-from certificates import Ca
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 from failing_calls import Faults, put
 
-OF_THIS_MACHINE = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
+IGNORE_HOST_PROBLEMS = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
 
 
 def quorate(endpoints, *arguments):
@@ -30,38 +30,38 @@ def quorate(endpoints, *arguments):
     return subprocess.run([QUORATE, *map(str, arguments), *where], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
 
-def does(endpoints, *arguments):
+def retry_command(endpoints, *arguments):
     """Retries a command until it succeeds. An election can lose a reply, so errors that show an earlier success are accepted too."""
     def done():
         tried = quorate(endpoints, *arguments)
-        return tried.returncode == 0 or any(words in tried.stderr for words in ("already", "has been compacted", "user name is empty"))
+        return tried.returncode == 0 or any(message in tried.stderr for message in ("already", "has been compacted", "user name is empty"))
     wait_for(arguments, done)
 
 
-def finds(severity, check, words, endpoints, *flags):
+def wait_finding(severity, check, message, endpoints, *flags):
     """Waits until the doctor reports a matching finding, and returns the commands that it suggests as a fix."""
-    def look():
+    def poll():
         done = quorate(endpoints, "doctor", "--json", *flags)
-        said = json.loads(done.stdout)
-        assert done.returncode == ["well", "warning", "critical"].index(said["verdict"]), done
-        for finding in said["findings"]:
-            if (finding["severity"], finding["check"]) == (severity, check) and words in finding["what"]:
+        report = json.loads(done.stdout)
+        assert done.returncode == ["well", "warning", "critical"].index(report["verdict"]), done
+        for finding in report["findings"]:
+            if (finding["severity"], finding["check"]) == (severity, check) and message in finding["what"]:
                 return finding
-        raise ValueError(said)
-    finding = wait_for(f"{check}: {words}", look)
+        raise ValueError(report)
+    finding = wait_for(f"{check}: {message}", poll)
     if os.environ.get("QUORATE_SHOW"):
         print(quorate(endpoints, "doctor", *flags).stdout)
     return [step["command"] for step in finding["mend"] if step["command"]]
 
 
-def is_well(endpoints, *flags):
-    def look():
-        done = quorate(endpoints, "doctor", *OF_THIS_MACHINE, *flags)
+def wait_healthy(endpoints, *flags):
+    def poll():
+        done = quorate(endpoints, "doctor", *IGNORE_HOST_PROBLEMS, *flags)
         verdict, *findings = done.stdout.split("\n\n")
         if done.returncode != 0 or not verdict.startswith("well: ") or not all(one.startswith("note [access] ") for one in findings):
             raise ValueError(done)
         return True
-    wait_for("nothing but notes on access", look)
+    wait_for("nothing but notes on access", poll)
 
 
 def get(address, path):
@@ -72,7 +72,7 @@ def get(address, path):
         return error.code, error.read().decode()
 
 
-def lives(member):
+def is_live(member):
     return get(member.admin, "/livez") == (200, "ok\n")
 
 
@@ -84,24 +84,24 @@ def the_doctor_reports_quorum_loss_and_suggests_the_recover_command():
         for member in cluster.members:
             member.start()
         n1, n2, n3 = cluster.members
-        is_well(n1.etcd)
+        wait_healthy(n1.etcd)
         assert quorate(n1.etcd, "doctor", "--ignore", "nonsense").returncode == 2
         n3.kill()
-        assert "quorate member replace n3" in finds("warning", "member-down", "one more loss", n1.etcd)
-        finds("warning", "directory", "n3 does not run", None, "--data-dir", n3.data_dir)
+        assert "quorate member replace n3" in wait_finding("warning", "member-down", "one more loss", n1.etcd)
+        wait_finding("warning", "directory", "n3 does not run", None, "--data-dir", n3.data_dir)
         n2.kill()
         recover = [f"quorate recover --data-dir {n1.data_dir}"]
-        assert finds("critical", "quorum", "1 of 3 voters is up", cluster.endpoints) == recover
+        assert wait_finding("critical", "quorum", "1 of 3 voters is up", cluster.endpoints) == recover
         wait_for("/readyz to say why not", lambda: "no leader" in get(n1.etcd, "/readyz")[1])
-        assert get(n1.etcd, "/readyz")[0] == 503 and lives(n1)
+        assert get(n1.etcd, "/readyz")[0] == 503 and is_live(n1)
         words = ("answers, but knows no leader", f"{n2.etcd} does not answer", " doctor` says")
         wait_for("a put to say why it fails", lambda: all(
             map(quorate(cluster.endpoints, "put", "a", "b", "--timeout", "300ms").stderr.__contains__, words)))
         n1.kill()
-        assert finds("critical", "quorum", f"n2 ({n2.peer}", None, "--data-dir", n1.data_dir) == recover
+        assert wait_finding("critical", "quorum", f"n2 ({n2.peer}", None, "--data-dir", n1.data_dir) == recover
         shutil.rmtree(n3.data_dir / "wal")
-        finds("critical", "directory", "is damaged", n3.etcd, "--data-dir", n3.data_dir)
-        finds("critical", "directory", "no member's data", n3.etcd, "--data-dir", cluster.directory / "typo")
+        wait_finding("critical", "directory", "is damaged", n3.etcd, "--data-dir", n3.data_dir)
+        wait_finding("critical", "directory", "no member's data", n3.etcd, "--data-dir", cluster.directory / "typo")
         assert not (cluster.directory / "typo").exists()
 
 
@@ -111,18 +111,18 @@ def a_full_disk_and_a_full_quota_are_told_apart():
         member.open_files_max = 1000
         faults.start(member)
         cluster.wait_healthy()
-        finds("warning", "descriptors", "may open 1000 files", member.etcd)
+        wait_finding("warning", "descriptors", "may open 1000 files", member.etcd)
         faults.fail("write", errno.ENOSPC, "/wal/")
         wait_for("a refusal", lambda: "disk is full" in quorate(member.etcd, "put", "a", "b", "--timeout", "300ms").stderr)
-        assert finds("critical", "disk-full", "refuses writes", member.etcd) == [f"df -h {member.data_dir}"] and lives(member)
+        assert wait_finding("critical", "disk-full", "refuses writes", member.etcd) == [f"df -h {member.data_dir}"] and is_live(member)
         faults.heal()
         wait_for("the quota", lambda: "space exceeded" in put(member, "key", "x" * 100_000))
-        finds("warning", "compaction", "nothing was ever compacted", member.etcd)
-        assert lives(member)
-        for command in finds("critical", "alarm", "NOSPACE", member.etcd):
-            does(member.etcd, *shlex.split(command)[1:])
-        is_well(member.etcd)
-        does(member.etcd, "put", "a", "b")
+        wait_finding("warning", "compaction", "nothing was ever compacted", member.etcd)
+        assert is_live(member)
+        for command in wait_finding("critical", "alarm", "NOSPACE", member.etcd):
+            retry_command(member.etcd, *shlex.split(command)[1:])
+        wait_healthy(member.etcd)
+        retry_command(member.etcd, "put", "a", "b")
 
 
 def an_expired_certificate_is_reported_even_though_tls_fails():
@@ -137,17 +137,17 @@ def an_expired_certificate_is_reported_even_though_tls_fails():
             member.start("--config", str(member.settings))
         certificate, key = ca.issue("operator")
         tls = ("--cacert", ca.file, "--cert", certificate, "--key", key)
-        finds("critical", "unreachable", '"n1" ended on', n1.etcd, *tls)
-        assert "--cacert" in finds("critical", "unreachable", "TLS with it fails", n1.etcd)[0]
-        finds("critical", "certificate", f"--peer-cert-file of n1 ({ca.folder}/n1.pem) ended", None, "--config", n1.settings)
-        assert finds("critical", "quorum", "no quorum", n1.admin) == [], "no recovery for want of a certificate"
+        wait_finding("critical", "unreachable", '"n1" ended on', n1.etcd, *tls)
+        assert "--cacert" in wait_finding("critical", "unreachable", "TLS with it fails", n1.etcd)[0]
+        wait_finding("critical", "certificate", f"--peer-cert-file of n1 ({ca.folder}/n1.pem) ended", None, "--config", n1.settings)
+        assert wait_finding("critical", "quorum", "no quorum", n1.admin) == [], "no recovery for want of a certificate"
         for member in cluster.members:
             ca.issue(member.name)
-        finds("warning", "certificate", "n3.pem) ends in 47 h", n1.etcd, *tls)
-        is_well(n1.etcd, *tls, "--ignore", "certificate")
+        wait_finding("warning", "certificate", "n3.pem) ends in 47 h", n1.etcd, *tls)
+        wait_healthy(n1.etcd, *tls, "--ignore", "certificate")
         n1.kill()
         ca.issue("n1", expired=True)
-        finds("critical", "certificate", "n1.pem) ended", n1.admin, "--config", n1.settings)
+        wait_finding("critical", "certificate", "n1.pem) ended", n1.admin, "--config", n1.settings)
 
 
 def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
@@ -157,34 +157,34 @@ def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
         shutil.copytree(n3.data_dir, cluster.directory / "yesterday")
         n3.start()
         n2.kill()
-        does(n1.etcd, "put", "today", "promised by n3")
+        retry_command(n1.etcd, "put", "today", "promised by n3")
         n3.kill()
         shutil.rmtree(n3.data_dir)
         (cluster.directory / "yesterday").rename(n3.data_dir)
         n3.start()
-        finds("warning", "replaced", "n3 came back with an older copy", n1.etcd)
-        finds("critical", "unreachable", "asks the cluster to be let in", n3.admin)
-        finds("critical", "directory", "is set aside", n3.admin, "--data-dir", n3.data_dir)
-        assert lives(n3) and get(n3.admin, "/readyz")[0] == 503
+        wait_finding("warning", "replaced", "n3 came back with an older copy", n1.etcd)
+        wait_finding("critical", "unreachable", "asks the cluster to be let in", n3.admin)
+        wait_finding("critical", "directory", "is set aside", n3.admin, "--data-dir", n3.data_dir)
+        assert is_live(n3) and get(n3.admin, "/readyz")[0] == 503
         n2.start()
-        command, = finds("note", "replaced", "has joined anew", n1.etcd)
+        command, = wait_finding("note", "replaced", "has joined anew", n1.etcd)
         assert command == f"rm -r {n3.data_dir}/set-back-1"
         shutil.rmtree(n3.data_dir / "set-back-1")
-        is_well(n1.etcd)
+        wait_healthy(n1.etcd)
 
 
 def an_even_network_split_is_not_reported_as_lost_members():
     with Cluster(2, proxies=True) as cluster:
         n1, n2 = cluster.members
         wait_for("n2's address", lambda: n2.etcd in quorate(n1.etcd, "member", "list").stdout)
-        finds("warning", "even-voters", "2 voters", n1.etcd)
+        wait_finding("warning", "even-voters", "2 voters", n1.etcd)
         for member, nowhere in zip(cluster.members, free_ports(2)):
             member.proxy.target = f"127.0.0.1:{nowhere}"
         wait_for("the link to stay cut", lambda: [member.proxy.cut() for member in cluster.members] and not n1.metric("quorate_has_leader"))
-        assert finds("critical", "split", "does not reach", n1.etcd) == []
+        assert wait_finding("critical", "split", "does not reach", n1.etcd) == []
         for member in cluster.members:
             member.proxy.target = member.peer
-        is_well(n1.etcd, "--ignore", "even-voters")
+        wait_healthy(n1.etcd, "--ignore", "even-voters")
 
 
 def backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports():
@@ -192,21 +192,21 @@ def backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports():
         n1, n2, _ = cluster.members
         folder = cluster.directory / "my backups"
         folder.mkdir()
-        assert shlex.split(finds("warning", "backup", "no backup in", n1.etcd, "--backups", folder)[0])[4] == str(folder)
-        does(n2.etcd, "snapshot", "save", folder / "quorate-20200102T030405Z.snap")
-        finds("warning", "backup", "days old", n1.etcd, "--backups", folder)
+        assert shlex.split(wait_finding("warning", "backup", "no backup in", n1.etcd, "--backups", folder)[0])[4] == str(folder)
+        retry_command(n2.etcd, "snapshot", "save", folder / "quorate-20200102T030405Z.snap")
+        wait_finding("warning", "backup", "days old", n1.etcd, "--backups", folder)
         shutil.copy(folder / "quorate-20200102T030405Z.snap", folder / "fresh.snap")
-        is_well(n1.etcd, "--backups", folder)
+        wait_healthy(n1.etcd, "--backups", folder)
         wait_for("another member to know", lambda: json.loads(get(n1.admin, "/vitals")[1])[0]["backup_ms"])
         n2.kill()
         n2.start()
-        finds("warning", "backup", "the last backup was saved", n2.etcd, "--backup-age", "1s")
+        wait_finding("warning", "backup", "the last backup was saved", n2.etcd, "--backup-age", "1s")
         cluster.wait_healthy()
         for command in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-            does(n1.etcd, *command)
+            retry_command(n1.etcd, *command)
         public = get(n1.etcd, "/vitals")[1]
         assert "127.0.0.1" not in public and str(cluster.directory) not in public, public
-        is_well(n1.etcd)
+        wait_healthy(n1.etcd)
 
 
 def the_doctor_reports_clock_skew_and_a_slow_or_hung_disk():
@@ -220,28 +220,28 @@ def the_doctor_reports_clock_skew_and_a_slow_or_hung_disk():
         n2.start()
         with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), ODD_MACHINE_HANGS=str(hangs)):
             n3.start()
-        finds("warning", "clocks", "60 s apart: n3 ahead of n1 and n2", n1.etcd)
-        finds("warning", "one-place", "n1, n2 and n3 run on one machine", n1.etcd)
+        wait_finding("warning", "clocks", "60 s apart: n3 ahead of n1 and n2", n1.etcd)
+        wait_finding("warning", "one-place", "n1, n2 and n3 run on one machine", n1.etcd)
         wait_for("some syncs", lambda: not put(n1, "a", "b") and n3.metric("quorate_log_syncs_total") > 10)
-        finds("warning", "slow-disk", "n3 is slow", n1.etcd)
+        wait_finding("warning", "slow-disk", "n3 is slow", n1.etcd)
         hangs.touch()
         put(n1, "a", "b")
-        finds("critical", "slow-disk", "n3 hangs", n1.etcd)
-        assert lives(n3)
+        wait_finding("critical", "slow-disk", "n3 hangs", n1.etcd)
+        assert is_live(n3)
 
 
 def frozen_members_are_reported_down_and_their_return_is_logged():
     with Cluster(3) as cluster:
         n1, *others = cluster.members
-        is_well(n1.etcd)
+        wait_healthy(n1.etcd)
         for member in others:
             member.process.send_signal(signal.SIGSTOP)
-        finds("warning", "member-down", "connected, but says nothing", n1.etcd, "--timeout", "1s")
+        wait_finding("warning", "member-down", "connected, but says nothing", n1.etcd, "--timeout", "1s")
         wait_for("the log", lambda: "no leader since" in n1.log_text() and "n2 and n3 do not answer" in n1.log_text())
         for member in others:
             member.process.send_signal(signal.SIGCONT)
         wait_for("the recovery in the log", lambda: "without a leader" in n1.log_text())
-        is_well(n1.etcd)
+        wait_healthy(n1.etcd)
 
 
 if __name__ == "__main__":

@@ -13,10 +13,10 @@ import sys
 import unittest.mock
 import urllib.request
 
-from cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
 
-TROUBLE = 'quorate_transactions_trouble{database="orders"}'
-FAILING = "quorate_transactions_drivers_failing"
+PROBLEM_METRIC = 'quorate_transactions_trouble{database="orders"}'
+FAILING_METRIC = "quorate_transactions_drivers_failing"
 
 
 def driver_of(member):
@@ -26,15 +26,15 @@ def driver_of(member):
 
 
 def start_with_unreachable_database(cluster):
-    (member,), (nobody,) = cluster.members, free_ports(1)
+    (member,), (closed_port,) = cluster.members, free_ports(1)
     databases = cluster.directory / "databases.toml"
-    databases.write_text(f'[orders]\nkind = "postgresql"\nhost = "127.0.0.1"\nport = {nobody}\nuser = "shop"\ndatabase = "shop"\n')
+    databases.write_text(f'[orders]\nkind = "postgresql"\nhost = "127.0.0.1"\nport = {closed_port}\nuser = "shop"\ndatabase = "shop"\n')
     return member.start("--databases", str(databases))
 
 
-def doctor_warns(member, words):
+def doctor_warns(member, message):
     done = subprocess.run([QUORATE, "doctor", "--json", "--endpoints", member.etcd], capture_output=True, text=True)
-    return any((one["severity"], one["check"]) == ("warning", "transactions") and words in one["what"]
+    return any((one["severity"], one["check"]) == ("warning", "transactions") and message in one["what"]
                for one in json.loads(done.stdout)["findings"])
 
 
@@ -42,7 +42,7 @@ def a_killed_driver_process_is_restarted():
     with Cluster(1, start=False) as cluster:
         member = start_with_unreachable_database(cluster)
         first = wait_for("somebody to look after the databases", lambda: driver_of(member))
-        wait_for("the database that does not answer to be named", lambda: member.metric(TROUBLE))
+        wait_for("the database that does not answer to be named", lambda: member.metric(PROBLEM_METRIC))
         os.kill(first, signal.SIGKILL)
         wait_for("another one", lambda: driver_of(member) not in (None, first))
 
@@ -53,7 +53,7 @@ def an_unreachable_and_an_unknown_database_are_findings():
         wait_for("a finding", lambda: doctor_warns(member, "database orders: "))
         urllib.request.urlopen(f"http://{member.etcd}/v3/dtx/begin", b'{"databases": ["odrers"]}').close()
         wait_for("another finding", lambda: doctor_warns(member, "database odrers: transaction "))
-        assert (member.metric("quorate_transactions_database_problems"), member.metric(FAILING)) == (2, 0)
+        assert (member.metric("quorate_transactions_database_problems"), member.metric(FAILING_METRIC)) == (2, 0)
 
 
 def an_abandoned_transaction_is_a_finding_where_no_recovery_runs():
@@ -70,7 +70,7 @@ def drivers_that_are_missing_or_exit_are_a_finding():
         cluster.members[0].binary = shutil.copy(QUORATE, cluster.directory)
         member = start_with_unreachable_database(cluster)
         wait_for("a finding", lambda: doctor_warns(member, "quorate-drivers does not start"))
-        assert member.metric(FAILING) == 1
+        assert member.metric(FAILING_METRIC) == 1
         member.kill()
         (cluster.directory / "quorate-drivers").symlink_to("/bin/false")
         start_with_unreachable_database(cluster)

@@ -11,7 +11,7 @@ import socket
 import struct
 import subprocess
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 
 
 def quorate(member, *arguments, stdin=None):

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from cluster import PROTOCOL, QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import PROTOCOL, QUORATE, Cluster, free_ports, run, wait_for
 from failing_calls import Faults, put
 
 

@@ -7,8 +7,8 @@ import random
 import socket
 import struct
 
-from cluster import OTHER_PROTOCOLS, Cluster, run, wait_for
-from damage_test import crc32c
+from harness.cluster import OTHER_PROTOCOLS, Cluster, run, wait_for
+from harness.checksums import crc32c
 
 GROWTH_BYTES_MAX = 64 << 20
 IDLE_BYTES_MAX = 20 << 10

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import PATIENCE_SECONDS, ROOT, run
+from harness.cluster import PATIENCE_SECONDS, ROOT, run
 
 FAULTY_PROGRAM = """
 #include <climits>
@@ -21,7 +21,7 @@ int main(int count, char** words) {
 # Ignores the program's exit status and output, as a test does that expects a process to die.
 CARELESS_SUITE = """
 import subprocess
-from cluster import QUORATE, run
+from harness.cluster import QUORATE, run
 def fault(kind):
     subprocess.run([QUORATE, kind], capture_output=True)
 def case():
@@ -44,18 +44,18 @@ def a_report_fails_a_suite_that_ignores_the_process():
         program.with_name("CMakeCache.txt").write_text("".join(f"{name}:STRING={value}\n" for name, value in settings.items()))
         flags = f"{settings['CMAKE_CXX_FLAGS']} {settings['CMAKE_EXE_LINKER_FLAGS']} -O0".split()
         subprocess.run(["g++", *flags, "-x", "c++", "-", "-o", program], input=FAULTY_PROGRAM, text=True, check=True)
-        for in_case, before, ending, status, words in (("none", "none", "run([case])", 0, "1 passed"),
-                                                       ("overflow", "none", "run([case])", 1, "signed integer overflow"),
-                                                       ("free", "none", "run([case])", 1, "heap-use-after-free"),
-                                                       ("none", "free", "", 1, "heap-use-after-free")):
+        for in_case, before, ending, status, message in (("none", "none", "run([case])", 0, "1 passed"),
+                                                         ("overflow", "none", "run([case])", 1, "signed integer overflow"),
+                                                         ("free", "none", "run([case])", 1, "heap-use-after-free"),
+                                                         ("none", "free", "", 1, "heap-use-after-free")):
             # Leak detection needs ptrace, which a container may forbid.
             done = execute(sys.executable, "-c", CARELESS_SUITE.format(in_case=in_case, before=before, ending=ending),
                            QUORATE_BINARY=str(program), ASAN_OPTIONS="detect_leaks=0")
-            assert done.returncode == status and words in done.stdout, done
+            assert done.returncode == status and message in done.stdout, done
 
 
 def only_listed_skips_are_allowed():
-    skips_a_case = "import cluster\ndef case(): raise cluster.Skipped('no node')\ncluster.run([case])"
+    skips_a_case = "from harness import cluster\ndef case(): raise cluster.Skipped('no node')\ncluster.run([case])"
     for name, code, allowed in (("a", "print('ok')", True), ("packaging.image", "exit(77)", True), ("a", "exit(77)", False),
                                 ("packaging.image", skips_a_case, True), ("a", "print('ok\\n' * 9000)\n" + skips_a_case, False),
                                 ("env", "print('[  SKIPPED ] TcpTransportTest.LinksWorkOverIpv6 (0 ms)')", True),

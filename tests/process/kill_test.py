@@ -11,7 +11,7 @@ import signal
 import subprocess
 import time
 
-from cluster import QUORATE, Cluster, run, wait_for
+from harness.cluster import QUORATE, Cluster, run, wait_for
 
 ROUNDS = int(os.environ.get("QUORATE_CRASH_ROUNDS", "6"))
 SECONDS_PER_ROUND = 2.5

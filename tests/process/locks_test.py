@@ -9,7 +9,7 @@ import os
 import random
 import signal
 
-from cluster import PATIENCE_SECONDS, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, Cluster, run, wait_for
 from membership_test import Growing
 from snapshot_test import quorate, restore, save
 
@@ -30,17 +30,17 @@ def post(address, path, body, headers=()):
     return connection.getresponse()
 
 
-def ask(address, path, headers=(), **body):
+def call(address, path, headers=(), **body):
     with post(address, path, body, headers) as answer:
-        said = json.load(answer)
+        result = json.load(answer)
     if answer.status != 200:
-        raise Refused(said["message"])
-    return said
+        raise Refused(result["message"])
+    return result
 
 
 def refusal(*arguments, **body):
     try:
-        raise AssertionError(f"not refused: {arguments} {ask(*arguments, **body)}")
+        raise AssertionError(f"not refused: {arguments} {call(*arguments, **body)}")
     except Refused as refused:
         return str(refused)
 
@@ -49,49 +49,49 @@ def fence(ticket):
     return {"quorate-fence": f"{ticket['name']}={ticket['token']}"}
 
 
-def named(ticket):
+def ticket_fields(ticket):
     return {field: ticket[field] for field in ("name", "ticket", "session")}
 
 
-def take(address, ttl_ms=DAY_MS):
-    return ask(address, "locks/acquire", name="l", ttl_ms=ttl_ms)["ticket"]
+def acquire(address, ttl_ms=DAY_MS):
+    return call(address, "locks/acquire", name="l", ttl_ms=ttl_ms)["ticket"]
 
 
-def guarded(cluster):
+def add_guard(cluster):
     at = cluster.members[0].etcd
     cluster.wait_for_locks()
-    ask(at, "locks/guard", name="l", prefix=b64("g/"))
+    call(at, "locks/guard", name="l", prefix=b64("g/"))
     return at
 
 
 def an_expired_holder_is_fenced_on_every_write_path():
     with Cluster(1) as cluster:
-        at = guarded(cluster)
-        old, new = take(at, 500), take(at)
-        lease = ask(at, "lease/grant", TTL=3000)["ID"]
+        at = add_guard(cluster)
+        old, new = acquire(at, 500), acquire(at)
+        lease = call(at, "lease/grant", TTL=3000)["ID"]
         put = {"key": b64("g/k"), "value": b64("old")}
-        ask(at, "kv/put", fence(new), key=put["key"], value=b64("new"), lease=lease)
-        doors = {"kv/put": put, "kv/deleterange": {"key": "AA==", "range_end": "AA=="}, "lease/revoke": {"ID": lease},
-                 "kv/txn": {"success": [{"request_txn": {"success": [{"request_put": put}]}}]}, "lock/unlock": {"key": put["key"]},
-                 "lock/lock": {"name": b64("g")}, "election/campaign": {"name": b64("g")},
-                 "dtx/decide": {"id": ask(at, "dtx/begin", databases=["db"])["id"], "success": [{"request_put": put}]}}
-        for path, body in doors.items():
+        call(at, "kv/put", fence(new), key=put["key"], value=b64("new"), lease=lease)
+        write_paths = {"kv/put": put, "kv/deleterange": {"key": "AA==", "range_end": "AA=="}, "lease/revoke": {"ID": lease},
+                       "kv/txn": {"success": [{"request_txn": {"success": [{"request_put": put}]}}]}, "lock/unlock": {"key": put["key"]},
+                       "lock/lock": {"name": b64("g")}, "election/campaign": {"name": b64("g")},
+                       "dtx/decide": {"id": call(at, "dtx/begin", databases=["db"])["id"], "success": [{"request_put": put}]}}
+        for path, body in write_paths.items():
             for headers, given in (({}, "none"), (fence(old), old["token"]), ({"Grpc-Metadata-Quorate-Fence": old["token"]}, old["token"])):
-                said = refusal(at, path, headers, **body)
-                assert f'lock "l" guards "g/": token given {given}, token current {new["token"]}' in said, (path, said)
+                message = refusal(at, path, headers, **body)
+                assert f'lock "l" guards "g/": token given {given}, token current {new["token"]}' in message, (path, message)
         assert cluster.etcdctl("get", "g/", "--prefix").stdout == "g/k\nnew\n"
         for ticket, outcome in ((old, "FAILURE"), (new, "SUCCESS")):  # etcdctl can fence with a plain compare.
             text = f'mod("\\x00quorate/fence/l") = "{ticket["token"]}"\n\nput g/k etcdctl\n\n\n'
             assert cluster.etcdctl("txn", stdin=text).stdout.startswith(outcome)
-        assert "COMMIT" in str(ask(at, "dtx/decide", fence(new), **doors["dtx/decide"]))
-        ask(at, "kv/put", {"quorate-force": "caf%C3%A9 %FF", "quorate-force-by": "ann"}, **put)
-        incident, = ask(at, "locks/list", incidents=True)["incidents"]
+        assert "COMMIT" in str(call(at, "dtx/decide", fence(new), **write_paths["dtx/decide"]))
+        call(at, "kv/put", {"quorate-force": "caf%C3%A9 %FF", "quorate-force-by": "ann"}, **put)
+        incident, = call(at, "locks/list", incidents=True)["incidents"]
         assert (incident["kind"], incident["who"], incident["why"]) == ("FORCED_WRITE", "ann", "café \ufffd"), incident
 
 
 def closing_a_connection_removes_its_lock_waiter_or_holder():
     with Cluster(1) as cluster:
-        at, member = guarded(cluster), cluster.members[0]
+        at, member = add_guard(cluster), cluster.members[0]
         request = {"name": "l", "ttl_ms": DAY_MS}
         holder = post(at, "locks/hold", request)
         assert json.loads(holder.readline())["result"]["ticket"]["state"] == "HELD"
@@ -113,12 +113,12 @@ def count_up(addresses, fenced):
     for turn in itertools.count():
         at = random.choice(addresses)
         try:
-            ticket = take(at, 600)
-            number = int(base64.b64decode(ask(at, "kv/range", key=b64("g/n"))["kvs"][0]["value"]).split()[0])
+            ticket = acquire(at, 600)
+            number = int(base64.b64decode(call(at, "kv/range", key=b64("g/n"))["kvs"][0]["value"]).split()[0])
             if turn % 30 == 5:
                 os.kill(os.getpid(), signal.SIGSTOP)
-            ask(at, "kv/put", fence(ticket), key=b64("g/n"), value=b64(f"{number + 1} {ticket['token']}"))
-            ask(at, "locks/release", **named(ticket))
+            call(at, "kv/put", fence(ticket), key=b64("g/n"), value=b64(f"{number + 1} {ticket['token']}"))
+            call(at, "locks/release", **ticket_fields(ticket))
         except (Refused, OSError, http.client.HTTPException) as failed:
             if "fenced" in str(failed):
                 fenced.set()
@@ -126,12 +126,12 @@ def count_up(addresses, fenced):
 
 def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
     with Growing(3) as cluster:
-        at = guarded(cluster)
-        began = ask(at, "kv/put", {"quorate-force": "the beginning"}, key=b64("g/n"), value=b64("0 0"))["header"]["revision"]
+        at = add_guard(cluster)
+        began = call(at, "kv/put", {"quorate-force": "the beginning"}, key=b64("g/n"), value=b64("0 0"))["header"]["revision"]
         fenced = multiprocessing.Event()
         workers = [multiprocessing.Process(target=count_up, args=([m.etcd for m in cluster.members], fenced)) for _ in range(4)]
 
-        def go_on_until_one_is_fenced():
+        def run_until_one_is_fenced():
             def wake():
                 for worker in workers:
                     if random.random() < 0.05:
@@ -144,21 +144,21 @@ def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
             worker.start()
         try:
             for _ in range(2):
-                go_on_until_one_is_fenced()
+                run_until_one_is_fenced()
                 leader = cluster.leader()
                 leader.kill()
-                go_on_until_one_is_fenced()
+                run_until_one_is_fenced()
                 leader.start()
                 cluster.wait_healthy()
             cluster.replace(cluster.leader())
-            go_on_until_one_is_fenced()
+            run_until_one_is_fenced()
         finally:
             for worker in workers:
                 worker.kill()
                 worker.join()
         cluster.wait_healthy()
         at = cluster.members[-1].etcd
-        writes, history = int(ask(at, "kv/range", key=b64("g/n"))["kvs"][0]["version"]), []
+        writes, history = int(call(at, "kv/range", key=b64("g/n"))["kvs"][0]["version"]), []
         with post(at, "watch", {"create_request": {"key": b64("g/n"), "start_revision": began}}) as watch:
             while len(history) < writes:
                 history += [base64.b64decode(event["kv"]["value"]).split() for event in json.loads(watch.readline())["result"].get("events", [])]
@@ -169,23 +169,23 @@ def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
 
 def a_restore_keeps_guards_releases_locks_and_issues_higher_tokens():
     with Cluster(1) as old:
-        at = guarded(old)
-        before = take(at)
+        at = add_guard(old)
+        before = acquire(at)
         ours, etcds = old.directory / "ours.snap", old.directory / "etcds.snap"
         save(old, ours)
         old.etcdctl("snapshot", "save", str(etcds))
         old.etcdctl("snapshot", "status", str(etcds))
-        ask(at, "locks/release", **named(before))
-        after = take(at)
+        call(at, "locks/release", **ticket_fields(before))
+        after = acquire(at)
         for file in (ours, etcds):
             with Cluster(1, start=False) as new:
                 at = new.members[0].etcd
-                said = quorate("snapshot", "restore", file, "--data-dir", new.members[0].data_dir, "--bump-revision", 0, status=2).stderr
-                assert "has locks" in said and not new.members[0].data_dir.exists(), said
+                message = quorate("snapshot", "restore", file, "--data-dir", new.members[0].data_dir, "--bump-revision", 0, status=2).stderr
+                assert "has locks" in message and not new.members[0].data_dir.exists(), message
                 restore(new, file)
                 for headers in ({}, fence(before), fence(after)):
                     assert "fenced" in refusal(at, "kv/put", headers, key=b64("g/k"))
-                checked, now = ask(at, "locks/check", name="l", token=before["token"]), take(at)
+                checked, now = call(at, "locks/check", name="l", token=before["token"]), acquire(at)
                 assert not checked.get("holds") and int(after["token"]) <= int(checked["newest_token"]) < int(now["token"]), (checked, now)
                 assert int(now["ticket"]) > int(after["ticket"])
 
@@ -195,7 +195,7 @@ def lock_requests_below_their_feature_level_are_refused_and_not_logged():
         member = cluster.members[0]
         assert "not capable" in refusal(member.etcd, "locks/acquire", name="never-logged", ttl_ms=1000)
         assert "not capable" in refusal(member.etcd, "kv/put", {"quorate-fence": "never-logged=3"}, key=b64("k"))
-        ask(member.etcd, "kv/put", key=b64("is-logged"))
+        call(member.etcd, "kv/put", key=b64("is-logged"))
         member.kill()
         log = b"".join(file.read_bytes() for file in (member.data_dir / "wal").iterdir() if file.is_file())
         assert b"is-logged" in log and b"never-logged" not in log

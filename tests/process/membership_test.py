@@ -12,7 +12,7 @@ import time
 import urllib.error
 import urllib.request
 
-from cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, PROTOCOL, QUORATE, Cluster, Member, free_ports, run, wait_for
+from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, PROTOCOL, QUORATE, Cluster, Member, free_ports, run, wait_for
 from kill_test import Load
 
 

@@ -4,7 +4,7 @@ import signal
 import subprocess
 import urllib.request
 
-from cluster import QUORATE, Cluster, run, wait_for
+from harness.cluster import QUORATE, Cluster, run, wait_for
 
 # As the queries select them, without the labels that Prometheus adds.
 ASKED_FOR = """

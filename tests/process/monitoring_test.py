@@ -16,7 +16,7 @@ import tempfile
 import urllib.parse
 import urllib.request
 
-from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run, wait_for
 
 PROGRAMS = ROOT / "build/monitoring/usr/bin"
 SHIPPED = ROOT / "deploy/monitoring"
@@ -49,11 +49,11 @@ def scrape(member):
     return {f"{name}{{{target}{labels and ','}{labels}}}": GOOD_DISK.get(name, value) for name, labels, value in samples if name + "{" in RULES}
 
 
-class Day:
+class Timeline:
     def __init__(self):
         self.minutes, self.checks = [], []
 
-    def passes(self, minutes, members):
+    def advance(self, minutes, members):
         """Records `minutes` identical scrapes, taken once the running members reach exactly each other and have a leader if possible."""
         up = sum(member.process.poll() is None for member in members)
         wanted = {"quorate_voters_reached": up, "quorate_has_leader": up > 1, "quorate_lag_seconds": 0}
@@ -89,31 +89,31 @@ def the_shipped_rules_and_dashboard_match_their_generator():
 
 def routine_maintenance_fires_no_alert_but_outages_do():
     with Cluster(3, flags=STEADY) as cluster:
-        day, members = Day(), cluster.members
+        timeline, members = Timeline(), cluster.members
         quorate(cluster, "put", "key", "value")
-        day.passes(20, members)
+        timeline.advance(20, members)
         for member in members:
             member.kill(signal.SIGTERM)
-            day.passes(2, members)
+            timeline.advance(2, members)
             member.start()
-            day.passes(1, members)
-        for chore in (("compact", "2"), ("snapshot", "save", str(cluster.directory / "backup.snap"))):
-            quorate(cluster, *chore)
-            day.passes(35, members)
-        day.expect(ever=True)
+            timeline.advance(1, members)
+        for command in (("compact", "2"), ("snapshot", "save", str(cluster.directory / "backup.snap"))):
+            quorate(cluster, *command)
+            timeline.advance(35, members)
+        timeline.expect(ever=True)
 
         assert (SEVERITIES["MemberDown"], SEVERITIES["NoMajority"]) == ("warning", "critical")
         members[2].kill()
         for targets in (members, members[:2]):  # Service discovery may drop the dead member.
-            day.passes(5, targets)
-            day.expect("MemberDown")
+            timeline.advance(5, targets)
+            timeline.expect("MemberDown")
         for left in (1, 0):
             members[left].kill()
-            day.passes(5, members)
-            day.expect("MemberDown", "NoMajority")
-        day.passes(7, [])
-        day.expect("NotScraped")
-        day.check()
+            timeline.advance(5, members)
+            timeline.expect("MemberDown", "NoMajority")
+        timeline.advance(7, [])
+        timeline.expect("NotScraped")
+        timeline.check()
 
 
 def every_other_alert_fires_for_its_cause_alone():
@@ -133,14 +133,15 @@ def every_other_alert_fires_for_its_cause_alone():
         member = cluster.members[0].start("--cert-file", pem, "--key-file", pem + ".key")
         wait_for("a leader", lambda: member.metric("quorate_has_leader"))
         # Simulates a keyspace with some history.
-        well = {series: "1000" if "keyspace_bytes" in series else value for series, value in scrape(member).items()}
-    day = Day()
+        healthy = {series: "1000" if "keyspace_bytes" in series else value for series, value in scrape(member).items()}
+    timeline = Timeline()
     for alert, (metric, value, rise) in causes.items():
         for minute in range(62 if alert in ("EvenVoters", "NeverCompacted") else 18):
-            unwell = {series.replace('"n1"', f'"{alert}"'): str(value + rise * minute) if metric in series else was for series, was in well.items()}
-            day.minutes.append({**well, **unwell})
-        day.expect(alert)
-    day.check()
+            unhealthy = {series.replace('"n1"', f'"{alert}"'): str(value + rise * minute) if metric in series else was
+                         for series, was in healthy.items()}
+            timeline.minutes.append({**healthy, **unhealthy})
+        timeline.expect(alert)
+    timeline.check()
 
 
 def no_panel_is_empty():

@@ -12,16 +12,16 @@ import socket
 import ssl
 import subprocess
 
-from certificates import Ca
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 
 FLAGS = ("--reactors", "3", "--home-connections", "1", "--bcrypt-cost", "4")
-NAMES = ["home", "edge-1", "edge-2", "edge-3"]
+THREAD_LABELS = ["home", "edge-1", "edge-2", "edge-3"]
 KEY = base64.b64encode(b"k").decode()
 
 
-def spread(member):
-    return [member.metric(f'quorate_reactor_connections{{reactor="{name}"}}') for name in NAMES]
+def connection_counts(member):
+    return [member.metric(f'quorate_reactor_connections{{reactor="{name}"}}') for name in THREAD_LABELS]
 
 
 def connect(member):
@@ -31,9 +31,9 @@ def connect(member):
 
 
 def on_every_reactor(member):
-    wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
-    connections = [connect(member) for _ in NAMES]
-    wait_for("one connection on each reactor", lambda: spread(member) == [1, 1, 1, 1])
+    wait_for("former connections to be closed", lambda: connection_counts(member) == [0, 0, 0, 0])
+    connections = [connect(member) for _ in THREAD_LABELS]
+    wait_for("one connection on each reactor", lambda: connection_counts(member) == [1, 1, 1, 1])
     return connections
 
 
@@ -65,8 +65,8 @@ def status_metrics_and_log_cover_all_threads():
             assert b"\nquorate_etcd_connections 4\n" in connection.getresponse().read()
         for load in ("put --conns 8 --inflight 8", "get --conns 8 --keys 100", "watch --watches 300 --conns 6"):
             assert bench(member, f"{load} --seconds 0.3 --warmup 0").wait() == 0, load
-        wait_for("an edge's time", lambda: member.metric('quorate_reactor_busy_seconds_total{reactor="edge-3"}') > 0.001)
-        assert [reactor["name"] for reactor in member.status()["reactors"]] == NAMES
+        wait_for("a worker thread's busy time", lambda: member.metric('quorate_reactor_busy_seconds_total{reactor="edge-3"}') > 0.001)
+        assert [reactor["name"] for reactor in member.status()["reactors"]] == THREAD_LABELS
         assert "reactors for clients beside the home thread: 3" in member.log_text()
 
 
@@ -85,21 +85,21 @@ def a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one():
         member, ca, port = start_with_tls(cluster, f"http://127.0.0.1:{plain}")
         wait_for("the member", lambda: "this member leads" in member.log_text())
 
-        def goes_on(where):
-            wait_for(f"the connections to be {where}", lambda: spread(member) == where)
+        def check_placement(where):
+            wait_for(f"the connections to be {where}", lambda: connection_counts(member) == where)
             revision = member.metric("quorate_revision")
             wait_for("the load to go on", lambda: member.metric("quorate_revision") > revision + 10)
 
         for target in ([f"127.0.0.1:{plain}"], [f"https://127.0.0.1:{port}", "--cacert", str(ca.file)]):
-            wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
+            wait_for("former connections to be closed", lambda: connection_counts(member) == [0, 0, 0, 0])
             load = subprocess.Popen([QUORATE, *"bench put --conns 1 --seconds 600 --endpoints".split(), *target], stdout=subprocess.DEVNULL)
             try:
-                goes_on([1, 0, 0, 0])
+                check_placement([1, 0, 0, 0])
                 others = [socket.create_connection(("127.0.0.1", plain)) for _ in range(4)]
-                goes_on([0, 2, 2, 1])
+                check_placement([0, 2, 2, 1])
                 for other in others:
                     other.close()
-                goes_on([1, 0, 0, 0])
+                check_placement([1, 0, 0, 0])
             finally:
                 load.kill()
                 load.wait()
@@ -107,12 +107,12 @@ def a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one():
 
 def enabling_auth_takes_effect_on_all_threads_at_once():
     with Cluster(1, flags=FLAGS) as cluster:
-        home, *edges = on_every_reactor(cluster.members[0])
-        call(edges[0], "auth/user/add", name="root", password="secret")
-        call(edges[1], "auth/user/grant", user="root", role="root")
-        assert all(call(edge, "maintenance/defragment") == {} for edge in edges)
-        assert "header" in call(home, "auth/enable")
-        assert all("user name is empty" in call(edge, "maintenance/defragment")["message"] for edge in edges)
+        main, *workers = on_every_reactor(cluster.members[0])
+        call(workers[0], "auth/user/add", name="root", password="secret")
+        call(workers[1], "auth/user/grant", user="root", role="root")
+        assert all(call(worker, "maintenance/defragment") == {} for worker in workers)
+        assert "header" in call(main, "auth/enable")
+        assert all("user name is empty" in call(worker, "maintenance/defragment")["message"] for worker in workers)
 
 
 def the_connection_limit_applies_to_all_threads_together():
@@ -120,9 +120,9 @@ def the_connection_limit_applies_to_all_threads_together():
         member = cluster.members[0]
         member.open_files_max = 400
         member.start()
-        most = int(wait_for("the limit", lambda: re.search(r"at most (\d+) client connections", member.log_text()))[1])
+        limit = int(wait_for("the limit", lambda: re.search(r"at most (\d+) client connections", member.log_text()))[1])
         wait_for("the member", lambda: "this member leads" in member.log_text())  # A status request would use up a connection.
-        connections = [connect(member) for _ in range(most + 1)]
+        connections = [connect(member) for _ in range(limit + 1)]
         assert connections.pop().sock.recv(1) == b""
         assert all("header" in call(connection, "kv/range", key=KEY) for connection in connections)
 
@@ -178,7 +178,7 @@ def tls_handshakes_run_on_workers_and_every_worker_reloads_the_certificate():
             for _ in range(3):
                 kept.append(context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"))
                 assert kept[-1].getpeercert()["subject"] == ((("commonName", name),),)
-            wait_for("as many on each edge", lambda: spread(member) == [0, count, count, count])
+            wait_for("as many on each worker thread", lambda: connection_counts(member) == [0, count, count, count])
 
 
 def sigterm_under_load_transfers_leadership_and_closes_every_connection():

@@ -4,7 +4,7 @@ import errno
 import os
 import subprocess
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
 from failing_calls import Faults
 
 FILES = (".part/snapshots/", ".part/wal/0", ".part/wal/identity", ".part/cluster")  # All files that a member needs to start.

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """`--snapshot-rate` is kept within a fifth, by the sender's own bytes and time. It needs a clock, so it is not in `make test`; the unit test
 on virtual time is SnapshotTransferTest.TheRateIsKept."""
-from catch_up_test import FLAGS, RATE_BYTES, a_follower, leave_behind
-from cluster import Cluster, run, wait_for
+from catch_up_test import RATE_BYTES, a_follower
+from harness.catch_up import FLAGS, leave_behind
+from harness.cluster import Cluster, run, wait_for
 
 
 def the_rate_of_snapshots_is_kept():

@@ -8,8 +8,8 @@ import subprocess
 import threading
 import time
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
-from damage_test import crc32c
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.checksums import crc32c
 
 BUMP = 1_000_000_000
 

@@ -7,8 +7,8 @@ import ssl
 import subprocess
 import tempfile
 
-from certificates import Ca
-from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.certificates import Ca
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 
 IDLE_BYTES_MAX = 64 << 10
 GROWTH_BYTES_MAX = 64 << 20

@@ -5,12 +5,12 @@ import re
 import signal
 import subprocess
 
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
-from mending import ask_for_users, must, quorate, wait_for_words, well
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from commands import enable_auth, quorate, quorate_ok, wait_for_log, wait_healthy
 
 WITHOUT_LOCKS = 5
 OLD = ("--feature-level-max", str(WITHOUT_LOCKS))
-NEWEST = int(re.search(r"feature levels: \d+ to (\d+)", must("version"))[1])
+NEWEST = int(re.search(r"feature levels: \d+ to (\d+)", quorate_ok("version"))[1])
 
 
 def restart(member, *flags):
@@ -18,58 +18,58 @@ def restart(member, *flags):
     member.start(*flags)
 
 
-def roll(cluster, step, *flags):
+def rolling_upgrade(cluster, step, *flags):
     """Runs `upgrade run` with a command that only prints the member's name, and calls `step` for each member printed.
 
     Returns the exit status, the members in the order visited, and the error output.
     """
     with subprocess.Popen([QUORATE, "upgrade", "run", "--endpoints", cluster.endpoints, *flags, "--", "sh", "-c", 'echo "take $UPGRADE_NAME"'],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as rolling:
-        taken = []
+        visited = []
         for line in rolling.stdout:
             for member in (m for m in cluster.members if line == f"take {m.name}\n"):
-                taken.append(member)
+                visited.append(member)
                 step(member)
-        return rolling.wait(timeout=PATIENCE_SECONDS), taken, rolling.stderr.read()
+        return rolling.wait(timeout=PATIENCE_SECONDS), visited, rolling.stderr.read()
 
 
-def begun_roll(*arguments):
-    """Retries `roll` until it visits a member, because an upgrade does not start during an election."""
-    return wait_for("a first step", lambda: (outcome := roll(*arguments))[1] and outcome)
+def retry_rolling_upgrade(*arguments):
+    """Retries `rolling_upgrade` until it visits a member, because an upgrade does not start during an election."""
+    return wait_for("a first step", lambda: (outcome := rolling_upgrade(*arguments))[1] and outcome)
 
 
 def a_downgrade_stays_possible_until_the_upgrade_is_finished():
     with Cluster(3, start=False, flags=["--bcrypt-cost", "4"]) as cluster:
         members = [member.start(*OLD) for member in cluster.members]
-        must("put", "k", "v", at=members)
-        well(members)
-        status, taken, errors = begun_roll(cluster, restart)
-        assert status == 0 and sorted(m.name for m in taken) == ["n1", "n2", "n3"], errors
-        wait_for("the day to begin", lambda: "way_back_until" in well(members))
-        wait_for_words(members[0], "quorate upgrade finish")
+        quorate_ok("put", "k", "v", at=members)
+        wait_healthy(members)
+        status, visited, errors = retry_rolling_upgrade(cluster, restart)
+        assert status == 0 and sorted(m.name for m in visited) == ["n1", "n2", "n3"], errors
+        wait_for("the day to begin", lambda: "way_back_until" in wait_healthy(members))
+        wait_for_log(members[0], "quorate upgrade finish")
         wait_for("advice", lambda: "quorate upgrade finish" in quorate("locks", "run", "l", "--endpoints", cluster.endpoints, "--", "true").stderr)
         restart(members[1], *OLD)
-        report = well(members)
+        report = wait_healthy(members)
         assert (report["feature_level"], report["next"]) == (WITHOUT_LOCKS, "n2"), report
         wait_for("a refusal", lambda: "n2 runs an older build" in quorate("upgrade", "finish", at=members).stderr)
         restart(members[1])
-        root = ask_for_users(members)
+        root = enable_auth(members)
         assert quorate("upgrade", "finish", at=members).returncode == 1
-        assert well(members, *root)["feature_level"] == WITHOUT_LOCKS
-        assert json.loads(must("upgrade", "finish", "--json", *root, at=members))["feature_level"] == NEWEST
-        assert "way_back_until" not in well(members, *root)
+        assert wait_healthy(members, *root)["feature_level"] == WITHOUT_LOCKS
+        assert json.loads(quorate_ok("upgrade", "finish", "--json", *root, at=members))["feature_level"] == NEWEST
+        assert "way_back_until" not in wait_healthy(members, *root)
         wait_for("a lock", lambda: quorate("locks", "run", "l", "--endpoints", cluster.endpoints, *root, "--", "true").returncode == 0)
 
 
 def a_rolling_upgrade_stops_at_an_unhealthy_member():
     with Cluster(3, start=False) as cluster:
-        must("put", "k", "v", at=[member.start() for member in cluster.members[:2]])
+        quorate_ok("put", "k", "v", at=[member.start() for member in cluster.members[:2]])
         cluster.members[2].start()
-        assert well(cluster.members)["feature_level"] == NEWEST, "a new cluster has the newest at once"
-        status, taken, errors = begun_roll(cluster, lambda member: member.kill(), "--wait", "500ms")
-        assert status == 1 and len(taken) == 1 and "no further member is touched" in errors, errors
-        assert roll(cluster, restart)[:2] == (1, [])
-        verdict = f"Not safe: stop no other member before {taken[0].name}"
+        assert wait_healthy(cluster.members)["feature_level"] == NEWEST, "a new cluster has the newest at once"
+        status, visited, errors = retry_rolling_upgrade(cluster, lambda member: member.kill(), "--wait", "500ms")
+        assert status == 1 and len(visited) == 1 and "no further member is touched" in errors, errors
+        assert rolling_upgrade(cluster, restart)[:2] == (1, [])
+        verdict = f"Not safe: stop no other member before {visited[0].name}"
         wait_for("the verdict", lambda: verdict in quorate("upgrade", "check", at=cluster.members).stdout)
         assert [quorate("upgrade", step, at=cluster.members).returncode for step in ("check", "finish")] == [1, 1]
 

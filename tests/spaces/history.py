@@ -28,34 +28,34 @@ class History:
     def __str__(self):
         return f"{self.name} ({self.id:x})"
 
-    def note(self, revision, key, value):
+    def record_change(self, revision, key, value):
         known = self.changes.setdefault(revision, (key, value))
         assert known == (key, value), f"{self}: revision {revision} is {known} and {(key, value)}"
         assert value is None or value.startswith(self.name.encode() + b" "), f"{self} has {value} of another space"
 
-    def wrote(self, floor, revision, key, value):
+    def record_write(self, floor, revision, key, value):
         """Records an acknowledged write. `floor` is the value of `newest` before the request was sent."""
         with self.lock:
-            assert revision > floor, f"{self}: a write got revision {revision} after {floor} was told"
-            self.note(revision, key, value)
+            assert revision > floor, f"{self}: a write got revision {revision} after {floor} was reported"
+            self.record_change(revision, key, value)
             self.newest = max(self.newest, revision)
 
-    def read(self, floor, revision, registers):
+    def record_read(self, floor, revision, registers):
         with self.lock:
-            assert revision >= floor, f"{self}: a read of revision {revision} after {floor} was told"
+            assert revision >= floor, f"{self}: a read of revision {revision} after {floor} was reported"
             for kv in registers:
-                self.note(kv.mod_revision, kv.key, kv.value)
+                self.record_change(kv.mod_revision, kv.key, kv.value)
             self.reads.append((revision, {kv.key: kv.mod_revision for kv in registers}))
             self.newest = max(self.newest, revision)
 
-    def told(self, events):
+    def record_events(self, events):
         """Records events from the space's only watch, which covers all keys and so must skip no revision."""
         with self.lock:
             for revision, same in itertools.groupby(events, lambda event: event.kv.mod_revision):
                 assert revision == self.watched + 1, f"{self}: its watch went from revision {self.watched} to {revision}"
                 first, *others = same
                 assert not others or all(event.type == event.DELETE for event in (first, *others)), f"{self}: {first} and {others}"
-                self.note(revision, first.kv.key, None if first.type == first.DELETE else first.kv.value)
+                self.record_change(revision, first.kv.key, None if first.type == first.DELETE else first.kv.value)
                 self.watched, self.newest = revision, max(self.newest, revision)
 
     def check(self):

@@ -1,15 +1,13 @@
 """Provides a cluster with three spaces, one per consensus protocol, and helpers that build cross-space transactions."""
 import base64
 import json
-import pathlib
 import secrets
 import subprocess
-import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "spaces"))
-from fleet import PATIENCE_SECONDS, QUORATE, CommandFailed, Fleet, b64, free_ports, run, wait_for  # noqa: E402, F401
+from harness.cluster import PATIENCE_SECONDS, QUORATE, CommandFailed, wait_for
+from harness.spaces import SpacesCluster, b64
 
 SPACES = {"eu": "raft", "us": "paxos", "asia": "zab"}
 UNAVAILABLE = 14
@@ -27,7 +25,7 @@ def get(key):
     return {"request_range": {"key": b64(key)}}
 
 
-def below(prefix):
+def prefix_range(prefix):
     return {"key": b64(prefix + "/"), "range_end": b64(prefix + "0")}
 
 
@@ -39,7 +37,7 @@ def part(space, *success, **more):
     return {"space": space, "success": success, **more}
 
 
-def found(answer):
+def values_read(answer):
     """Returns, for each part of the response, a dict of the keys and values that the part read."""
     return [{base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode()
              for response in one.get("responses", []) for kv in response.get("response_range", {}).get("kvs", [])} for one in answer["parts"]]
@@ -50,7 +48,7 @@ def step(kind, **fields):
     return f"[[{kind}]]\n" + "".join(f"{name.replace('_', '-')} = {json.dumps(value)}\n" for name, value in fields.items())
 
 
-class Bank(Fleet):
+class Bank(SpacesCluster):
     def open_spaces(self):
         for name, protocol in SPACES.items():
             self.create(name, "--protocol", protocol)
@@ -61,31 +59,31 @@ class Bank(Fleet):
         for member in self.members:
             wait_for("transactions", lambda: self.call("dtx/run", {"parts": [part(name, put("ready", 1)) for name in spaces]}, at=member))
 
-    def once(self, path, body, **how):
+    def call_once(self, path, body, **options):
         """Calls the gateway once, and returns the response or the parsed error."""
         try:
-            return self.call(path, body, **how)
+            return self.call(path, body, **options)
         except CommandFailed as failed:
             return json.loads(str(failed).partition(": ")[2])
 
-    def ask(self, path, body, **how):
-        """Like `once`, but retries on UNAVAILABLE, because a busy machine can cause leader changes."""
-        return wait_for(path, lambda: [told for told in [self.once(path, body, **how)] if told.get("code") != UNAVAILABLE])[0]
+    def retry(self, path, body, **options):
+        """Like `call_once`, but retries on UNAVAILABLE, because a busy machine can cause leader changes."""
+        return wait_for(path, lambda: [response for response in [self.call_once(path, body, **options)] if response.get("code") != UNAVAILABLE])[0]
 
     def transact(self, *parts, at=None, space=None, headers=None, **request):
-        return self.ask("dtx/run", {"id": new_id(), "parts": parts, **request}, at=at, space=space, headers=headers)
+        return self.retry("dtx/run", {"id": new_id(), "parts": parts, **request}, at=at, space=space, headers=headers)
 
     def read(self, key, spaces=SPACES):
-        return [keys.get(key) for keys in found(self.transact(*(part(name, get(key)) for name in spaces)))]
+        return [keys.get(key) for keys in values_read(self.transact(*(part(name, get(key)) for name in spaces)))]
 
-    def hold(self, *parts, limit_ms=3_600_000):
+    def prepare(self, *parts, limit_ms=3_600_000):
         """Prepares a transaction and leaves it undecided, like a client between the two commit phases. Returns its id."""
-        name = self.ask("dtx/begin", {"id": new_id(), "limit_ms": limit_ms})["id"]
-        vote = self.ask("dtx/prepare", {"id": name, "parts": parts})
+        name = self.retry("dtx/begin", {"id": new_id(), "limit_ms": limit_ms})["id"]
+        vote = self.retry("dtx/prepare", {"id": name, "parts": parts})
         assert vote.get("succeeded"), vote
         return name
 
-    def wait_until_nothing_is_held(self):
+    def wait_for_no_intent_locks(self):
         wait_for("nothing to be held", lambda: self.call("dtx/held") == {})
 
     def start_steps(self, text, *flags, endpoints=None):
@@ -94,8 +92,8 @@ class Bank(Fleet):
         return subprocess.Popen([QUORATE, "dtx", "run", file.name, "--endpoints", endpoints or self.endpoints, *flags],
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
-    def expect_steps(self, status, words, *arguments, **how):
-        program = self.start_steps(*arguments, "--limit", "100", **how)
-        said = program.communicate(timeout=PATIENCE_SECONDS)[0]
-        assert program.returncode == status and words in said, (program.returncode, said)
-        return said
+    def expect_steps(self, status, message, *arguments, **options):
+        program = self.start_steps(*arguments, "--limit", "100", **options)
+        output = program.communicate(timeout=PATIENCE_SECONDS)[0]
+        assert program.returncode == status and message in output, (program.returncode, output)
+        return output

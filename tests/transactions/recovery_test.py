@@ -16,8 +16,10 @@ import sys
 import time
 import urllib.request
 
-import databases
-from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Proxy, Shop, ask, run, wait_for
+from harness import databases
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Proxy, free_ports, run, wait_for
+from harness.etcd.peer import EtcdCluster
+from shop import START, Shop, call_gateway
 
 BRANCHES = int(os.environ.get("QUORATE_BRANCHES", "300"))
 LIMIT_MS = 1_000
@@ -29,36 +31,36 @@ def page(address, path):
         return answer.read().decode()
 
 
-def recoverer(member):
+def recovering_member(member):
     return (json.loads(page(member.admin, "/status.json")).get("transactions") or {}).get("by")
 
 
-def leave(shop, address, decide=True, token=None, id=""):
+def abandon_branch(shop, address, decide=True, token=None, id=""):
     """Simulates a client that prepares a branch, optionally commits the decision, and then dies. Returns the transaction id."""
-    begun = ask(address, "dtx/begin", token, databases=["orders"], limit_ms=DECIDER_LIMIT_MS if decide else LIMIT_MS, id=id)
-    shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+    begun = call_gateway(address, "dtx/begin", token, databases=["orders"], limit_ms=DECIDER_LIMIT_MS if decide else LIMIT_MS, id=id)
+    shop.orders.query(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
     if decide:
-        ask(address, "dtx/decide", token, id=begun["id"])
+        call_gateway(address, "dtx/decide", token, id=begun["id"])
     return begun["id"]
 
 
 def a_member_resolves_branches_left_by_dead_clients():
     with Shop(members=3, recovers=True) as shop:
         first = shop.cluster.members[0]
-        leave(shop, first.etcd)
+        abandon_branch(shop, first.etcd)
         wait_for("the one that was decided to be committed", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
-        leave(shop, first.etcd, decide=False)
+        abandon_branch(shop, first.etcd, decide=False)
         wait_for("the one that was not to be rolled back", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
         # If the member that runs recovery dies, another member takes over.
-        by = wait_for("its report", lambda: recoverer(first))
+        by = wait_for("its report", lambda: recovering_member(first))
         next(member for member in shop.cluster.members if member.name == by).kill()
         alive = next(member for member in shop.cluster.members if member.name != by)
         wait_for("a leader", lambda: shop.cluster.etcdctl("put", "alive", "yes", endpoints=alive.etcd, check=False).returncode == 0)
-        leave(shop, alive.etcd)
+        abandon_branch(shop, alive.etcd)
         wait_for("another member to end it", lambda: shop.orders.prepared() == [])
-        wait_for("the other's report", lambda: recoverer(alive) not in (None, "", by))
+        wait_for("the other's report", lambda: recovering_member(alive) not in (None, "", by))
 
 
 def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
@@ -75,7 +77,7 @@ def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
             return "dtx recover --space eu" in subprocess.run([QUORATE, "doctor", "--json", *at], capture_output=True, text=True).stdout
         subprocess.run([QUORATE, "space", "create", "eu", *at], check=True, capture_output=True)
         begun = in_space("begin", databases=["orders"], limit_ms=DECIDER_LIMIT_MS)
-        shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+        shop.orders.query(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
         assert in_space("decide", id=begun["id"])["outcome"] == "COMMIT"
         wait_for("the finding", doctor_warns)
         assert member.metric("quorate_transactions_database_problems") == 1
@@ -92,41 +94,41 @@ def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
 
-        def shown(name):
+        def metric(name):
             return next(float(line.split()[-1]) for line in page(member.admin, "/metrics").splitlines() if line.startswith(name))
-        wait_for("somebody to look after transactions", lambda: shown("quorate_transactions_recovery") == 1)
+        wait_for("somebody to look after transactions", lambda: metric("quorate_transactions_recovery") == 1)
         made = int(time.time() * 1000) - 40_000
         wait_for("the log to say so", lambda: "looking after transactions" in member.log_text())
-        leave(shop, member.etcd, decide=False)
+        abandon_branch(shop, member.etcd, decide=False)
         wait_for("it to be rolled back", lambda: shop.orders.prepared() == [])
         # A restored database can hold a branch that the store does not know. Recovery leaves such a branch to the operator.
-        name = ask(member.etcd, "dtx/begin", databases=["orders"], id=f"{made}-lost")["branches"][0]["postgresql_name"]
+        name = call_gateway(member.etcd, "dtx/begin", databases=["orders"], id=f"{made}-lost")["branches"][0]["postgresql_name"]
         shop.cluster.etcdctl("del", f"quorate/dtx/t/{made}-lost/", "--prefix")
         shop.cluster.etcdctl("del", f"quorate/dtx/open/{made}-lost/", "--prefix")
-        shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{name}'")
-        wait_for("a person to be asked for", lambda: shown('quorate_transactions_for_people{database="orders"}') == 1)
-        assert shown("quorate_transactions_oldest_in_doubt_seconds") >= 40
+        shop.orders.query(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{name}'")
+        wait_for("a person to be asked for", lambda: metric('quorate_transactions_for_people{database="orders"}') == 1)
+        assert metric("quorate_transactions_oldest_in_doubt_seconds") >= 40
         assert len(shop.orders.prepared()) == 1
-        said = shop.dtx("resolve", f"{made}-lost", "commit", "--why", "the books say so")
-        assert said.returncode == 0 and "did not know it" in said.stdout, (said.stdout, said.stderr)
+        result = shop.dtx("resolve", f"{made}-lost", "commit", "--why", "the books say so")
+        assert result.returncode == 0 and "did not know it" in result.stdout, (result.stdout, result.stderr)
         wait_for("it to be committed", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
-        wait_for("nothing to be in doubt", lambda: shown("quorate_transactions_oldest_in_doubt_seconds") == 0)
+        wait_for("nothing to be in doubt", lambda: metric("quorate_transactions_oldest_in_doubt_seconds") == 0)
 
 
 def dtx_resolve_leads_to_a_report_of_a_branch_that_was_finished_manually():
     with Shop() as shop:
         (member,) = shop.cluster.members
-        begun = ask(member.etcd, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
+        begun = call_gateway(member.etcd, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
         name, id = begun["branches"][0]["postgresql_name"], begun["id"]
-        shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{name}'")
+        shop.orders.query(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{name}'")
         xid = "'{xa_global}','{xa_qualifier}',{xa_format}".format(**begun["branches"][1])
-        shop.stock.ask(f"XA START {xid}; UPDATE account SET amount = amount + 1; XA END {xid}; XA PREPARE {xid}")
-        shop.orders.ask(f"COMMIT PREPARED '{name}'")
-        said = shop.dtx("resolve", id, "abort", "--why", "the customer has gone")
-        assert said.returncode == 0, (said.stdout, said.stderr)
+        shop.stock.query(f"XA START {xid}; UPDATE account SET amount = amount + 1; XA END {xid}; XA PREPARE {xid}")
+        shop.orders.query(f"COMMIT PREPARED '{name}'")
+        result = shop.dtx("resolve", id, "abort", "--why", "the customer has gone")
+        assert result.returncode == 0, (result.stdout, result.stderr)
         shop.recover()
-        wait_for("it to be told", lambda: "orders held no branch of it" in shop.dtx("show", id).stdout)
+        wait_for("it to be reported", lambda: "orders held no branch of it" in shop.dtx("show", id).stdout)
         wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
         assert (shop.orders.amounts(), shop.stock.amounts()) == ([START - 1], [START])
         wait_for("the report to have it, of one database", lambda: shop.report().count("missing=1") == 1)
@@ -137,29 +139,29 @@ def recovery_on_a_member_works_with_auth_enabled():
         (member,) = shop.cluster.members
         for command in (["user", "add", "root:secret"], ["auth", "enable"]):
             shop.cluster.etcdctl(*command)
-        token = ask(member.etcd, "auth/authenticate", name="root", password="secret")["token"]
-        leave(shop, member.etcd, token=token)
+        token = call_gateway(member.etcd, "auth/authenticate", name="root", password="secret")["token"]
+        abandon_branch(shop, member.etcd, token=token)
         wait_for("it to be committed", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
 
 
 def dtx_serve_commits_and_recovers_transactions_with_etcd_as_its_store():
     with Shop(kind=EtcdCluster) as shop:
-        (port,) = databases.free_ports(1)
+        (port,) = free_ports(1)
         address = f"127.0.0.1:{port}"
         with open(shop.directory / "serve.log", "ab") as log:
             server = subprocess.Popen([QUORATE, "dtx", "serve", "--config", str(shop.databases), "--listen", address, "--endpoints",
                                        shop.cluster.endpoints], stdout=log, stderr=log)
         try:
             wait_for("the port", lambda: "quorate_transactions" in page(address, "/metrics"))
-            name = leave(shop, address)
-            assert ask(address, "dtx/get", id=name)["outcome"] == "COMMIT"
+            name = abandon_branch(shop, address)
+            assert call_gateway(address, "dtx/get", id=name)["outcome"] == "COMMIT"
             wait_for("it to be committed", lambda: shop.orders.prepared() == [])
             assert shop.orders.amounts() == [START - 1]
             assert shop.cluster.etcdctl("get", f"quorate/dtx/t/{name}", "--prefix", "--keys-only").stdout.strip()
             shop.cluster.members[0].kill()
             shop.cluster.members[0].start()
-            wait_for("the store", lambda: "id" in ask(address, "dtx/begin", databases=["orders"]))
+            wait_for("the store", lambda: "id" in call_gateway(address, "dtx/begin", databases=["orders"]))
         finally:
             server.send_signal(signal.SIGTERM)
             assert server.wait(timeout=PATIENCE_SECONDS) == 0
@@ -173,7 +175,7 @@ def a_restored_store_rolls_nothing_back_until_an_operator_confirms():
         shop.prepare(4, decide=False)
         backup = str(shop.directory / "backup")
         shop.cluster.etcdctl("snapshot", "save", backup)
-        assert ask(member.etcd, "dtx/decide", id=later)["outcome"] == "COMMIT"
+        assert call_gateway(member.etcd, "dtx/decide", id=later)["outcome"] == "COMMIT"
         member.kill()
         shutil.rmtree(member.data_dir)
         subprocess.run([QUORATE, "snapshot", "restore", backup, "--name", member.name, "--data-dir", member.data_dir, "--protocol",
@@ -189,7 +191,7 @@ def a_restored_store_rolls_nothing_back_until_an_operator_confirms():
         assert shop.orders.amounts() == shop.stock.amounts() == [START, 2, 3]
 
 
-class LosesAReport(Proxy):
+class ReportDroppingProxy(Proxy):
     lost = False
 
     def carry(self, source, sink):
@@ -203,13 +205,14 @@ class LosesAReport(Proxy):
 
 
 def recovery_continues_after_a_lost_report_and_deletes_old_outcomes():
-    with Shop() as shop, contextlib.closing(LosesAReport(shop.cluster.members[0].etcd)) as proxy:
+    with Shop() as shop, contextlib.closing(ReportDroppingProxy(shop.cluster.members[0].etcd)) as proxy:
         address = shop.cluster.members[0].etcd
         for made in range(1_700_000_000_000, 1_700_000_000_025):  # Creates more than one page of old transactions.
             keys = {f"quorate/dtx/t/{made}-{i}/01{part}": value for i in range(50) for part, value in
                     (("", f"begun={made} limit={made} databases=orders"), ("/outcome", f"commit at={made}"))}
-            ask(address, "kv/txn", success=[{"request_put": {"key": base64.b64encode(key.encode()).decode(),
-                                                             "value": base64.b64encode(value.encode()).decode()}} for key, value in keys.items()])
+            call_gateway(address, "kv/txn", success=[{"request_put": {"key": base64.b64encode(key.encode()).decode(),
+                                                                      "value": base64.b64encode(value.encode()).decode()}}
+                                                     for key, value in keys.items()])
         young = shop.prepare(2)
         assert len(shop.dtx("ls", "--all").stdout.splitlines()) == 1_251
         shop.recover(proxy.address)
@@ -222,14 +225,14 @@ def recovery_rolls_back_a_large_backlog_of_branches():
     """Simulates a long time without recovery. Set QUORATE_BRANCHES=10000 to reproduce the figure in docs/reference/performance.md."""
     with Shop() as shop:
         (member,) = shop.cluster.members
-        shop.orders.ask(f"INSERT INTO account SELECT g, 1 FROM generate_series(2, {BRANCHES + 1}) g")
+        shop.orders.query(f"INSERT INTO account SELECT g, 1 FROM generate_series(2, {BRANCHES + 1}) g")
         prepared, store = [], http.client.HTTPConnection(member.etcd)
         for account in range(2, BRANCHES + 2):
             store.request("POST", "/v3/dtx/begin", json.dumps({"databases": ["orders"], "limit_ms": LIMIT_MS}))
             (branch,) = json.load(store.getresponse())["branches"]
             prepared.append(f"BEGIN; UPDATE account SET amount = 0 WHERE id = {account}; PREPARE TRANSACTION '{branch['postgresql_name']}';")
         for at in range(0, BRANCHES, 500):
-            shop.orders.ask("\n".join(prepared[at:at + 500]))
+            shop.orders.query("\n".join(prepared[at:at + 500]))
         assert len(shop.orders.prepared()) == BRANCHES
         began_at = time.monotonic()
         shop.recover()

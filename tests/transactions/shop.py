@@ -5,22 +5,18 @@ import json
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 import urllib.request
 
-import databases
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
-from etcd_peer import EtcdCluster  # noqa: E402, F401
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, Proxy, run, wait_for  # noqa: E402, F401
+from harness import databases
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster
 
 START = 1_000
 
 
-def ask(address, call, token=None, **request):
-    asked = urllib.request.Request(f"http://{address}/v3/{call}", json.dumps(request).encode(), {"Authorization": token} if token else {})
-    with urllib.request.urlopen(asked, timeout=PATIENCE_SECONDS) as answer:
+def call_gateway(address, call, token=None, **request):
+    http_request = urllib.request.Request(f"http://{address}/v3/{call}", json.dumps(request).encode(), {"Authorization": token} if token else {})
+    with urllib.request.urlopen(http_request, timeout=PATIENCE_SECONDS) as answer:
         return json.load(answer)
 
 
@@ -60,7 +56,7 @@ class Shop:
         self.databases.write_text(self.orders.table() + "\n" + self.stock.table())
         self.cluster.__enter__()
         for one in (self.orders, self.stock):
-            one.ask(f"DELETE FROM account; INSERT INTO account VALUES (1, {START})")
+            one.query(f"DELETE FROM account; INSERT INTO account VALUES (1, {START})")
         self.put("moved", "0")
         self.recoverer = None
         return self
@@ -120,13 +116,13 @@ parameters = [{amount}, 1]
         Returns the transaction id. Call this before recovery starts, because the transaction's time limit is 1 ms.
         """
         address = self.cluster.members[0].etcd
-        begun = ask(address, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
+        begun = call_gateway(address, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
         insert = f"INSERT INTO account VALUES ({account}, {account})"
-        self.orders.ask(f"BEGIN; {insert}; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+        self.orders.query(f"BEGIN; {insert}; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
         xid = "'{xa_global}','{xa_qualifier}',{xa_format}".format(**begun["branches"][1])
-        self.stock.ask(f"XA START {xid}; {insert}; XA END {xid}; XA PREPARE {xid}")
+        self.stock.query(f"XA START {xid}; {insert}; XA END {xid}; XA PREPARE {xid}")
         if decide:
-            assert ask(address, "dtx/decide", id=begun["id"])["outcome"] == "COMMIT"
+            assert call_gateway(address, "dtx/decide", id=begun["id"])["outcome"] == "COMMIT"
         return begun["id"]
 
     def report(self):

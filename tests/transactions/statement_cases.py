@@ -3,7 +3,8 @@ import contextlib
 import json
 import time
 
-from shop import PATIENCE_SECONDS, START, Proxy, Shop, ask, statement, wait_for
+from harness.cluster import PATIENCE_SECONDS, Proxy, wait_for
+from shop import START, Shop, call_gateway, statement
 
 
 def run_steps(shop, *steps, flags=()):
@@ -17,18 +18,18 @@ def with_literals(database, sql, parameters):
     return f'[[statement]]\ndatabase = "{database}"\nsql = {json.dumps(sql)}\nparameters = [{parameters}]\n'
 
 
-def expect(done, status, words=""):
-    assert done.returncode == status and words in done.stdout + done.stderr, done
+def expect(done, status, message=""):
+    assert done.returncode == status and message in done.stdout + done.stderr, done
 
 
 @contextlib.contextmanager
 def changed(database, change, undo):
     """Applies `change` for the duration of the block. It is always undone, because other cases share the database."""
-    database.ask(change)
+    database.query(change)
     try:
         yield
     finally:
-        database.ask(undo)
+        database.query(undo)
 
 
 def numbers_and_booleans_are_bound_exactly():
@@ -41,8 +42,8 @@ def numbers_and_booleans_are_bound_exactly():
                                            ('"é€", +1_000_000_000_000.000_000_01, -2,\n true', "1012345678902.23456790 9007199254740991"),
                                            ('"007",\n  -0.1 # less\n, 0, true', "1012345678902.13456790 9007199254740991")):
                     expect(run_steps(shop, with_literals(one.name, update, parameters)), 0)
-                    assert one.ask("SELECT CONCAT(amount, ' ', big) FROM exact WHERE paid") == stored.split()
-                assert one.ask("SELECT note FROM exact") == ["007"]
+                    assert one.query("SELECT CONCAT(amount, ' ', big) FROM exact WHERE paid") == stored.split()
+                assert one.query("SELECT note FROM exact") == ["007"]
         for inexact in ("1e3", "nan", "1.5e3", "0." + "1" * 39):
             expect(run_steps(shop, with_literals("stock", "SELECT ?", inexact)), 2, "a decimal parameter")
 
@@ -51,7 +52,7 @@ def text_is_converted_to_the_database_encoding_or_refused():
     with Shop() as shop, changed(shop.orders, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0", "DROP DATABASE latin"), \
             changed(shop.stock, "CREATE TABLE person (name VARCHAR(9) CHARACTER SET latin1); SET GLOBAL sql_mode = ''",
                     "DROP TABLE person; SET GLOBAL sql_mode = DEFAULT"):
-        shop.orders.ask("CREATE TABLE person (name VARCHAR(9))", database="latin")
+        shop.orders.query("CREATE TABLE person (name VARCHAR(9))", database="latin")
         shop.databases.write_text(shop.orders.table().replace('database = "shop"', 'database = "latin"') + shop.stock.table())
         for name, insert in (("orders", "INSERT INTO person VALUES ($1)"), ("stock", "INSERT INTO person VALUES (?)")):
             for text, status in (("Müller", 0), ("東京", 1), ("longer than nine", 1)):
@@ -60,8 +61,8 @@ def text_is_converted_to_the_database_encoding_or_refused():
         expect(run_steps(shop, statement("orders", "DELETE FROM person\0 WHERE false")), 2, "zero byte")
         expect(run_steps(shop, statement("stock", "INSERT INTO person VALUES (?)", "a\0b")), 0)
         latin = "Müller".encode("latin1").hex()
-        assert shop.orders.ask("SELECT encode(convert_to(name, 'LATIN1'), 'hex') FROM person", database="latin") == [latin]
-        assert shop.stock.ask("SELECT LOWER(HEX(name)) FROM person") == [latin, "610062"]
+        assert shop.orders.query("SELECT encode(convert_to(name, 'LATIN1'), 'hex') FROM person", database="latin") == [latin]
+        assert shop.stock.query("SELECT LOWER(HEX(name)) FROM person") == [latin, "610062"]
 
 
 def changes_to_non_transactional_tables_are_reported_after_an_abort():
@@ -75,14 +76,14 @@ def changes_to_non_transactional_tables_are_reported_after_an_abort():
                     expect(done, 4, "not rolled back in stock")
                     assert f"journal ({engine})" in done.stdout and "nothing has changed" not in done.stdout, done
                 expect(shop.transfer(was="7", more=statement("stock", "SELECT * FROM journal")), 1, "nothing has changed")
-                assert shop.stock.ask("SELECT id FROM journal ORDER BY id") == ["1", "2", "3"]
+                assert shop.stock.query("SELECT id FROM journal ORDER BY id") == ["1", "2", "3"]
         shop.expect(0)
 
 
 def a_non_transactional_table_is_reported_even_if_the_server_has_died():
     with Shop() as shop, changed(shop.stock, "CREATE TABLE journal (id INT) ENGINE = MyISAM", "DROP TABLE journal"):
         running = shop.start(shop.steps(more=statement("stock", "INSERT INTO journal VALUES (1)") + statement("stock", "DO SLEEP(60)")))
-        wait_for("the insert", lambda: shop.stock.ask("SELECT id FROM journal"))
+        wait_for("the insert", lambda: shop.stock.query("SELECT id FROM journal"))
         shop.stock.kill()
         try:
             output, _ = running.communicate(timeout=PATIENCE_SECONDS)
@@ -128,7 +129,7 @@ def a_step_that_has_ended_the_transaction_is_reported():
             expect(done, status, "not rolled back in orders" if status == 4 else "nothing has changed")
             assert (shop.orders.amounts(), shop.stock.amounts(), shop.get("moved")) == ([left], [START], "0")
         name = f"{int(time.time() * 1000)}-commits"
-        (branch,) = ask(shop.cluster.members[0].etcd, "dtx/begin", databases=["stock"], id=name)["branches"]
+        (branch,) = call_gateway(shop.cluster.members[0].etcd, "dtx/begin", databases=["stock"], id=name)["branches"]
         xid = f"'{branch['xa_global'][:-1]}2','stock',{branch['xa_format']}"  # `dtx run` makes the second attempt
         steps = ("UPDATE account SET amount = 5", f"BEGIN NOT ATOMIC XA END {xid}; XA COMMIT {xid} ONE PHASE; END", "DELETE FROM account")
         expect(run_steps(shop, *(statement("stock", sql) for sql in steps), flags=("--id", name)), 4, "not rolled back in stock")

@@ -13,10 +13,12 @@ import signal
 import sys
 import time
 
-import databases
+from harness import databases
+from harness.cluster import PATIENCE_SECONDS, Proxy, run, wait_for
+from harness.etcd.peer import EtcdCluster
 import statement_cases
-from across_faults_test import spaces_and_databases_commit_together
-from shop import PATIENCE_SECONDS, START, EtcdCluster, Proxy, Shop, run, statement, wait_for
+from cross_space_faults_test import spaces_and_databases_commit_together
+from shop import START, Shop, statement
 
 TRANSFERS = 40
 SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))  # The fault test continues beyond TRANSFERS until this time has passed.
@@ -48,9 +50,9 @@ def a_reused_transaction_id_does_not_commit_twice():
         assert other.returncode == 2 and "something else" in other.stderr, other
         # Both ids are refused. An old id's outcome may already be forgotten, and a future id would stay valid after its outcome is
         # forgotten.
-        for days, words in ((-1, "expired"), (1, "future")):
+        for days, message in ((-1, "expired"), (1, "future")):
             refused = shop.transfer("--id", f"{int((time.time() + days * 86_400) * 1000)}-order17")
-            assert refused.returncode == 2 and words in refused.stderr, refused
+            assert refused.returncode == 2 and message in refused.stderr, refused
         shop.expect(1)
         shown = shop.dtx("show", name)
         assert "commit" in shown.stdout and "orders,stock" in shown.stdout, shown.stdout
@@ -69,34 +71,34 @@ def transfers_work_with_etcd_as_the_store():
 def errors_in_a_step_file_are_reported_with_their_line():
     with Shop() as shop:
         file = pathlib.Path(shop.directory) / "wrong.toml"
-        for text, words in (('[[statement]]\ndatabase = "order"\nsql = "x"\n', ":1: there is no database"),
-                            ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not known"), ("[[put]\n", ":1: "), ("", "has no step"),
-                            ('[[delete]]\nkey = "quorate/dtx/service"\n', ":1: keys below"), (statement("orders", " commit;"), ":1: all steps")):
+        for text, message in (('[[statement]]\ndatabase = "order"\nsql = "x"\n', ":1: there is no database"),
+                              ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not known"), ("[[put]\n", ":1: "), ("", "has no step"),
+                              ('[[delete]]\nkey = "quorate/dtx/service"\n', ":1: keys below"), (statement("orders", " commit;"), ":1: all steps")):
             file.write_text(text)
             done = shop.dtx("run", str(file), "--databases", str(shop.databases))
-            assert done.returncode == 2 and words in done.stderr, (text, done.stderr)
+            assert done.returncode == 2 and message in done.stderr, (text, done.stderr)
 
 
 def a_dry_run_and_failing_steps_change_nothing():
     with Shop() as shop:
         dry = shop.transfer("--dry-run")
         assert dry.returncode == 0 and "stock: UPDATE" in dry.stdout and shop.dtx("ls", "--all").stdout == "", dry
-        for more, words in (("".join(f'[[put]]\nkey = "{i}"\nvalue = ""\n' for i in range(100_000)), "too many operations"),
-                            (statement("orders", "COPY account FROM STDIN"), "STDIN"),
-                            (statement("orders", "DELETE FROM account WHERE id = $1", "0 OR true"), "invalid input"),
-                            (statement("stock", "DELETE FROM nothing"), "stock: ")):
+        for more, message in (("".join(f'[[put]]\nkey = "{i}"\nvalue = ""\n' for i in range(100_000)), "too many operations"),
+                              (statement("orders", "COPY account FROM STDIN"), "STDIN"),
+                              (statement("orders", "DELETE FROM account WHERE id = $1", "0 OR true"), "invalid input"),
+                              (statement("stock", "DELETE FROM nothing"), "stock: ")):
             refused = shop.transfer(more=more)
-            assert refused.returncode == 1 and words in refused.stderr, refused
+            assert refused.returncode == 1 and message in refused.stderr, refused
             assert shop.in_doubt() == []
         shop.expect(0)
 
 
-def faults(shop, proxies, dice):
+def faults(shop, proxies, rng):
     """Yields faults forever, each kind in every round. A fault is a function that takes the running client process."""
     def freeze(process):
         process.send_signal(signal.SIGSTOP)
         # In long runs, some pauses exceed the transaction's limit.
-        time.sleep(dice.random() * (12 if SECONDS and dice.random() < 0.2 else 0.5))
+        time.sleep(rng.random() * (12 if SECONDS and rng.random() < 0.2 else 0.5))
         process.send_signal(signal.SIGCONT)
 
     def restart(server):
@@ -107,32 +109,32 @@ def faults(shop, proxies, dice):
         shop.recoverer.kill()
         shop.recoverer.wait()
         shop.recover()
-    every = [*[lambda program: program.kill()] * 3, freeze, restart_recovery, lambda _: freeze(shop.recoverer),
-             lambda _: restart(dice.choice(shop.cluster.members)), lambda _: freeze(shop.cluster.leader().process),
-             lambda _: restart(dice.choice([shop.orders, shop.stock])), lambda _: freeze(dice.choice([shop.orders, shop.stock])),
-             *[lambda _: [proxy.cut() for proxy in dice.sample(proxies, 3)]] * 3]
+    kinds = [*[lambda program: program.kill()] * 3, freeze, restart_recovery, lambda _: freeze(shop.recoverer),
+             lambda _: restart(rng.choice(shop.cluster.members)), lambda _: freeze(shop.cluster.leader().process),
+             lambda _: restart(rng.choice([shop.orders, shop.stock])), lambda _: freeze(rng.choice([shop.orders, shop.stock])),
+             *[lambda _: [proxy.cut() for proxy in rng.sample(proxies, 3)]] * 3]
     while True:
-        yield from dice.sample(every, len(every))
+        yield from rng.sample(kinds, len(kinds))
 
 
 def crashes_of_clients_members_and_databases_leave_nothing_in_doubt():
-    dice = random.Random(7)
+    rng = random.Random(7)
     with Shop(members=3) as shop:
         both = (shop.orders, shop.stock)
         to_databases = [Proxy(f"127.0.0.1:{one.port}") for one in both]
         to_members = [Proxy(member.etcd) for member in shop.cluster.members]
         shop.databases.write_text("".join(one.table(proxy.address.split(":")[1]) for one, proxy in zip(both, to_databases)))
         # These branches belong to another application, so recovery must not touch them.
-        shop.orders.ask("BEGIN; INSERT INTO account VALUES (0, 7); PREPARE TRANSACTION 'theirs'")
-        shop.stock.ask("XA START 'theirs'; INSERT INTO account VALUES (0, 7); XA END 'theirs'; XA PREPARE 'theirs'")
+        shop.orders.query("BEGIN; INSERT INTO account VALUES (0, 7); PREPARE TRANSACTION 'theirs'")
+        shop.stock.query("XA START 'theirs'; INSERT INTO account VALUES (0, 7); XA END 'theirs'; XA PREPARE 'theirs'")
         theirs = shop.in_doubt()
         shop.recover()
-        told, takes, end = {}, 0, time.monotonic() + SECONDS
-        for number, fault in enumerate(itertools.chain([None], faults(shop, to_databases + to_members, dice)), start=2):
-            if len(told) >= TRANSFERS and time.monotonic() >= end:
+        statuses, duration, end = {}, 0, time.monotonic() + SECONDS
+        for number, fault in enumerate(itertools.chain([None], faults(shop, to_databases + to_members, rng)), start=2):
+            if len(statuses) >= TRANSFERS and time.monotonic() >= end:
                 break
             # Each transfer uses its own accounts, so that an in-doubt branch does not block later transfers.
-            shop.orders.ask(f"INSERT INTO account VALUES ({number}, 1)")
+            shop.orders.query(f"INSERT INTO account VALUES ({number}, 1)")
             was = wait_for("the store", lambda: shop.cluster.etcdctl("get", "moved", "--print-value-only", check=False).stdout.strip())
             file = shop.directory / "steps.toml"
             file.write_text(f'[[compare]]\nkey = "moved"\nvalue = "{was}"\n[[put]]\nkey = "moved"\nvalue = "{int(was) + 1}"\n'
@@ -142,18 +144,18 @@ def crashes_of_clients_members_and_databases_leave_nothing_in_doubt():
             program.stdout.readline()
             began = time.monotonic()
             if fault:
-                time.sleep(dice.random() * takes)
+                time.sleep(rng.random() * duration)
                 fault(program)
             program.communicate(timeout=PATIENCE_SECONDS)
-            takes = takes or time.monotonic() - began
-            told[str(number)] = program.returncode
+            duration = duration or time.monotonic() - began
+            statuses[str(number)] = program.returncode
         shop.cluster.wait_healthy()
         wait_for("only the other program's branches to be left", lambda: shop.in_doubt() == theirs and shop.dtx("ls").stdout == "")
-        moved = set(shop.orders.ask("SELECT id FROM account WHERE amount = 0"))
-        assert moved == set(shop.stock.ask("SELECT id FROM account WHERE id > 1")) and len(moved) == int(shop.get("moved")) > 0
-        for number, status in told.items():
+        moved = set(shop.orders.query("SELECT id FROM account WHERE amount = 0"))
+        assert moved == set(shop.stock.query("SELECT id FROM account WHERE id > 1")) and len(moved) == int(shop.get("moved")) > 0
+        for number, status in statuses.items():
             assert status in (0 if number in moved else 1, 3, -signal.SIGKILL), (number, status)
-        print(f"      {len(told)} transfers, {len(moved)} committed; exit statuses: {dict(collections.Counter(told.values()))}")
+        print(f"      {len(statuses)} transfers, {len(moved)} committed; exit statuses: {dict(collections.Counter(statuses.values()))}")
 
 
 if __name__ == "__main__":

@@ -2,9 +2,9 @@
 quorate_protocol_test(zookeeper.back_to_back raft back_to_back_test.py)
 quorate_protocol_test(zookeeper.sessions raft sessions_test.py)
 quorate_process_test(zookeeper.bad_input bad_input_test.py)
-quorate_process_test(zookeeper.beyond beyond_test.py)
+quorate_process_test(zookeeper.extensions extensions_test.py)
 quorate_process_test(zookeeper.load load_test.py)
-quorate_process_test(zookeeper.words words_test.py)
+quorate_process_test(zookeeper.four_letter_words four_letter_words_test.py)
 quorate_protocol_test(zookeeper.zoo_cfg raft zoo_cfg_test.py)
 # Debian's Python has kazoo.
 quorate_protocol_command(zookeeper.clients raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)

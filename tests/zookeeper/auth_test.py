@@ -11,9 +11,11 @@ from kazoo.client import KazooClient
 from kazoo.security import CREATOR_ALL_ACL
 from puresasl.client import SASLClient
 
-import wire as zk
-from credentials import PASSWORD, Stores, do, kdc, keytool
-from servers import JAR, JAVA, NETTY, PATIENCE_SECONDS, REAL, cluster, ensemble, free_ports, ours, raises, run, same, wait_for
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import JAR, JAVA, NETTY, REAL, ensemble, quorate_only, raises, run, same
+from credentials import PASSWORD, KeyStores, kdc, keytool, run_checked
 
 JAAS = "java.security.auth.login.config"
 SASL = {"authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
@@ -47,7 +49,7 @@ def restart(servers, settings):
     member.connect().drop()
 
 
-def written(servers, name, text):
+def write_file(servers, name, text):
     (servers.directory / name).write_text(text, "utf-8")
     return servers.directory / name
 
@@ -63,7 +65,7 @@ def digest_md5(user, password=PASSWORD):
 def log_in(servers, sasl, error=zk.Error.OK):
     client, token = servers.connect(), sasl.process()
     while token or not sasl.complete:
-        code, challenge = tell(client, token)
+        code, challenge = send_sasl(client, token)
         if code or challenge is None:
             break
         token = sasl.process(challenge)
@@ -71,14 +73,14 @@ def log_in(servers, sasl, error=zk.Error.OK):
     return client
 
 
-def tell(client, token):
+def send_sasl(client, token):
     """Sends a SASL token, and returns (error code, challenge). Unlike other replies, a SASL reply has a body even if it reports an error."""
     client.write(zk.frame(zk.pack("iib", 0, zk.sasl(b"").code, token or b"")))
     return zk.Reader(client.read_frame()).take("iqib")[2:]
 
 
-def owner_by_kazoo(address, **how):
-    with contextlib.closing(KazooClient(address, PATIENCE_SECONDS, **how)) as client:
+def owner_by_kazoo(address, **options):
+    with contextlib.closing(KazooClient(address, PATIENCE_SECONDS, **options)) as client:
         client.start(PATIENCE_SECONDS)
         acls, _ = client.get_acls(client.create("/kazoo", acl=CREATOR_ALL_ACL, sequence=True))
         client.stop()
@@ -93,21 +95,21 @@ def ids_by_java(address, properties):
     return dict(re.findall(r"(sasl|x509): (.*)", done.stdout))
 
 
-def checked(servers, settings, status=2):
+def check_config(servers, settings, status=2):
     done = subprocess.run([cluster.QUORATE, "serve", "--check-config", "--data-dir", servers.directory / "unused",
                            *(f"--zookeeper={key}={value}" for key, value in settings.items())],
                           capture_output=True, text=True, timeout=PATIENCE_SECONDS)
-    said = done.stdout + done.stderr
-    assert done.returncode == status and PASSWORD not in said, f"{settings}: {said}"
-    return said
+    output = done.stdout + done.stderr
+    assert done.returncode == status and PASSWORD not in output, f"{settings}: {output}"
+    return output
 
 
-def refused(servers, settings, words):
-    assert words in (said := checked(servers, settings)), said
+def refused(servers, settings, message):
+    assert message in (output := check_config(servers, settings)), output
 
 
 def start_tls(servers, settings=None):
-    stores, (port,) = Stores(servers.directory, "ca"), free_ports(1)
+    stores, (port,) = KeyStores(servers.directory, "ca"), free_ports(1)
     restart(servers, {"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.keyStore.location": stores.pkcs12("server"),
                       "ssl.keyStore.password": PASSWORD, "ssl.trustStore.location": stores.file,
                       "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory", **(settings or {})})
@@ -118,14 +120,14 @@ def secure(address, wrap):
     return wait_for("the secure port", lambda: zk.Connection(address, timeout_ms=120_000, wrap=wrap))
 
 
-def shut_out(address, wrap):
+def expect_rejected(address, wrap):
     with raises(OSError):
         zk.Connection(address, wrap=wrap)
 
 
 def sasl_users_own_their_nodes():
     with unstarted() as servers:
-        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS), "superUser.1": "root"})
+        restart(servers, {**SASL, JAAS: write_file(servers, "jaas.conf", USERS), "superUser.1": "root"})
         bob = log_in(servers, digest_md5("bob"))
         bob.ok(zk.create("/bob", b"", MINE))
         same(bob.ok(zk.get_acl("/bob"))[0], [(zk.ALL, "sasl", "bob")])
@@ -139,29 +141,29 @@ def sasl_users_own_their_nodes():
         assert PASSWORD not in servers.members[0].log_text()
 
 
-@ours
+@quorate_only
 def digest_md5_response_is_valid_once_and_only_for_its_user():
     def md5(data):
         return hashlib.md5(data).hexdigest()
 
     with unstarted() as servers:
         from_windows = "\ufeff# users\r\n" + USERS.replace("\n", "\r\n").replace("    ", "\xa0")
-        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", from_windows), "superUser": "root"})
+        restart(servers, {**SASL, JAAS: write_file(servers, "jaas.conf", from_windows), "superUser": "root"})
         client = servers.connect()
-        nonce = re.search('nonce="(.*?)"', tell(client, b"")[1].decode())[1]
+        nonce = re.search('nonce="(.*?)"', send_sasl(client, b"")[1].decode())[1]
         a1 = md5(hashlib.md5(f"bob:zk-sasl-md5:{PASSWORD}".encode()).digest() + f":{nonce}:c:root".encode())
         proof = md5(f"{a1}:{nonce}:00000001:c:auth:{md5(b'AUTHENTICATE:zookeeper/zk-sasl-md5')}".encode())
         token = f'username="bob", nonce="{nonce}",cnonce=c,authzid="root",digest-uri="zookeeper/zk-sasl-md5",response={proof}'.encode()
-        same(tell(client, token)[0], zk.Error.OK)
+        same(send_sasl(client, token)[0], zk.Error.OK)
         same(ids(client), {"sasl": "bob"})
         for bad in (token, token[:-32], token[:12], b"", b'a="\\', b"=,=", token.replace(b"bob", b"\xc3"), bytes(100_000)):
             client = servers.connect()
-            same([tell(client, one)[0] for one in (b"", bad)], [zk.Error.OK, zk.Error.AUTH_FAILED])
+            same([send_sasl(client, one)[0] for one in (b"", bad)], [zk.Error.OK, zk.Error.AUTH_FAILED])
 
 
 def authentication_can_be_required():
     with unstarted() as servers:
-        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS), "allowSaslFailedClients": True})
+        restart(servers, {**SASL, JAAS: write_file(servers, "jaas.conf", USERS), "allowSaslFailedClients": True})
         same(ids(log_in(servers, digest_md5("bob", "guess"))), {})
         restart(servers, {"enforce.auth.enabled": True, "enforce.auth.schemes": "sasl, digest"})
         same(servers.connect().call(zk.exists("/")).error, zk.Error.SASL_REQUIRED)
@@ -186,43 +188,44 @@ def x509_client_identities_are_formatted_as_in_java():
         for other in (servers.connect(), secure(address, stores.wrap(bob))):
             same(other.call(zk.get_data("/mine")).error, zk.Error.NO_AUTH)
         same({data for data, _ in secure(address, stores.wrap(root)).all_ok([zk.get_data("/mine")] * 20)}, {bytes(900_000)})
-        for wrap in (None, stores.wrap(), stores.wrap(Stores(servers.directory, "other").pem("eve"))):
-            shut_out(address, wrap)
+        for wrap in (None, stores.wrap(), stores.wrap(KeyStores(servers.directory, "other").pem("eve"))):
+            expect_rejected(address, wrap)
         same(owner_by_kazoo(address, use_ssl=True, ca=stores.file, certfile=bob, keyfile=bob), [("x509", "CN=bob")])
 
 
 def java_client_authenticates_with_sasl_over_tls():
     with unstarted() as servers:
-        stores, address = start_tls(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS)})
+        stores, address = start_tls(servers, {**SASL, JAAS: write_file(servers, "jaas.conf", USERS)})
         same(ids_by_java(address, {
-            JAAS: written(servers, "client.conf", f'Client {{ {DIGEST} username="jo" password="grün"; }};'), "zookeeper.client.secure": "true",
+            JAAS: write_file(servers, "client.conf", f'Client {{ {DIGEST} username="jo" password="grün"; }};'), "zookeeper.client.secure": "true",
             "zookeeper.clientCnxnSocket": "org.apache.zookeeper.ClientCnxnSocketNetty", "zookeeper.ssl.keyStore.location": stores.pem("jo"),
             "zookeeper.ssl.trustStore.location": stores.file}), {"sasl": "jo", "x509": "CN=jo"})
 
 
-@ours
+@quorate_only
 def unified_port_accepts_tls_and_plaintext_with_optional_certificates():
     with unstarted() as servers:
         stores, address = start_tls(servers, {"client.portUnification": True, "ssl.clientAuth": "want"})
         bob = stores.wrap(stores.pem("bob"))
         same([ids(servers.connect(wrap=wrap)) for wrap in (None, stores.wrap(), bob)], [{}, {}, {"x509": "CN=bob"}])
-        shut_out(servers.hosts, stores.wrap(Stores(servers.directory, "other").pem("eve")))
-        shut_out(address, None)
+        expect_rejected(servers.hosts, stores.wrap(KeyStores(servers.directory, "other").pem("eve")))
+        expect_rejected(address, None)
         restart(servers, {"ssl.clientAuth": "NONE", "ssl.enabledProtocols": "TLSv1.3"})
         same(ids(secure(address, bob)), {})
         old = ssl.create_default_context(cafile=stores.file)
         old.maximum_version = ssl.TLSVersion.TLSv1_2
-        shut_out(address, lambda socket: old.wrap_socket(socket, server_hostname="127.0.0.1"))
+        expect_rejected(address, lambda socket: old.wrap_socket(socket, server_hostname="127.0.0.1"))
 
 
-@ours
+@quorate_only
 def key_stores_of_each_format_are_loaded_and_reloaded():
     with unstarted() as servers:
         folder = servers.directory
-        stores, address = start_tls(servers, {"ssl.keyStore.password": "", "ssl.keyStore.passwordPath": written(servers, "word", f"{PASSWORD}\r\n")})
+        stores, address = start_tls(servers,
+                                    {"ssl.keyStore.password": "", "ssl.keyStore.passwordPath": write_file(servers, "word", f"{PASSWORD}\r\n")})
         bob, jks, pem = stores.wrap(stores.pem("bob")), folder / "server.jks", folder / "locked.pem"
         keytool("-importkeystore", "-srckeystore", stores.pkcs12("jks"), "-srcstorepass", PASSWORD, "-destkeystore", jks, "-deststoretype", "JKS")
-        do("openssl", "pkcs12", "-in", stores.pkcs12("pem"), "-passin", f"pass:{PASSWORD}", "-passout", f"pass:{PASSWORD}", "-out", pem)
+        run_checked("openssl", "pkcs12", "-in", stores.pkcs12("pem"), "-passin", f"pass:{PASSWORD}", "-passout", f"pass:{PASSWORD}", "-out", pem)
         cut = [(jks.read_bytes()[:length], "jks") for length in (0, 9, 14, 100, 600, -1)]
         for content, name in ((jks.read_bytes(), "jks"), *cut, (pem.read_bytes(), "pem")):
             servers.settings["ssl.keyStore.location"].write_bytes(content)
@@ -232,17 +235,17 @@ def key_stores_of_each_format_are_loaded_and_reloaded():
             restart(servers, {"ssl.trustStore.location": folder / kind, "ssl.trustStore.password": password})
             same(ids(secure(address, bob)), {"x509": "CN=bob"})
         assert PASSWORD not in servers.members[0].log_text()
-        assert "superDigest=(hidden)" in checked(servers, {**servers.settings, "DigestAuthenticationProvider.superDigest": PASSWORD}, 0)
+        assert "superDigest=(hidden)" in check_config(servers, {**servers.settings, "DigestAuthenticationProvider.superDigest": PASSWORD}, 0)
         for store in (jks, pem, stores.pkcs12("new")):
             refused(servers, {**servers.settings, "ssl.keyStore.location": store, "ssl.keyStore.passwordPath": "", "ssl.keyStore.password": "no"},
                     "the password")
         refused(servers, {**servers.settings, "ssl.keyStore.location": stores.pkcs12("old", "-legacy")}, "keytool -importkeystore")
 
 
-@ours
+@quorate_only
 def peer_certificate_must_name_the_host_of_the_peer():
     with unstarted(3) as servers:
-        stores, (first, second, third) = Stores(servers.directory, "ca"), servers.members
+        stores, (first, second, third) = KeyStores(servers.directory, "ca"), servers.members
         servers.settings |= {"sslQuorum": True, "ssl.quorum.trustStore.location": stores.file, "ssl.quorum.keyStore.password": PASSWORD}
         shown = {first: stores.pkcs12("first"), second: stores.pem("127.0.0.1", hosts=None), third: stores.pem("web", hosts="DNS:web.test")}
 
@@ -268,12 +271,12 @@ def peer_certificate_must_name_the_host_of_the_peer():
 
 def jaas_file_without_a_server_section_leaves_sasl_disabled():
     with ensemble(start=False) as servers:
-        servers.settings[JAAS] = written(servers, "jaas.conf", "")
+        servers.settings[JAAS] = write_file(servers, "jaas.conf", "")
         servers.members[0].start()
         same(servers.connect().ok(zk.sasl(b"")), None)
 
 
-@ours
+@quorate_only
 def unsupported_auth_settings_are_rejected_with_a_reason():
     with unstarted() as servers:
         for key, value, words in (
@@ -287,11 +290,11 @@ def unsupported_auth_settings_are_rejected_with_a_reason():
         for options, words in ((f'user_a="{PASSWORD};', ":2: a quote"), (f"user_a=“{PASSWORD}”;", ":2: expected a value in straight"),
                                (f'user_a="a";\nuser_b="{PASSWORD}";', ":3: an option without"), (f"user_a=a#{PASSWORD}", ":2: expected"),
                                ('user_a="${a}";', ":2: Java's properties"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
-            refused(servers, {JAAS: written(servers, "jaas.conf", f"Server {{ {DIGEST}\n{options}\n}};")}, f"jaas.conf{words}")
-        refused(servers, {JAAS: written(servers, "jaas.conf", USERS), "sasl.serverconfig": "Other"}, "has no section Other")
+            refused(servers, {JAAS: write_file(servers, "jaas.conf", f"Server {{ {DIGEST}\n{options}\n}};")}, f"jaas.conf{words}")
+        refused(servers, {JAAS: write_file(servers, "jaas.conf", USERS), "sasl.serverconfig": "Other"}, "has no section Other")
 
 
-@ours
+@quorate_only
 def peer_tls_works_with_the_key_stores_of_the_zookeeper_manual():
     with unstarted(2) as servers:
         trusted, exported = servers.directory / "trusted.jks", servers.directory / "exported.cer"
@@ -307,30 +310,30 @@ def peer_tls_works_with_the_key_stores_of_the_zookeeper_manual():
 
 
 def kerberos_principal_becomes_the_client_identity():
-    def ticket(service="zookeeper", **how):
-        return SASLClient("127.0.0.1", service, "GSSAPI", **how)
+    def ticket(service="zookeeper", **options):
+        return SASLClient("127.0.0.1", service, "GSSAPI", **options)
 
     service, user = "zookeeper/127.0.0.1", "hbase/node1@SHOP.TEST"
     with unstarted() as servers, kdc(servers.directory, service, "other/127.0.0.1", user) as (own, other, users):
         realm = {"java.security.krb5.conf": servers.directory / "krb5.conf"}
-        restart(servers, {**SASL, **realm, JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, service)} }};")})
+        restart(servers, {**SASL, **realm, JAAS: write_file(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, service)} }};")})
         same(owner_by_kazoo(servers.hosts, sasl_options={"mechanism": "GSSAPI"}), [("sasl", user)])
-        same(ids_by_java(servers.hosts, {**realm, "zookeeper.server.principal": service, JAAS: written(
+        same(ids_by_java(servers.hosts, {**realm, "zookeeper.server.principal": service, JAAS: write_file(
             servers, "client.conf", f"Client {{ {KERBEROS.format(users, user)} }};")}), {"sasl": user})
         same(ids(log_in(servers, ticket(authorization_id="super"))), {"sasl": user})
         for wrong in (ticket("other"), digest_md5("bob")):
             log_in(servers, wrong, zk.Error.AUTH_FAILED)
         token = ticket().process()
-        same([tell(servers.connect(), one)[0] for one in (token, token, token[:-9], b"x")], [zk.Error.OK] + [zk.Error.AUTH_FAILED] * 3)
+        same([send_sasl(servers.connect(), one)[0] for one in (token, token, token[:-9], b"x")], [zk.Error.OK] + [zk.Error.AUTH_FAILED] * 3)
         for host, whole_realm, name in ((True, False, "hbase@SHOP.TEST"), (False, True, "hbase/node1"), (True, True, "hbase")):
             restart(servers, {"kerberos.removeHostFromPrincipal": host, "kerberos.removeRealmFromPrincipal": whole_realm})
             same(ids(log_in(servers, ticket())), {"sasl": name})
         if REAL:
             return
-        restart(servers, {"java.security.krb5.conf": written(servers, "far.conf", "[libdefaults]\ndefault_realm = FAR.TEST\n"),
-                          JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, '*')} }};")})
+        restart(servers, {"java.security.krb5.conf": write_file(servers, "far.conf", "[libdefaults]\ndefault_realm = FAR.TEST\n"),
+                          JAAS: write_file(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, '*')} }};")})
         same(ids(log_in(servers, ticket())), {"sasl": user})
-        refused(servers, {JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(other, service)} }};")}, service)
+        refused(servers, {JAAS: write_file(servers, "jaas.conf", f"Server {{ {KERBEROS.format(other, service)} }};")}, service)
 
 
 if __name__ == "__main__":

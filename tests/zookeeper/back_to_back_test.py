@@ -10,10 +10,11 @@ import os
 import sys
 import time
 
-import wire as zk
+from harness.cluster import PATIENCE_SECONDS
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import REAL, ZooKeeper, ensemble, run
 from comparison import TIMEOUT_MS, Answer, Pair
-from sequences import FAMILIES, SUPER, about_the_root, sequence, shrink
-from servers import PATIENCE_SECONDS, REAL, ZooKeeper, ensemble, run
+from sequences import FAMILIES, SUPER, root_steps, sequence, shrink
 
 SECONDS = float(os.environ.get("QUORATE_SECONDS", 60))
 SEQUENCE_SECONDS, SEQUENCES_MIN = 0.25, 10
@@ -28,7 +29,7 @@ def side_by_side(size=1, **settings):
         yield Pair(reference, tested, options.patience)
 
 
-def shortened(pair, steps, difference, distort=list):
+def minimize(pair, steps, difference, distort=list):
     """Returns a shorter sequence that still shows this kind of difference, and that difference."""
     def fails(fewer):
         nonlocal difference
@@ -55,7 +56,7 @@ def compare(pair, share):
         difference = pair.first_difference(steps)
         if difference and difference.kind not in kinds:
             kinds.add(difference.kind)
-            show(f"--seed {seed}", *shortened(pair, steps, difference))
+            show(f"--seed {seed}", *minimize(pair, steps, difference))
             assert options.go_on, difference.kind
         if not options.unpaced:
             time.sleep(max(0, begun + count * SEQUENCE_SECONDS - time.monotonic()))
@@ -68,7 +69,7 @@ def compare(pair, share):
 
 def initial_tree_matches_zookeeper():
     with side_by_side() as pair:
-        steps = about_the_root()
+        steps = root_steps()
         differences = list(pair.differences(steps))
         for difference in differences:
             show(f"step {difference.step}", [steps[difference.step]], difference)
@@ -94,7 +95,7 @@ def each(kind, change):
     return distort
 
 
-PLANTED = [
+INJECTED = [
     ("Stat: cversion", each(zk.Stat, lambda stat: stat._replace(cversion=stat.children))),
     ("Stat: pzxid", each(zk.Stat, lambda stat: stat._replace(pzxid=max(stat.pzxid, stat.mzxid)))),
     ("Stat: owner", each(zk.Stat, lambda stat: stat._replace(owner=0))),
@@ -105,20 +106,20 @@ PLANTED = [
     ("multi: result", each(zk.Error, lambda error: zk.Error.OK if error == zk.Error.RUNTIME_INCONSISTENCY else error)),
     ("null or not", each(bytes, lambda data: data or None)),
     ("the fields of event", each(zk.Event, lambda event: event._replace(zxid=7))),
-    ("missing or late", lambda heard: sorted(heard, key=lambda one: isinstance(one, zk.Event))),
-    ("DELETED", lambda heard: [one for one in heard if one[0] != zk.Change.DELETED]),
+    ("missing or late", lambda received: sorted(received, key=lambda one: isinstance(one, zk.Event))),
+    ("DELETED", lambda received: [one for one in received if one[0] != zk.Change.DELETED]),
 ]
 
 
 def injected_differences_are_detected_and_minimized():
     with side_by_side() as pair:
-        for kind, distort in PLANTED:
+        for kind, distort in INJECTED:
             for steps in map(sequence, range(50)):
                 if (difference := pair.first_difference(steps, distort)) and kind in difference.kind:
                     break
             else:
                 raise AssertionError(f"not noticed: {kind}")
-        steps, difference = shortened(pair, steps, difference, distort)
+        steps, difference = minimize(pair, steps, difference, distort)
         assert sum(len(step.requests) for step in steps) <= 6, steps
         assert pair.first_difference(steps, distort) and not pair.first_difference(steps), steps
 

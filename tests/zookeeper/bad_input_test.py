@@ -6,10 +6,12 @@ The server must answer as ZooKeeper does, use bounded resources, and keep servin
 import contextlib
 import random
 
-import wire as zk
+from harness import cluster
+from harness.cluster import wait_for
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import REAL, ensemble, quorate_only, raises, run, same
+from harness.zookeeper.wire import Change, Error, Event
 from sequences import Generator
-from servers import REAL, cluster, ensemble, ours, raises, run, same, wait_for
-from wire import Change, Error, Event
 
 FRAME_MAX, INT_MAX, MIB = 0xfffff, 2**31 - 1, 1 << 20
 
@@ -25,7 +27,7 @@ def server_with_a_bystander(settings=None):
         same(bystander.events, [Event(Change.DATA, "/bystander")])
 
 
-def answers(server, table):
+def expect_errors(server, table):
     """Checks that each request gets the error that `table` lists it under, and that the connection stays usable."""
     wrong = []
     for error, requests in table.items():
@@ -66,7 +68,7 @@ def fragmented_frames_are_served_and_truncated_frames_are_ignored():
 def malformed_body_fails_only_its_own_request():
     whole = [zk.create("/b"), zk.set_data("/a"), zk.get_data("/a"), zk.multi([zk.delete("/a")]), zk.set_watches(0, ["/a"])]
     with server_with_a_bystander() as server:
-        answers(server, {
+        expect_errors(server, {
             Error.MARSHALLING: [*map(zk.raw, [*range(1, 10), *range(12, 20), 21, 22, 101, *range(103, 107)]),
                                 *(zk.raw(request.code, request.body()[:-1]) for request in whole),
                                 *(zk.raw(4, zk.pack("i?", length, False)) for length in (-2, INT_MAX)),
@@ -78,7 +80,7 @@ def malformed_body_fails_only_its_own_request():
 
 def null_fields_get_the_same_errors_as_in_zookeeper():
     with server_with_a_bystander() as server:
-        answers(server, {
+        expect_errors(server, {
             Error.MARSHALLING: [*(make(None) for make in (zk.create, zk.delete, zk.exists, zk.get_data, zk.get_children)),
                                 zk.set_watches(0, None, None, None), zk.create("/b", b"", [(zk.ALL, "world", None)])],
             Error.BAD_ARGUMENTS: [zk.set_data(None)],
@@ -87,10 +89,10 @@ def null_fields_get_the_same_errors_as_in_zookeeper():
 
 
 def invalid_operation_in_a_multi_fails_only_that_multi():
-    unfit = [zk.get_data("/a"), zk.raw(999), zk.multi([]), zk.set_acl("/a", zk.OPEN), zk.close_session()]
+    invalid = [zk.get_data("/a"), zk.raw(999), zk.multi([]), zk.set_acl("/a", zk.OPEN), zk.close_session()]
     with server_with_a_bystander() as server:
-        answers(server, {Error.MARSHALLING: [*(zk.multi([zk.delete("/a"), one]) for one in unfit), zk.multi_read([zk.exists("/a")])],
-                         Error.OK: [zk.exists("/a")]})
+        expect_errors(server, {Error.MARSHALLING: [*(zk.multi([zk.delete("/a"), one]) for one in invalid), zk.multi_read([zk.exists("/a")])],
+                               Error.OK: [zk.exists("/a")]})
 
 
 def an_unknown_operation_is_answered_and_closes_the_connection():
@@ -108,7 +110,7 @@ def hostile_paths_are_rejected_or_stored_literally():
     not_utf8 = [b"/\xff", b"/a\xc0\xaf", b"/\xed\xa0\x80", b"/\xe2\x82"]
     names = ["<script>", "%2e%2e", "$(x)", "..\\..", "%s%n{}", "x" * 100_000]
     with server_with_a_bystander() as server:
-        answers(server, {
+        expect_errors(server, {
             Error.BAD_ARGUMENTS: [*map(zk.create, [*not_utf8, "", "a", "/a/", "/a/..", "/a\0b", "/\x1b[2J", "/a\n"]), zk.exists("/a\0"),
                                   *map(zk.delete, ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"])],
             Error.NO_NODE: [*map(zk.exists, [*not_utf8, "/a/../a", "//a"]), zk.create("/a" * 100_000), zk.get_children("/" * 100_000)],
@@ -163,7 +165,7 @@ def request_larger_than_jute_maxbuffer_closes_the_connection():
             same((stat.version, got), (1, data))
 
 
-@ours
+@quorate_only
 def megabytes_of_ephemerals_are_listed_and_end_with_their_session():
     names = [f"{n:01000}" for n in range(5000)]
     with ensemble(1, {"maxSessionTimeout": 600_000}) as servers:
@@ -199,7 +201,7 @@ def connections_are_limited_per_address_and_in_total():
             client.ok(zk.ping())
 
 
-@ours
+@quorate_only
 def sessions_are_limited_per_address_and_in_total():
     def abandoned(source):
         with server.connect(source=source) as client:
@@ -214,7 +216,7 @@ def sessions_are_limited_per_address_and_in_total():
         assert abandoned("127.0.0.2") not in sessions
 
 
-@ours
+@quorate_only
 def watches_are_limited_for_each_connection():
     paths = [f"/{n}" for n in range(100)]
     with server_with_a_bystander({"maxWatches": 100}) as server:
@@ -237,20 +239,20 @@ def growing_less_than(mib, server):
     cluster.assert_growth_below(mib << 20, before, peak_bytes())
 
 
-@ours
+@quorate_only
 def replies_to_a_client_that_does_not_read_use_bounded_memory():
     with server_with_a_bystander() as server, growing_less_than(200, server):
-        deaf, other = server.connect(), server.connect()
+        non_reader, other = server.connect(), server.connect()
         other.ok(zk.set_data("/a", bytes(1_000_000)))
-        deaf.send(zk.create("/begun"), *[zk.get_data("/a")] * 1000)
+        non_reader.send(zk.create("/begun"), *[zk.get_data("/a")] * 1000)
         wait_for("the first request", lambda: not other.call(zk.exists("/begun")).error)
         for _ in range(50):
             other.ok(zk.set_data("/begun"))
-        same([deaf.reply().error for _ in range(100)], [Error.OK] * 100)
+        same([non_reader.reply().error for _ in range(100)], [Error.OK] * 100)
 
 
-@ours
-def a_small_multi_read_cannot_ask_for_gigabytes():
+@quorate_only
+def a_small_multi_read_cannot_request_gigabytes():
     with server_with_a_bystander() as server, growing_less_than(700, server):
         client = server.connect()
         client.ok(zk.set_data("/a", bytes(1_000_000)))
@@ -259,29 +261,29 @@ def a_small_multi_read_cannot_ask_for_gigabytes():
             client.read(4)
 
 
-@ours
+@quorate_only
 def events_do_not_pile_up_for_a_client_that_does_not_read():
     path = "/a/" + "x" * 100_000
     with server_with_a_bystander() as server:
-        deaf, writer = server.connect(), server.connect()
-        deaf.all_ok([zk.create(path), zk.add_watch("/a", zk.WATCH_RECURSIVE)])
+        non_reader, writer = server.connect(), server.connect()
+        non_reader.all_ok([zk.create(path), zk.add_watch("/a", zk.WATCH_RECURSIVE)])
         for _ in range(150):
             writer.ok(zk.multi([zk.set_data(path)] * 10))
         with raises(zk.Closed):
             for _ in range(1500):
-                deaf.event()
+                non_reader.event()
 
 
-@ours
+@quorate_only
 def damaged_requests_are_all_answered():
-    chance = random.Random(0)
+    rng = random.Random(0)
     with server_with_a_bystander({"extendedTypesEnabled": True}) as server:
         client = server.connect()
         client.ok(zk.create("/t"))
         for seed in range(2000):
             request = Generator(seed).request()
-            body, at = request.body(), chance.randrange(len(request.body()) + 1)
-            damage = chance.choice([chance.randbytes(1), *(zk.pack("i", n) for n in (0, -1, -2, INT_MAX))])
+            body, at = request.body(), rng.randrange(len(request.body()) + 1)
+            damage = rng.choice([rng.randbytes(1), *(zk.pack("i", n) for n in (0, -1, -2, INT_MAX))])
             client.call(zk.raw(request.code, body[:at] + damage + body[at + len(damage):]))
 
 
@@ -302,6 +304,6 @@ if __name__ == "__main__":
          sessions_are_limited_per_address_and_in_total,
          watches_are_limited_for_each_connection,
          replies_to_a_client_that_does_not_read_use_bounded_memory,
-         a_small_multi_read_cannot_ask_for_gigabytes,
+         a_small_multi_read_cannot_request_gigabytes,
          damaged_requests_are_all_answered],
         slow=[a_million_children_are_listed, events_do_not_pile_up_for_a_client_that_does_not_read])

@@ -13,9 +13,11 @@ from kazoo.exceptions import NoAuthError
 from kazoo.recipe.cache import TreeCache
 from kazoo.security import CREATOR_ALL_ACL
 
-import wire as zk
-from programs import clickhouse, patroni, running, zk_cli
-from servers import JAR, JAVA, PATIENCE_SECONDS, ensemble, raises, run, same, wait_for
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.daemons import running
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import JAR, JAVA, ensemble, raises, run, same
+from programs import clickhouse, patroni, zk_cli
 
 HERE = pathlib.Path(__file__).resolve().parent
 SETTINGS = {"tickTime": 500, "maxSessionTimeout": 60_000, "extendedTypesEnabled": True, "enforceQuota": True}
@@ -45,7 +47,7 @@ def call(servers, request):
     return reply
 
 
-def kill_each_under(servers, progress):
+def restart_each_member(servers, progress):
     """Kills and restarts each member, the leader first, so that every client must reconnect. progress() must grow before and after each."""
     for member in (None, *servers.leader_first()):
         if member:
@@ -54,14 +56,14 @@ def kill_each_under(servers, progress):
         wait_for("the client to go on", lambda: progress() > before + 5)
 
 
-def counts_on(servers, command):
+def check_counter_client(servers, command):
     def count():
         assert process.poll() is None, "the client has ended"
         return call(servers, zk.exists("/count")).value.version
 
     call(servers, zk.create("/count"))
     with running([*command, servers.hosts], servers.directory / "counter.log") as process:
-        kill_each_under(servers, count)
+        restart_each_member(servers, count)
         same(call(servers, zk.get_data("/mine")).error, zk.Error.NO_AUTH)
         call(servers, zk.create("/done"))
         same(process.wait(PATIENCE_SECONDS), 0)
@@ -71,16 +73,16 @@ def counts_on(servers, command):
 @on_one_and_three
 def c_client_keeps_working_while_nodes_restart(servers):
     subprocess.run(["gcc", "-o", servers.directory / "counter", HERE / "counter.c", "-l:libzookeeper_mt.so.2"], check=True)
-    counts_on(servers, [servers.directory / "counter"])
+    check_counter_client(servers, [servers.directory / "counter"])
 
 
 @on_one_and_three
 def java_client_keeps_working_while_nodes_restart(servers):
-    counts_on(servers, [*JAVA, "-ea", "-cp", JAR, HERE / "Counter.java"])
+    check_counter_client(servers, [*JAVA, "-ea", "-cp", JAR, HERE / "Counter.java"])
 
 
 @on_one_and_three
-def the_shell(servers):
+def zk_cli_works_across_a_leader_restart(servers):
     with zk_cli(servers) as enter:
         enter("create /a first", "Created /a")
         enter("create -s -e /a/n", "Created /a/n0000000000")
@@ -120,7 +122,7 @@ def kazoo(servers, root=""):
         client.close()
 
 
-def meanwhile(function, *arguments):
+def in_background(function, *arguments):
     """Calls `function` on a new thread. Returns a function that waits for the call and returns its result."""
     returned = []
     threading.Thread(target=lambda: returned.append(function(*arguments)), daemon=True).start()
@@ -131,9 +133,9 @@ def meanwhile(function, *arguments):
 
 def election(ann, bob):
     resign, leaders = threading.Event(), []
-    meanwhile(ann.Election("/election", "ann").run, lambda: (leaders.append("ann"), resign.wait()))
+    in_background(ann.Election("/election", "ann").run, lambda: (leaders.append("ann"), resign.wait()))
     wait_for("ann to lead", lambda: leaders)
-    has_led = meanwhile(bob.Election("/election", "bob").run, leaders.append, "bob")
+    has_led = in_background(bob.Election("/election", "bob").run, leaders.append, "bob")
     wait_for("bob to stand", lambda: ann.Election("/election").contenders() == ["ann", "bob"])
     yield
     same(leaders, ["ann"])
@@ -167,10 +169,10 @@ def barriers(ann, bob):
     ann.Barrier("/barrier").create()
     yield
     assert not bob.Barrier("/barrier").wait(0)
-    passed = meanwhile(bob.Barrier("/barrier").wait)
+    passed = in_background(bob.Barrier("/barrier").wait)
     assert ann.Barrier("/barrier").remove() and passed()
     both = [client.DoubleBarrier("/double", 2) for client in (ann, bob)]
-    for entered in [meanwhile(barrier.enter) for barrier in both]:
+    for entered in [in_background(barrier.enter) for barrier in both]:
         entered()
     assert all(barrier.participating for barrier in both)
 
@@ -197,7 +199,7 @@ def login(ann, bob):
 
 
 @on_one_and_three
-def kazoos_recipes(servers):
+def kazoo_recipes_survive_node_restarts(servers):
     def contend(client):
         while not enough.is_set():
             with client.Lock("/lock"):
@@ -211,8 +213,8 @@ def kazoos_recipes(servers):
         recipes = [recipe(ann, bob) for recipe in (election, shared_locks, queue_party_and_counter, barriers, watchers, login)]
         for recipe in recipes:
             next(recipe)
-        contenders = [meanwhile(contend, client) for client in (ann, bob)]
-        kill_each_under(servers, lambda: min(turns.count(ann), turns.count(bob)))
+        contenders = [in_background(contend, client) for client in (ann, bob)]
+        restart_each_member(servers, lambda: min(turns.count(ann), turns.count(bob)))
         enough.set()
         for ended in contenders:
             ended()
@@ -224,31 +226,31 @@ def kazoos_recipes(servers):
 
 @on_one_and_three
 def clickhouse_replicates_a_table(servers):
-    def insist(ask, query):
-        wait_for(query, lambda: ask(query) == "")
+    def retry(replica, query):
+        wait_for(query, lambda: replica(query) == "")
 
     def insert(blocks):
         """Inserts each block into both replicas, which deduplicate it through ZooKeeper."""
         for block in blocks:
-            for ask in (first, second) if block % 2 else (second, first):
-                insist(ask, f"INSERT INTO t SELECT number + {block * 100} FROM numbers(100)")
+            for replica in (first, second) if block % 2 else (second, first):
+                retry(replica, f"INSERT INTO t SELECT number + {block * 100} FROM numbers(100)")
 
     def both_answer(query, expected):
         wait_for(f"{expected} for {query}", lambda: first(query) == second(query) == expected)
 
     with clickhouse(servers, "first") as first, clickhouse(servers, "second") as second:
-        for ask in (first, second):
-            ask("CREATE TABLE t (n UInt64) ENGINE = ReplicatedMergeTree('/tables/t', '{replica}') ORDER BY n")
+        for replica in (first, second):
+            replica("CREATE TABLE t (n UInt64) ENGINE = ReplicatedMergeTree('/tables/t', '{replica}') ORDER BY n")
         insert(range(5))
-        inserted = meanwhile(insert, range(5, 20))
+        inserted = in_background(insert, range(5, 20))
         kill_and_restart(servers, servers.leader())
         inserted()
         insert(range(20, 25))
         both_answer("SELECT count(), sum(n) FROM t", f"2500\t{sum(range(2500))}")
-        insist(first, "ALTER TABLE t DELETE WHERE n >= 1000")
+        retry(first, "ALTER TABLE t DELETE WHERE n >= 1000")
         both_answer("SELECT count() FROM t", "1000")
-        for ask in (first, second):
-            ask("DROP TABLE t")
+        for replica in (first, second):
+            replica("DROP TABLE t")
         same(call(servers, zk.get_children("/tables")).value, [])
 
 
@@ -257,20 +259,20 @@ def patroni_keeps_its_primary_and_then_fails_over(servers):
     def primary():
         return call(servers, zk.get_data("/service/shop/leader")).value
 
-    with contextlib.ExitStack() as first_runs:
-        first = first_runs.enter_context(patroni(servers, "first"))
+    with contextlib.ExitStack() as first_stack:
+        first = first_stack.enter_context(patroni(servers, "first"))
         elected = wait_for("a primary", primary)
         with patroni(servers, "second") as second:
             kill_and_restart(servers, servers.leader())
             first("CREATE TABLE t AS SELECT 7")
             wait_for("the copy", lambda: second("TABLE t") == "7")
             same(primary(), elected)
-            first_runs.close()
+            first_stack.close()
             wait_for("the second to take writes", lambda: second("INSERT INTO t VALUES (8)") == "")
             same((elected[0], primary()[0]), (b"first", b"second"))
 
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    run([the_shell, c_client_keeps_working_while_nodes_restart, kazoos_recipes],
+    run([zk_cli_works_across_a_leader_restart, c_client_keeps_working_while_nodes_restart, kazoo_recipes_survive_node_restarts],
         slow=[java_client_keeps_working_while_nodes_restart, clickhouse_replicates_a_table, patroni_keeps_its_primary_and_then_fails_over])

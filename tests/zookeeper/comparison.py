@@ -12,7 +12,7 @@ import itertools
 import struct
 import time
 
-import wire as zk
+from harness.zookeeper import wire as zk
 from sequences import DAY_MS, QUOTAS, SEEN, SUPER
 
 TIMEOUT_MS = 3_600_000
@@ -20,20 +20,20 @@ Difference = collections.namedtuple("Difference", "kind step session expected go
 Answer = collections.namedtuple("Answer", "to zxid error value")
 
 
-class Differs(Exception):
+class Mismatch(Exception):
     pass
 
 
 def require(condition, what):
     if not condition:
-        raise Differs(what)
+        raise Mismatch(what)
 
 
 class Side:
     """The sessions of one sequence on one ensemble. Each new connection goes to the next member. On exit, all created znodes are deleted."""
 
-    def __init__(self, servers, patience, fence):
-        self.members, self.patience, self.fence = itertools.cycle(servers.members), patience, fence
+    def __init__(self, servers, timeout, fence):
+        self.members, self.timeout, self.fence = itertools.cycle(servers.members), timeout, fence
         self.connected, self.lost, self.owners = {}, {}, {0: "nobody"}
 
     def __enter__(self):
@@ -49,7 +49,7 @@ class Side:
         found, level = [], ["", QUOTAS]
         while level:
             names = client.all_ok(zk.get_children(path or "/") for path in level)
-            level = [f"{path}/{name}" for path, its in zip(level, names) for name in its if (path, name) != ("", "zookeeper")]
+            level = [f"{path}/{name}" for path, children in zip(level, names) for name in children if (path, name) != ("", "zookeeper")]
             found += level
         client.all_ok(map(zk.delete, reversed(found)))
         client.send(zk.close_session())
@@ -59,48 +59,48 @@ class Side:
         if session not in self.connected:
             identity, seen = self.lost.get(session, (None, 0))
             client = self.connected[session] = next(self.members).connect(identity, TIMEOUT_MS, seen)
-            client.socket.settimeout(self.patience)
+            client.socket.settimeout(self.timeout)
             client.call(self.fence)
             self.owners.setdefault(client.session.id, len(self.owners))
         return self.connected[session]
 
-    def hang_up(self, session):
+    def disconnect(self, session):
         if client := self.connected.pop(session, None):
             self.lost[session] = client.session, client.zxid
             client.drop()
 
-    def listen(self, session, requests):
-        client, heard = self.connected[session], []
+    def receive_replies(self, session, requests):
+        client, received = self.connected[session], []
         try:
             for request in requests:
                 while isinstance(message := client.receive(), zk.Event):
-                    heard.append(message)
-                heard.append(Answer("fence" if request is self.fence else request.name, *message[1:]))
+                    received.append(message)
+                received.append(Answer("fence" if request is self.fence else request.name, *message[1:]))
                 if request.name == "close_session" or message.error == zk.Error.AUTH_FAILED:
-                    heard.append(client.receive())  # This read should find the connection closed.
+                    received.append(client.receive())  # This read should find the connection closed.
         except (OSError, AssertionError, struct.error) as error:
-            heard.append(str(error))
-            self.hang_up(session)
-        return heard
+            received.append(str(error))
+            self.disconnect(session)
+        return received
 
-    def play(self, step):
+    def run_step(self, step):
         """Runs one step, and returns the messages that each session received."""
-        heard = collections.defaultdict(list)
+        received = collections.defaultdict(list)
         if not step.requests:
-            self.hang_up(step.session)
-            return heard
+            self.disconnect(step.session)
+            return received
         seen = self.lost.get(step.session, (None, 0))[1]
         self.connection(step.session).send(*(one._replace(arguments=[seen if x is SEEN else x for x in one.arguments]) for one in step.requests))
-        heard[step.session] = self.listen(step.session, step.requests)
+        received[step.session] = self.receive_replies(step.session, step.requests)
         for client in self.connected.values():
             client.send(self.fence)
         for session in list(self.connected):
-            heard[session] += self.listen(session, [self.fence])
+            received[session] += self.receive_replies(session, [self.fence])
         if step.requests[-1].name == "close_session":
             self.lost.pop(step.session, None)
-            for messages in heard.values():
+            for messages in received.values():
                 messages[:] = [one for kind, run in itertools.groupby(messages, type) for one in (sorted(run) if kind is zk.Event else run)]
-        return heard
+        return received
 
 
 def kind_of(message):
@@ -118,7 +118,7 @@ def as_java_returns(path):
     return "".join(units).encode(errors="surrogatepass").decode(errors="surrogateescape")
 
 
-class Judge:
+class Comparator:
     """Compares messages, and raises Differs on a mismatch. `expected` is always ZooKeeper's value, and `got` is the tested server's."""
 
     def __init__(self, expected_owners, owners):
@@ -127,7 +127,7 @@ class Judge:
 
     def message(self, session, expected, got):
         if isinstance(expected, zk.Event) != isinstance(got, zk.Event):
-            raise Differs(f"{kind_of(got)} is too much or early" if isinstance(got, zk.Event) else f"{kind_of(expected)} is missing or late")
+            raise Mismatch(f"{kind_of(got)} is too much or early" if isinstance(got, zk.Event) else f"{kind_of(expected)} is missing or late")
         require(kind_of(expected) == kind_of(got), f"{kind_of(got)} in place of {kind_of(expected)}")
         if isinstance(got, zk.Event) and got != expected:
             got = got._replace(path=as_java_returns(got.path))
@@ -173,25 +173,25 @@ class Judge:
 class Pair:
     """Compares a reference ensemble with a tested ensemble. `tally` counts the messages that matched, by kind."""
 
-    def __init__(self, reference, tested, patience):
-        self.reference, self.tested, self.patience, self.tally = reference, tested, patience, collections.Counter()
+    def __init__(self, reference, tested, timeout):
+        self.reference, self.tested, self.timeout, self.tally = reference, tested, timeout, collections.Counter()
 
     def differences(self, steps, distort=list):
         """Yields each Difference. `distort` alters the messages from the tested ensemble, in order to test the comparison itself."""
         # All earlier events arrive before the reply to the fence request. A single server guarantees this without a sync.
         fence = zk.sync() if self.tested.size > 1 else zk.exists("/fence")
-        with Side(self.reference, self.patience, fence) as reference, Side(self.tested, self.patience, fence) as tested:
-            judge = Judge(reference.owners, tested.owners)
+        with Side(self.reference, self.timeout, fence) as reference, Side(self.tested, self.timeout, fence) as tested:
+            comparator = Comparator(reference.owners, tested.owners)
             for index, step in enumerate(steps):
-                expected, got = reference.play(step), tested.play(step)
+                expected, got = reference.run_step(step), tested.run_step(step)
                 for session in {**expected, **got}:
-                    heard = distort(got[session])
+                    received = distort(got[session])
                     try:
-                        for pair in itertools.zip_longest(expected[session], heard):
-                            judge.message(session, *pair)
+                        for pair in itertools.zip_longest(expected[session], received):
+                            comparator.message(session, *pair)
                             self.tally[kind_of(pair[0])] += 1
-                    except Differs as differs:
-                        yield Difference(str(differs), index, session, expected[session], heard)
+                    except Mismatch as mismatch:
+                        yield Difference(str(mismatch), index, session, expected[session], received)
 
     def first_difference(self, steps, distort=list):
         differences = self.differences(steps, distort)

@@ -5,35 +5,38 @@ import ssl
 import subprocess
 from unittest import mock
 
-from programs import UNPACKED, running
-from servers import JAVA, PATIENCE_SECONDS, free_ports, wait_for
-from certificates import Ca
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.daemons import running
+from harness.zookeeper.servers import JAVA
+from programs import UNPACKED
 
 PASSWORD = "open-sesame"
 
 
-def do(*command):
+def run_checked(*command):
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, stdin=subprocess.DEVNULL)
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
 
 
 def keytool(*arguments):
-    do("keytool", *(f"-J{flag}" for flag in JAVA[1:]), *arguments, "-noprompt", "-storepass", PASSWORD)
+    run_checked("keytool", *(f"-J{flag}" for flag in JAVA[1:]), *arguments, "-noprompt", "-storepass", PASSWORD)
 
 
-class Stores(Ca):
+class KeyStores(Ca):
     def pem(self, name, subject=None, hosts="IP:127.0.0.1"):
         """Issues a certificate, and returns the path of a PEM file that holds both the key and the certificate."""
         store, key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
-        do("openssl", "req", "-x509", "-CA", self.file, "-CAkey", self.key, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-           "-utf8", "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=CA:false",
-           *(["-addext", f"subjectAltName={hosts}"] if hosts else []), "-keyout", key, "-out", store)
+        run_checked("openssl", "req", "-x509", "-CA", self.file, "-CAkey", self.key, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-utf8", "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=CA:false",
+                    *(["-addext", f"subjectAltName={hosts}"] if hosts else []), "-keyout", key, "-out", store)
         store.write_text(key.read_text() + store.read_text())
         return store
 
     def pkcs12(self, name, *how):
         store = self.folder / f"{name}.p12"
-        do("openssl", "pkcs12", "-export", "-in", self.pem(name), "-certfile", self.file, "-out", store, "-passout", f"pass:{PASSWORD}", *how)
+        run_checked("openssl", "pkcs12", "-export", "-in", self.pem(name), "-certfile", self.file, "-out", store, "-passout", f"pass:{PASSWORD}",
+                    *how)
         return store
 
     def wrap(self, store=None):
@@ -74,10 +77,10 @@ def kdc(folder, *principals):
 """)
     with mock.patch.dict(os.environ, KRB5_CONFIG=str(settings), KRB5_KDC_PROFILE=str(settings), KRB5RCACHEDIR=str(folder),
                          KRB5CCNAME=f"FILE:{folder}/tickets", KRB5_CLIENT_KTNAME=str(keytabs[-1])):
-        do(programs / "kdb5_util", "create", "-s", "-P", PASSWORD)
+        run_checked(programs / "kdb5_util", "create", "-s", "-P", PASSWORD)
         for principal, keytab in zip(principals, keytabs):
-            do(programs / "kadmin.local", "addprinc", "-randkey", principal)
-            do(programs / "kadmin.local", "ktadd", "-k", keytab, principal)
+            run_checked(programs / "kadmin.local", "addprinc", "-randkey", principal)
+            run_checked(programs / "kadmin.local", "ktadd", "-k", keytab, principal)
         with running([programs / "krb5kdc", "-n"], log):
             wait_for("the KDC", lambda: "commencing operation" in log.read_text())
             yield keytabs

@@ -16,16 +16,18 @@ import time
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import ConnectionLoss
 
-import wire as zk
-from old_files import CONTAINER_OWNER, created, deleted, directory, log, node, snapshot, written, zxid
-from servers import PATIENCE_SECONDS, Quorate, ZooKeeper, cluster, raises, run, same, wait_for
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.zookeeper import wire as zk
+from harness.zookeeper.data_files import CONTAINER_OWNER, created, deleted, directory, log, node, snapshot, written, zxid
+from harness.zookeeper.servers import Quorate, ZooKeeper, raises, run, same
 
 SETTINGS = {"maxSessionTimeout": 600_000, "extendedTypesEnabled": True}
 ANNS = [(zk.ALL, "digest", zk.digest("ann:secret"))]
 
 
 @contextlib.contextmanager
-def awaiting(size=1, addresses=()):
+def awaiting_import(size=1, addresses=()):
     with Quorate(size, {**SETTINGS, "awaitImport": True, "znode.container.checkIntervalMs": 100}, start=False) as new:
         for member, address in zip(new.members, addresses):
             member.address = address
@@ -61,13 +63,13 @@ class Importer(subprocess.Popen):
         if kind:
             print(self.log.read_text())
 
-    def says(self, text):
+    def wait_for_log(self, text):
         wait_for(f"the import to say '{text}'", lambda: self.poll() is not None or text in self.log.read_text())
         same(self.poll(), None)
 
     def refuses_to_switch(self, why):
         self.send_signal(signal.SIGINT)
-        self.says(why)
+        self.wait_for_log(why)
 
     def switch(self):
         self.send_signal(signal.SIGINT)
@@ -94,22 +96,22 @@ def as_ann(servers):
 
 def churn(old, seed):
     """Sends 400 random writes on a few paths, many of which fail. If `seed` is odd, the session stays open."""
-    dice = random.Random(seed)
+    rng = random.Random(seed)
 
     def path():
-        return "/still/churn/" + "/".join(dice.choices("abc", k=dice.randint(1, 3)))
+        return "/still/churn/" + "/".join(rng.choices("abc", k=rng.randint(1, 3)))
 
     def write():
-        data = dice.choice([None, b"", dice.randbytes(9)])
-        flags = dice.choices([zk.PERSISTENT, zk.EPHEMERAL, zk.SEQUENCE], [20, 4, 1])[0]
-        return dice.choice([dice.choice([zk.create, zk.create2])(path(), data, zk.OPEN, flags), zk.delete(path()), zk.set_data(path(), data)])
+        data = rng.choice([None, b"", rng.randbytes(9)])
+        flags = rng.choices([zk.PERSISTENT, zk.EPHEMERAL, zk.SEQUENCE], [20, 4, 1])[0]
+        return rng.choice([rng.choice([zk.create, zk.create2])(path(), data, zk.OPEN, flags), zk.delete(path()), zk.set_data(path(), data)])
     client = as_ann(old)
-    client.pipeline(dice.choice([write(), write(), zk.multi([write(), zk.check("/"), write()]),
-                                 zk.set_acl(path(), [*zk.OPEN, (zk.READ, "ip", f"127.0.0.{dice.randrange(200)}")])]) for _ in range(400))
+    client.pipeline(rng.choice([write(), write(), zk.multi([write(), zk.check("/"), write()]),
+                                zk.set_acl(path(), [*zk.OPEN, (zk.READ, "ip", f"127.0.0.{rng.randrange(200)}")])]) for _ in range(400))
     client.drop() if seed % 2 else client.close()
 
 
-def furnish(client):
+def populate(client):
     quota = "/zookeeper/quota/still"
     client.all_ok([*map(zk.create, ("/live", "/live/flag", "/still", "/still/churn", "/still/queue", "/still/größe", quota)),
                    zk.create(quota + "/zookeeper_limits", b"count=9999,bytes=-1"), zk.create(quota + "/zookeeper_stats", b"count=0,bytes=0"),
@@ -117,7 +119,7 @@ def furnish(client):
                    *[zk.create("/still/queue/n", b"x", zk.OPEN, zk.SEQUENCE)] * 300, zk.delete("/still/queue/n0000000299")])
 
 
-def add_mortals(client, name):
+def add_expiring_nodes(client, name):
     """Creates a container and a TTL znode, each kept alive by a child, and returns their paths."""
     paths = [f"/still/{name}-container", f"/still/{name}-ttl"]
     client.ok(zk.multi([zk.create_container(paths[0]), zk.create_ttl(paths[1], b"", zk.OPEN, zk.TTL, 1),
@@ -129,14 +131,14 @@ class Applications(contextlib.ExitStack):
     """Two clients that are unaware of the migration. Both write. One holds a lock, and the other waits for the lock and watches a znode."""
 
     def start(self, hosts):
-        self.states, self.acknowledged, self.events, self.over = [], [{}, {}], [], threading.Event()
+        self.states, self.acknowledged, self.events, self.stop = [], [{}, {}], [], threading.Event()
         self.clients = [KazooClient(hosts, timeout=600, connection_retry={"max_tries": -1, "max_delay": 0.2}) for _ in range(2)]
         threads = self.enter_context(concurrent.futures.ThreadPoolExecutor(3))
         for client in self.clients:
             client.start(PATIENCE_SECONDS)
             self.callback(client.stop)
             client.add_listener(self.states.append)
-        self.callback(self.over.set)
+        self.callback(self.stop.set)
         self.sessions = [client.client_id for client in self.clients]
         self.held, wanted = (client.Lock("/live/lock", name) for client, name in zip(self.clients, ("holder", "waiter")))
         self.held.acquire()
@@ -146,20 +148,20 @@ class Applications(contextlib.ExitStack):
         self.writers = [threads.submit(self.write, *one) for one in zip(self.clients, self.acknowledged)]
 
     def write(self, client, acknowledged):
-        while not self.over.wait(0.01):
+        while not self.stop.wait(0.01):
             with contextlib.suppress(ConnectionLoss):
                 path, stat = client.create("/live/w", sequence=True, include_data=True)
                 assert path not in acknowledged
                 acknowledged[path] = stat
 
-    def go_on(self):
+    def wait_for_progress(self):
         for writes in self.acknowledged:
             before = len(writes)
             wait_for("a writer to go on", lambda: len(writes) > before + 5)
 
-    def have_lost_nothing(self, client):
-        self.go_on()
-        self.over.set()
+    def check_nothing_lost(self, client):
+        self.wait_for_progress()
+        self.stop.set()
         for writer, writes in zip(self.writers, self.acknowledged):
             writer.result(PATIENCE_SECONDS)
             client.ok(zk.sync())
@@ -179,40 +181,40 @@ def early_copy(server, to):
         return shutil.copytree(server.data_dir, to)
 
 
-def move(size, compression):
+def migrate(size, compression):
     settings = {**SETTINGS, "snapCount": 300, "snapshot.compression.method": compression}
-    with ZooKeeper(size, settings) as old, awaiting(3, [one.address for one in old.members]) as new, Applications() as applications:
+    with ZooKeeper(size, settings) as old, awaiting_import(3, [one.address for one in old.members]) as new, Applications() as applications:
         ann = as_ann(old)
-        furnish(ann)
-        mortals = add_mortals(ann, "early")
+        populate(ann)
+        expiring = add_expiring_nodes(ann, "early")
         applications.start(old.hosts)
         churn(old, 0)
         copies = [early_copy(one, new.directory / f"old-{one.name}") for one in old.members[:size // 2 + 1]]
-        with Importer(new, copies, old.hosts, "--from-user", "ann:secret") as broken_off:
-            broken_off.says("Copied and checked")
-            assert "may not read" not in broken_off.log.read_text()
+        with Importer(new, copies, old.hosts, "--from-user", "ann:secret") as interrupted:
+            interrupted.wait_for_log("Copied and checked")
+            assert "may not read" not in interrupted.log.read_text()
         churn(old, 1)
         with Importer(new, copies, old.members[0].address) as importer:
-            importer.says("Copied and checked")
-            importer.says("come at the switch: 1")
+            importer.wait_for_log("Copied and checked")
+            importer.wait_for_log("come at the switch: 1")
             importer.refuses_to_switch(f"{old.members[0].address} still answers")
             leader = new.leader()
             leader.kill()
             churn(old, 2)
-            witness = new.leader()
+            new_leader = new.leader()
             leader.start()
             ann.ok(zk.create("/still/news", b"was followed"))
-            wait_for("the import to follow", lambda: subprocess.call(["grep", "-rqsF", "was followed", witness.data_dir]) == 0)
+            wait_for("the import to follow", lambda: subprocess.call(["grep", "-rqsF", "was followed", new_leader.data_dir]) == 0)
             importer.send_signal(signal.SIGSTOP)  # The importer must get the remaining writes from the files.
             churn(old, 3)
-            mortals += add_mortals(ann, "late")
+            expiring += add_expiring_nodes(ann, "late")
             expected = tree(ann, "/still", "/zookeeper/quota")
             old.connect().ok(zk.create("/unseen"))
-            applications.go_on()
+            applications.wait_for_progress()
             old.members[0].kill()
             importer.send_signal(signal.SIGCONT)
             if size > 1:  # The other servers keep running, and the importer finds them in /zookeeper/config.
-                applications.go_on()
+                applications.wait_for_progress()
                 importer.refuses_to_switch(f"{old.members[1].admin} still answers")
             for member in old.running():
                 member.kill()
@@ -230,17 +232,17 @@ def move(size, compression):
             same((path, found.get(path)), (path, expected.get(path)))
         path, stat = back.ok(zk.create2("/still/queue/n", b"", zk.OPEN, zk.SEQUENCE))
         same((path, stat.czxid >> 32), ("/still/queue/n0000000300", (report["last_zxid"] >> 32) + 1))
-        back.all_ok(zk.delete(one + "/child") for one in mortals)
-        wait_for("containers and TTL nodes to end", lambda: all(reply.error for reply in back.pipeline(map(zk.exists, mortals))))
-        applications.have_lost_nothing(back)
+        back.all_ok(zk.delete(one + "/child") for one in expiring)
+        wait_for("containers and TTL nodes to end", lambda: all(reply.error for reply in back.pipeline(map(zk.exists, expiring))))
+        applications.check_nothing_lost(back)
 
 
 def single_zookeeper_is_imported_while_its_clients_keep_running():
-    move(1, "snappy")
+    migrate(1, "snappy")
 
 
 def zookeeper_ensemble_is_imported_while_its_clients_keep_running():
-    move(3, "gz")
+    migrate(3, "gz")
 
 
 def a_fuzzy_snapshot_and_a_torn_log_give_the_true_state():
@@ -249,7 +251,7 @@ def a_fuzzy_snapshot_and_a_torn_log_give_the_true_state():
                   created("/b/y", 1), deleted("/b/y"), deleted("/b"), written("/a", b"old", 1), created("/a/y", 2), deleted("/a/y"),
                   deleted("/a/x"), deleted("/a"), created("/a", 3, b"new", ANNS), created("/a/z", 1), created("/torn", 4))
     fuzzy = snapshot(node("/a", b"new", at=12, created=1, acl=7), node("/a/z", at=13))
-    with awaiting() as new:
+    with awaiting_import() as new:
         data = directory(new.directory / "data", {"snapshot.3.gz": gzip.compress(fuzzy), "snapshot.d": fuzzy[:-30]})
         logs = directory(new.directory / "logs", {"log.1": history[:-9] + bytes(4096), "log.e": b""})
         refused("DATADIR:DATALOGDIR", new, [data])
@@ -262,7 +264,7 @@ def a_fuzzy_snapshot_and_a_torn_log_give_the_true_state():
 
 
 def the_log_that_would_win_the_election_is_taken():
-    with awaiting() as new:
+    with awaiting_import() as new:
         def server(myid, epoch, *more, accepted=None):
             files = {"snapshot.0": snapshot(), "log.100000001": log(zxid(1, 1), created("/a", 1), *more)}
             return directory(new.directory / f"old{myid}", files, myid, epoch, accepted)
@@ -292,7 +294,7 @@ def damaged_zookeeper_files_are_rejected_with_a_reason():
              ("the path /\\x1b", {"snapshot.0": snapshot(node("/\x1b"))}),
              ("no parent for znode /c/d", {"snapshot.0": snapshot(node("/c/d"))}),
              ("/c needs --max-request-bytes", {"snapshot.0": snapshot(node("/c", bytes(1_700_000)))})]
-    with awaiting() as new:
+    with awaiting_import() as new:
         for number, (why, files) in enumerate(cases):
             refused(why, new, [directory(new.directory / str(number), {"snapshot.0": snapshot(), "log.1": good, **files})])
         refused("No such file", new, [new.directory / "nowhere"])
@@ -304,7 +306,7 @@ def damaged_zookeeper_files_are_rejected_with_a_reason():
 
 def the_port_opens_after_the_import_once_it_is_free():
     nodes = node("/kept", owner=-7 << 56), node("/expires", owner=8), node("/orphan", owner=9), node("/unused", owner=CONTAINER_OWNER)
-    with awaiting() as new:
+    with awaiting_import() as new:
         member, = new.members
         old = directory(new.directory / "old", {"snapshot.0": snapshot(*nodes, sessions=[(-7 << 56, 600_000), (8, 200)]), "log.1": log(1)})
         new.etcdctl("put", "key", "stays")
@@ -326,7 +328,7 @@ def the_port_opens_after_the_import_once_it_is_free():
 
 
 def zookeeper_import_requires_root_when_auth_is_enabled():
-    with awaiting() as new:
+    with awaiting_import() as new:
         old = directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})
         for words in ("user add root:r", "user add ann:a", "auth enable"):
             new.etcdctl("--command-timeout=60s", *words.split())
@@ -335,12 +337,12 @@ def zookeeper_import_requires_root_when_auth_is_enabled():
 
 
 def switch_fails_if_another_import_changed_the_tree():
-    with Quorate() as old, awaiting() as new:
+    with Quorate() as old, awaiting_import() as new:
         strays = node("/fills-a-step", bytes(300_000)), node("/next"), node("/no/parent")
         whole, broken = (directory(new.directory / name, {"snapshot.99": snapshot(*nodes), "log.1": log(1)})
                          for name, nodes in (("whole", ()), ("broken", strays)))
         with Importer(new, [whole], old.hosts) as importer:
-            importer.says("Copied and checked")
+            importer.wait_for_log("Copied and checked")
             old.members[0].kill()
             refused("no parent", new, [broken])
             importer.send_signal(signal.SIGINT)
@@ -349,7 +351,7 @@ def switch_fails_if_another_import_changed_the_tree():
 
 
 def snapshot_with_200000_znodes_is_imported():
-    with awaiting(3) as new:
+    with awaiting_import(3) as new:
         nodes = (node(f"/n{number}", bytes(100)) for number in range(200_000))
         old = directory(new.directory / "old", {"snapshot.0": snapshot(*nodes), "log.1": log(1)})
         begun = time.monotonic()

@@ -2,13 +2,13 @@
 """Checks that the ZooKeeper port answers large valid requests, and disconnects no client that keeps reading."""
 import concurrent.futures
 
-import wire as zk
-from servers import ensemble, ours, run, same
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import ensemble, quorate_only, run, same
 
 SETTINGS = {"maxSessionTimeout": 600_000, "4lw.commands.whitelist": "*"}
 
 
-@ours
+@quorate_only
 def many_clients_get_long_lists_at_once(clients=20, children=2000, name_bytes=100):
     with ensemble(1, SETTINGS) as servers:
         server = servers.members[0]
@@ -26,12 +26,12 @@ def many_clients_get_long_lists_at_once(clients=20, children=2000, name_bytes=10
         same(dump.result().count("\t/a/"), children)
 
 
-@ours
+@quorate_only
 def replies_beyond_the_buffer_limit_disconnect_no_reading_client():
     many_clients_get_long_lists_at_once(clients=100, children=10_000, name_bytes=1000)
 
 
-@ours
+@quorate_only
 def many_checks_of_a_znode_with_a_long_acl_are_applied_and_replayed():
     acl = [(zk.ALL, "ip", f"11.0.{n // 256}.{n % 256}") for n in range(10_000)] + [(zk.ALL, "ip", "127.0.0.1")]
     with ensemble(1, SETTINGS) as servers:

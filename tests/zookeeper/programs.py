@@ -8,9 +8,10 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from servers import JAR, JAVA, PATIENCE_SECONDS, cluster, free_ports, wait_for
-import daemons  # servers.py has added its folder to sys.path.
-from daemons import running
+from harness import cluster, daemons
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.daemons import running
+from harness.zookeeper.servers import JAR, JAVA
 
 UNPACKED = cluster.ROOT / "build/zookeeper"
 
@@ -38,25 +39,25 @@ def xml(**elements):
 @contextlib.contextmanager
 def clickhouse(servers, name):
     """Runs a ClickHouse server. Yields a function that returns the result of a query, or raises ValueError if the query fails."""
-    home, (http, native, between) = servers.directory / name, free_ports(3)
-    home.mkdir()
+    folder, (http, native, interserver) = servers.directory / name, free_ports(3)
+    folder.mkdir()
     nodes = "".join(xml(node=xml(host="127.0.0.1", port=member.address.split(":")[1])) for member in servers.members)
     user = xml(password="", networks=xml(ip="127.0.0.1"), profile="default", quota="default")
-    (home / "config.xml").write_text(xml(yandex=xml(
+    (folder / "config.xml").write_text(xml(yandex=xml(
         logger=xml(level="warning", console=1), listen_host="127.0.0.1", http_port=http, interserver_http_host="127.0.0.1", timezone="UTC",
-        interserver_http_port=between, path=f"{home}/", mark_cache_size=1 << 26, macros=xml(replica=name), users=xml(default=user),
+        interserver_http_port=interserver, path=f"{folder}/", mark_cache_size=1 << 26, macros=xml(replica=name), users=xml(default=user),
         zookeeper=nodes + xml(session_timeout_ms=10_000), merge_tree=xml(zookeeper_session_expiration_check_period=1),
         profiles=xml(default=xml(background_pool_size=4)), quotas=xml(default=""), tcp_port=native)))
 
-    def ask(query):
+    def run_query(query):
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{http}/", query.encode(), PATIENCE_SECONDS) as answer:
                 return answer.read().decode().strip()
         except urllib.error.HTTPError as error:
             raise ValueError(error.read().decode()) from None
-    with running([UNPACKED / "usr/sbin/clickhouse-server", f"--config-file={home}/config.xml"], home / f"{name}.log", cwd=home):
-        wait_for("ClickHouse", lambda: ask("SELECT 1"))
-        yield ask
+    with running([UNPACKED / "usr/sbin/clickhouse-server", f"--config-file={folder}/config.xml"], folder / f"{name}.log", cwd=folder):
+        wait_for("ClickHouse", lambda: run_query("SELECT 1"))
+        yield run_query
 
 
 def patroni(servers, name):

@@ -20,7 +20,7 @@ Also omitted are requests that Quorate answers normally, but for which ZooKeeper
 import random
 import typing
 
-import wire as zk
+from harness.zookeeper import wire as zk
 
 BASE, QUOTAS, SESSIONS = "/t", "/zookeeper/quota", 3
 SUPER = "super:secret"
@@ -113,9 +113,9 @@ class Generator:
         if self.pick(True, False):
             return zk.multi(self.some(lambda: self.pick(self.write(), self.write(), zk.check(self.path(), self.version())), 0, 3))
         path = self.path()
-        life = [zk.set_data(path, self.data(), 0), zk.check(path, 1), zk.create2(path + "/a", b"", zk.OPEN, self.pick(0, 1, 2)),
-                zk.set_data(path), zk.delete(path + "/a"), zk.delete(path), zk.create2(path)]
-        return zk.multi([zk.create2(path, self.data(), self.acl()), *life[:self.random.randint(0, 7)], *self.some(self.write, 0, 1)])
+        operations = [zk.set_data(path, self.data(), 0), zk.check(path, 1), zk.create2(path + "/a", b"", zk.OPEN, self.pick(0, 1, 2)),
+                      zk.set_data(path), zk.delete(path + "/a"), zk.delete(path), zk.create2(path)]
+        return zk.multi([zk.create2(path, self.data(), self.acl()), *operations[:self.random.randint(0, 7)], *self.some(self.write, 0, 1)])
 
     def read(self, *kinds):
         return self.pick(*kinds)(self.path(), self.chance("watches", 0.7))
@@ -160,16 +160,16 @@ class Generator:
         return self.pick(make, make, *[[zk.get_data(stats, True)]] * 4, [zk.set_data(limits, limit)], [zk.delete(limits), zk.delete(stats)])
 
     def steps(self, count):
-        away = set()
+        disconnected = set()
         yield Step(0, [zk.create(BASE)])
         for _ in range(count):
             session = 0 if "alone" in self.families else self.random.randrange(SESSIONS)
-            if session in away:
+            if session in disconnected:
                 if self.pick(True, False):
-                    away.remove(session)
+                    disconnected.remove(session)
                     yield Step(session, self.some(self.set_watches, 1, 2))
             elif self.chance("reconnects", 0.08):
-                away.add(session)
+                disconnected.add(session)
                 yield Step(session, [])
             elif self.chance("ends", 0.05):
                 yield Step(session, [zk.close_session()])
@@ -193,7 +193,7 @@ def sequence(seed, without=()):
     return list(Generator(seed, without).steps(60))
 
 
-def about_the_root():
+def root_steps():
     """Returns steps that read and write the root and /zookeeper. They require servers that have never been written to."""
     paths = ["/", "", "/zookeeper", QUOTAS]
     reads = [read(path) for path in paths for read in (zk.get_data, zk.get_children2, zk.get_acl, zk.get_all_children_number)]

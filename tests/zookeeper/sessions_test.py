@@ -7,9 +7,10 @@ import contextlib
 import signal
 import time
 
-import wire as zk
-from servers import REAL, ensemble, ours, raises, run, same, wait_for
-from wire import Change, Error, Event
+from harness.cluster import wait_for
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import REAL, ensemble, quorate_only, raises, run, same
+from harness.zookeeper.wire import Change, Error, Event
 
 SETTINGS = {"tickTime": 200, "maxSessionTimeout": 600_000, "4lw.commands.whitelist": "*", "znode.container.checkIntervalMs": 100}
 
@@ -22,7 +23,7 @@ def numbered(path):
     return zk.create(path, b"", zk.OPEN, zk.SEQUENCE)
 
 
-def moved(client, member):
+def resume_on(client, member):
     return member.connect(client.session, client.timeout_ms, client.zxid)
 
 
@@ -41,9 +42,9 @@ def monitored(member):
 def connect_response_matches_the_request_format_and_clamps_the_timeout():
     with ensemble(1, {"tickTime": 2000}) as servers:
         for read_only, length in ((None, 36), (False, 37), (True, 37)):
-            for asked, granted in ((-1, 4000), (1, 4000), (12_345, 12_345), (2**31 - 1, 40_000)):
+            for requested, granted in ((-1, 4000), (1, 4000), (12_345, 12_345), (2**31 - 1, 40_000)):
                 with zk.Socket(servers.hosts) as connection:
-                    connection.write(zk.greeting(timeout_ms=asked, read_only=read_only))
+                    connection.write(zk.greeting(timeout_ms=requested, read_only=read_only))
                     answer = connection.read_frame()
                     same((len(answer), answer[:8], answer[36:].strip(b"\0")), (length, zk.pack("ii", 0, granted), b""))
 
@@ -55,7 +56,7 @@ def a_session_is_resumed_on_any_member_with_ephemerals_and_watches():
         client.all_ok([ephemeral("/mine"), *map(zk.create, ["/data", "/children", "/persistent", "/recursive"])])
         for member in servers.members:
             client.drop()
-            client, new = moved(client, member), f"/{member.name}"
+            client, new = resume_on(client, member), f"/{member.name}"
             same((client.session, client.ok(zk.exists("/mine")).owner, client.ok(zk.get_ephemerals())), (session, session.id, ["/mine"]))
             client.ok(zk.set_watches2(client.zxid, ["/data"], [new], ["/children"], ["/persistent"], ["/recursive"]))
             same(client.events_so_far(), [])
@@ -64,7 +65,7 @@ def a_session_is_resumed_on_any_member_with_ephemerals_and_watches():
                                           Event(Change.CHILDREN, "/children"), Event(Change.CREATED, "/recursive" + new)])
         client.drop()
         other.all_ok([zk.set_data("/data"), zk.delete("/n1"), zk.create("/new"), zk.create("/children/new")])
-        back = moved(client, servers.members[0])
+        back = resume_on(client, servers.members[0])
         back.ok(zk.set_watches(client.zxid, ["/data", "/n1", "/n2"], ["/new"], ["/children"]))
         same(back.events, [Event(Change.DATA, "/data"), Event(Change.DELETED, "/n1"), Event(Change.CREATED, "/new"),
                            Event(Change.CHILDREN, "/children")])
@@ -138,7 +139,7 @@ def session_does_not_expire_early_with_or_without_a_leader_change():
             assert time.monotonic() - client.renewed >= 2, "it ended early"
 
 
-@ours
+@quorate_only
 def a_session_does_not_end_early_when_its_member_dies_right_after_an_answer():
     with ensemble(3, SETTINGS) as servers:
         leader, follower, _ = servers.leader_first()
@@ -200,7 +201,7 @@ def an_unknown_outcome_closes_the_connection():
         with followers[0].frozen(), followers[1].frozen():
             client.send(zk.create("/first"), zk.exists("/"), zk.create("/second"))
             same(client.rest(), [])
-        names = set(wait_for("an answer", lambda: moved(client, leader).ok(zk.get_children("/")))) - {"zookeeper"}
+        names = set(wait_for("an answer", lambda: resume_on(client, leader).ok(zk.get_children("/")))) - {"zookeeper"}
         assert names in ({"mine"}, {"mine", "first"}, {"mine", "first", "second"}), names
 
 
@@ -211,21 +212,21 @@ def writes_in_flight_on_the_old_node_fail_after_the_session_moves():
         old.ok(zk.create("/a"))
         with former.frozen():
             old.send(zk.set_data("/a", b"first"), zk.multi([zk.set_data("/a", b"first")]))
-            new = moved(old, latter)
+            new = resume_on(old, latter)
             new.ok(zk.set_data("/a", b"second"))
         assert Error.OK not in errors(old.rest())
         data, stat = new.current(zk.get_data("/a")).value
         same((data, stat.version), (b"second", 1))
 
 
-@ours
+@quorate_only
 def a_session_that_moves_under_writes_keeps_their_order():
     with ensemble(3, SETTINGS) as servers:
         client, found = servers.connect(), {}
         for turn, index in enumerate([0, 1, 1, 2, 2, 0, 2, 1, 0]):
             client.ok(zk.create(f"/{turn}"))
             client.send(*(numbered(f"/{turn}/{n:03}-") for n in range(300)))
-            old, client = client, moved(client, servers.members[index])
+            old, client = client, resume_on(client, servers.members[index])
             names = found[f"/{turn}"] = sorted(client.ok(zk.get_children(f"/{turn}")))
             same(names, [f"{n:03}-{n:010}" for n in range(len(names))])
             old.send(zk.create(f"/{turn}/late"))
@@ -247,7 +248,7 @@ def writes_in_flight_when_the_leader_dies_leave_no_gap():
                 time.sleep(0.005)  # Spreads the writes over the time before and after the election.
             while client.unanswered:
                 replies.append(client.reply())
-        names = sorted(wait_for("an answer", lambda: moved(client, third).current(zk.get_children("/a"))).value)
+        names = sorted(wait_for("an answer", lambda: resume_on(client, third).current(zk.get_children("/a"))).value)
         same(names, [f"{n:03}-{n:010}" for n in range(len(names))])
         same([reply.value for reply in replies], [f"/a/{name}" for name in names[:len(replies)]])
 
@@ -261,7 +262,7 @@ def a_member_that_is_behind_a_client_does_not_serve_it():
                 zk.Connection(behind.address, session, zxid=0x15_0000_0000)
         behind.kill()
         client.all_ok([zk.create("/a"), *[zk.set_data("/a", bytes(1000))] * 500])
-        same(moved(client, behind.start()).ok(zk.exists("/a")).version, 500)
+        same(resume_on(client, behind.start()).ok(zk.exists("/a")).version, 500)
 
 
 def a_read_after_sync_is_current_on_a_follower():
@@ -276,7 +277,7 @@ def a_read_after_sync_is_current_on_a_follower():
             same([reader.reply().value for _ in range(3)], [None, "/", stat])
 
 
-@ours
+@quorate_only
 def a_read_after_sync_is_current_on_a_leader_that_has_been_replaced():
     with ensemble(3, SETTINGS) as servers:
         leader, *followers = servers.leader_first()
@@ -287,7 +288,7 @@ def a_read_after_sync_is_current_on_a_leader_that_has_been_replaced():
             reader.send(zk.sync(), zk.exists("/"))
         with contextlib.suppress(zk.Closed):  # Closing the connection is also correct, because it returns no stale data.
             same([reader.reply().value for _ in range(2)], ["/", stat])
-        same(moved(reader, leader).current(zk.exists("/")).value, stat)
+        same(resume_on(reader, leader).current(zk.exists("/")).value, stat)
 
 
 def minority_in_read_only_mode_serves_only_read_only_clients():
@@ -308,7 +309,7 @@ def minority_in_read_only_mode_serves_only_read_only_clients():
             zk.Connection(lone.address)
         leader.start()
         same(reader.rest(), [])
-        same(moved(ordinary, lone).ok(zk.set_data("/a")).version, 1)
+        same(resume_on(ordinary, lone).ok(zk.set_data("/a")).version, 1)
         same(lone.connect(read_only=True).read_only, False)
 
 
@@ -335,7 +336,7 @@ def new_ensemble_serves_before_its_last_member_starts():
         same(last.connect().current(zk.get_data("/early")).value[0], b"data")
 
 
-def plant(client):
+def populate(client):
     """Creates each kind of state that a member must preserve, and returns it as tree() reads it."""
     client.all_ok([zk.create("/a", None, [(zk.ALL, "ip", "127.0.0.0/8")]), numbered("/a/n"), numbered("/a/n"), zk.delete("/a/n0000000001"),
                    zk.set_data("/a/n0000000000", b"x"), zk.set_acl("/a/n0000000000", [(zk.READ, "world", "anyone")]),
@@ -348,9 +349,9 @@ def tree(client):
     return client.all_ok([zk.get_ephemerals(), *(read(path) for path in paths for read in (zk.get_data, zk.get_acl, zk.get_children))])
 
 
-def finds_it_alive(member, client, planted):
-    client = moved(client, member)
-    same(tree(client), planted)
+def check_session_and_tree(member, client, expected):
+    client = resume_on(client, member)
+    same(tree(client), expected)
     same(client.ok(numbered("/a/n")), "/a/n0000000002")
     client.close()
     wait_gone(member.connect(), "/box")
@@ -360,14 +361,14 @@ def sessions_outlive_a_restart_of_all_members():
     for size in (1, 3):
         with ensemble(size, SETTINGS) as servers:
             client = servers.connect()
-            planted = plant(client)
+            expected = populate(client)
             abandoned = short_lived(servers.members[0], "/abandoned", 1000)
             for member in servers.members:
                 member.kill()
             for member in servers.members:
                 member.start()
             servers.wait_healthy()
-            finds_it_alive(servers.members[-1], client, planted)
+            check_session_and_tree(servers.members[-1], client, expected)
             newcomer = servers.connect()
             assert newcomer.session.id not in (client.session.id, abandoned.session.id), "an id is used again"
             wait_gone(newcomer, "/abandoned")
@@ -380,9 +381,9 @@ def member_that_caught_up_from_a_snapshot_has_the_sessions():
         ended = victim.connect()
         ended.ok(ephemeral("/ended"))
         victim.kill()
-        moved(ended, leader).close()
+        resume_on(ended, leader).close()
         client = leader.connect()
-        planted = plant(client)
+        expected = populate(client)
         if not REAL:
             index = leader.metric("quorate_applied_index")
             servers.fill(12)
@@ -390,8 +391,8 @@ def member_that_caught_up_from_a_snapshot_has_the_sessions():
         same(victim.start().connect().current(zk.exists("/ended")).error, Error.NO_NODE)
         assert REAL or wait_for("the snapshot", lambda: victim.metric("quorate_snapshots_installed_total"))
         with raises(zk.Expired):
-            moved(ended, victim)
-        finds_it_alive(victim, client, planted)
+            resume_on(ended, victim)
+        check_session_and_tree(victim, client, expected)
 
 
 def containers_and_ttl_nodes_are_reaped_after_the_leader_restarts():

@@ -3,8 +3,10 @@
 import json
 import subprocess
 
-import wire as zk
-from servers import PATIENCE_SECONDS, cluster, ensemble, ours, run, same
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import ensemble, quorate_only, run, same
 
 
 def quorate(*words, status=0, stdin=b""):
@@ -14,13 +16,13 @@ def quorate(*words, status=0, stdin=b""):
     return (done.stderr if status else done.stdout).decode("latin-1")
 
 
-def against(command, flag, addresses):
-    return lambda *words, **how: quorate(command, *words, flag, addresses, **how)
+def command_for(command, flag, addresses):
+    return lambda *words, **options: quorate(command, *words, flag, addresses, **options)
 
 
 def znode_command_reads_writes_and_reports_errors():
     with ensemble() as servers:
-        znode, client = against("znode", "--servers", servers.hosts), servers.connect()
+        znode, client = command_for("znode", "--servers", servers.hosts), servers.connect()
         same(znode("create", "/a", "one"), "/a\n")
         same(znode("create", "/a/", "--sequential"), "/a/0000000000\n")
         same((znode("ls"), znode("ls", "-R", "/a"), znode("get", "/a")), ("a\nzookeeper\n", "/a/0000000000\n", "one"))
@@ -46,7 +48,7 @@ def znode_command_reads_writes_and_reports_errors():
         assert "Connection refused" in znode("ls", status=2)
 
 
-def watches():
+def znode_watch_prints_events_and_stops_at_its_count():
     with ensemble() as servers:
         def watch(*flags):
             process = subprocess.Popen([cluster.QUORATE, "znode", "watch", "/a", "--servers", servers.hosts, "--timeout=60s", *flags],
@@ -62,10 +64,10 @@ def watches():
         same([process.wait(PATIENCE_SECONDS) for process in (one, below, endless)], [0, 0, 1])
 
 
-@ours
+@quorate_only
 def former_lock_holder_cannot_write_a_guarded_znode():
     with ensemble() as servers:
-        znode, locks = against("znode", "--servers", servers.hosts), against("locks", "--endpoints", servers.endpoints)
+        znode, locks = command_for("znode", "--servers", servers.hosts), command_for("locks", "--endpoints", servers.endpoints)
         client = servers.connect()
         client.all_ok(map(zk.create, ("/bill", "/bill/total", "/billing")))
         assert "no path of a znode" in locks("guard", "job", "/bill/", "--znode", status=2)
@@ -89,4 +91,5 @@ def former_lock_holder_cannot_write_a_guarded_znode():
 
 
 if __name__ == "__main__":
-    run([znode_command_reads_writes_and_reports_errors, watches, former_lock_holder_cannot_write_a_guarded_znode])
+    run([znode_command_reads_writes_and_reports_errors, znode_watch_prints_events_and_stops_at_its_count,
+         former_lock_holder_cannot_write_a_guarded_znode])

@@ -5,17 +5,19 @@ import shutil
 import socket
 import subprocess
 
-from servers import PATIENCE_SECONDS, Quorate, Server, cluster, free_ports, run, same, wait_for
-from words_test import get, monitor
-import wire as zk
-from wire import Error
+from harness import cluster
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.zookeeper import wire as zk
+from harness.zookeeper.servers import Quorate, Server, run, same
+from harness.zookeeper.wire import Error
+from four_letter_words_test import get, monitor
 
 SETTINGS = {"admin.enableServer": "false", "4lw.commands.whitelist": "*", "maxSessionTimeout": 600_000, "initLimit": 10}
 RECONFIG = {**SETTINGS, "reconfigEnabled": "true", "DigestAuthenticationProvider.superDigest": zk.digest("super:secret")}
 THREE = "".join(f"server.{n}=127.0.0.{n}:2888:3888\n" for n in (1, 2, 3))  # Used only with --check-config. These servers are never started.
 
 
-class FileServer(Server):
+class ZooCfgServer(Server):
     greeting_seconds = PATIENCE_SECONDS
     role = "participant"
 
@@ -57,7 +59,7 @@ class FileServer(Server):
     def leads(self):
         return monitor(self).get("server_state") == "leader"
 
-    def ask(self, request, login=True):
+    def call(self, request, login=True):
         """Sends `request` and returns the reply. Retries while another reconfig is in progress, or if an election closes the connection."""
         def attempt():
             with self.connect() as client:
@@ -70,37 +72,37 @@ class FileServer(Server):
     def await_config(self, members):
         """Waits until /zookeeper/config lists exactly `members`, and returns the configuration's version."""
         def attempt():
-            *lines, version = self.ask(zk.get_data("/zookeeper/config")).value[0].decode().split("\n")
+            *lines, version = self.call(zk.get_data("/zookeeper/config")).value[0].decode().split("\n")
             return lines == [member.line for member in members] and int(version.removeprefix("version="), 16)
         return wait_for(f"{[member.line for member in members]} in /zookeeper/config", attempt)
 
     def change(self, request, members):
-        wait_for(f"{request} to be done", lambda: self.ask(request).error == Error.OK)
+        wait_for(f"{request} to be done", lambda: self.call(request).error == Error.OK)
         return self.await_config(members)
 
 
-class FromFiles(Quorate):
-    server = FileServer
+class ZooCfgEnsemble(Quorate):
+    server = ZooCfgServer
 
-    def newcomer(self, role="participant"):
-        self.members.append(FileServer(self, len(self.members)))
+    def add_server(self, role="participant"):
+        self.members.append(ZooCfgServer(self, len(self.members)))
         self.members[-1].role = role
         return self.members[-1]
 
-    def await_figures(self, **figures):
-        wait_for(f"a leader with {figures}", lambda: {(key, str(value)) for key, value in figures.items()} <= monitor(self.leader()).items())
+    def await_metrics(self, **metrics):
+        wait_for(f"a leader with {metrics}", lambda: {(key, str(value)) for key, value in metrics.items()} <= monitor(self.leader()).items())
 
 
-def says(outcome, status, *words):
+def expect(outcome, status, *words):
     assert outcome[0] == status and all(word in outcome[1] for word in words), f"{words}: {outcome}"
 
 
 def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
-    with FromFiles(1, start=False) as servers:
+    with ZooCfgEnsemble(1, start=False) as servers:
         member = servers.members[0]
         plain = "dataDir=DIR\nclientPort=2181\n" + THREE
         expected = member.check(plain)
-        says(expected, 0, "member n1, of ", "ZooKeeper on 0.0.0.0:2181", "peers on 127.0.0.1:2888", "DIR/quorate", "no admin port")
+        expect(expected, 0, "member n1, of ", "ZooKeeper on 0.0.0.0:2181", "peers on 127.0.0.1:2888", "DIR/quorate", "no admin port")
         assert "etcd on" not in expected[1]
         (member.data_dir / "dynamic").write_text(THREE.replace("3888", "3888:participant;2181"))
         for text in ["\ufeff" + plain.replace("\n", "\r\n"), plain.replace("\n", "\r"), plain.replace("=", " : "), plain.replace("=", "\t"),
@@ -110,10 +112,10 @@ def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
                      plain + "group.1=1\ngroup.2=2\ngroup.3=3\nweight.1=9", plain + "group.1=1:2:3\nweight.1=3\nweight.2=2\nweight.3=2",
                      plain + "server.4=[::1]:1:2\ngroup.1=1:2:3:4\nweight.4=0", plain + "snapCount=5\naudit.enable=false"]:
             same((text, member.check(text)), (text, expected))
-        says(member.check(plain, "--zookeeper", "clientPort=7,myid=2,peerPortOffset=10"), 0, "member n2", "0.0.0.0:7", "127.0.0.2:2898")
-        says(member.check(plain, "--data-dir", "quorate.data", "--listen-zookeeper", "[::1]:9"), 0, " quorate.data", "on [::1]:9")
-        says(member.check(plain, "--initial-cluster", "n1=127.0.0.1:5,n2=127.0.0.1:6"), 0, "peers on 127.0.0.1:5")
-        says(member.check(plain.replace("127.0.0.1", "0.0.0.0")), 0, "peers on 0.0.0.0:2888")
+        expect(member.check(plain, "--zookeeper", "clientPort=7,myid=2,peerPortOffset=10"), 0, "member n2", "0.0.0.0:7", "127.0.0.2:2898")
+        expect(member.check(plain, "--data-dir", "quorate.data", "--listen-zookeeper", "[::1]:9"), 0, " quorate.data", "on [::1]:9")
+        expect(member.check(plain, "--initial-cluster", "n1=127.0.0.1:5,n2=127.0.0.1:6"), 0, "peers on 127.0.0.1:5")
+        expect(member.check(plain.replace("127.0.0.1", "0.0.0.0")), 0, "peers on 0.0.0.0:2888")
         for more, why in [("tickTime=2s", "zoo.cfg:6: tickTime"), ("server.4=a:1", "zoo.cfg:6: server.4"), ("server.x=a:1:2", "server.x"),
                           ("server.4=a:1:2:judge", "server.4"), ("server.1=a:1:2;2182", "clientPort"), ("myid=9", "no server.9"),
                           ("group.1=1:2:3\nweight.2=5", "weight.2"), ("group.1=1:2\ngroup.2=3", "majority"), ("group.1=1:2", "no group"),
@@ -121,12 +123,12 @@ def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
                           ("admin.forceHttps=true", "admin.forceHttps"), ("quorum.auth.serverRequireSasl=true", "serverRequireSasl"),
                           ("dataDir=DIR/none", "none/myid"), ("dataDir=", "no dataDir"), ("clientPort=0", "no port"),
                           ("dynamicConfigFile=DIR", "cannot read DIR")]:
-            says(member.check(plain + more), 2, why)
-        says(member.check(plain, "--zookeeper", "tikTime=1"), 2, "tikTime: no such setting")
+            expect(member.check(plain + more), 2, why)
+        expect(member.check(plain, "--zookeeper", "tikTime=1"), 2, "tikTime: no such setting")
 
 
 def existing_zookeeper_data_is_reported_and_left_unchanged():
-    with FromFiles(1, RECONFIG, start=False) as servers:
+    with ZooCfgEnsemble(1, RECONFIG, start=False) as servers:
         member = servers.members[0]
         old = member.data_dir / "version-2"
         old.mkdir(parents=True)
@@ -135,8 +137,8 @@ def existing_zookeeper_data_is_reported_and_left_unchanged():
         assert "awaitImport=true" in member.log_text() and not (member.data_dir / "quorate").exists()
         member.start("--zookeeper", "awaitImport=false").connect().ok(zk.create("/kept"))
         member.kill()
-        same(member.start().ask(zk.exists("/kept")).error, Error.OK)
-        same(member.ask(zk.reconfig(None, "1")).error, Error.UNIMPLEMENTED)
+        same(member.start().call(zk.exists("/kept")).error, Error.OK)
+        same(member.call(zk.reconfig(None, "1")).error, Error.UNIMPLEMENTED)
         assert "tickTime=3000\nmaxClientCnxns=60\n" in zk.word(member.address, "conf") and "passed over: initLimit" in member.log_text()
         same({file.name: file.read_text() for file in old.iterdir()}, {"log.1": "ZKLG"})
         member.kill()
@@ -148,19 +150,20 @@ def existing_zookeeper_data_is_reported_and_left_unchanged():
 
 def config_znode_follows_membership_changes():
     """Several of the nodes use AdminServer's default port, and must run although only one can bind it."""
-    with FromFiles(3, {**SETTINGS, "peerPortOffset": 1000, "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1"}, start=False) as servers:
+    with ZooCfgEnsemble(3, {**SETTINGS, "peerPortOffset": 1000, "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1"},
+                        start=False) as servers:
         first, second, third = servers.members
-        observer, another = servers.newcomer("observer").start(), servers.newcomer("observer").start()
+        observer, another = servers.add_server("observer").start(), servers.add_server("observer").start()
         elsewhere = f"127.0.0.1:{free_ports(1)[0]}"
         first.start("--listen-etcd", first.etcd, "--zookeeper", f"admin.serverPort={first.admin.split(':')[1]}")
         second.start()
         third.start("--listen-zookeeper", elsewhere).address = elsewhere
         observer.await_config(servers.members)
-        servers.await_figures(synced_followers=2, synced_observers=2, quorum_size=3)
+        servers.await_metrics(synced_followers=2, synced_observers=2, quorum_size=3)
         wait_for("the observer to say so", lambda: "Mode: observer\n" in zk.word(observer.address, "srvr"))
         voters = wait_for("the voters", lambda: json.loads(get(first.admin, "/commands/voting_view")).get("current_config"))
         same((list(voters), voters["2"]["client_address"]), (["1", "2", "3"], second.address))
-        same(first.ask(zk.reconfig(None, "4")).error, Error.RECONFIG_DISABLED)
+        same(first.call(zk.reconfig(None, "4")).error, Error.RECONFIG_DISABLED)
 
         def removed():
             subprocess.run([cluster.QUORATE, "member", "remove", "n4", "--endpoints", first.etcd], capture_output=True, timeout=PATIENCE_SECONDS)
@@ -170,23 +173,23 @@ def config_znode_follows_membership_changes():
 
 
 def reconfig_changes_the_members():
-    with FromFiles(3, RECONFIG) as servers:
+    with ZooCfgEnsemble(3, RECONFIG) as servers:
         first, second, third = servers.members
         version = first.await_config(servers.members)
-        fourth, fifth = servers.newcomer(), servers.newcomer("observer")
+        fourth, fifth = servers.add_server(), servers.add_server("observer")
         for request, error in [(zk.reconfig("nonsense", None, None, version + 1), Error.BAD_VERSION), (zk.reconfig("nonsense"), Error.BAD_ARGUMENTS),
                                (zk.reconfig(fourth.line.split(";")[0]), Error.BAD_ARGUMENTS), (zk.reconfig(None, "x"), Error.BAD_ARGUMENTS),
                                (zk.reconfig(None, "2,3"), Error.BAD_ARGUMENTS), (zk.reconfig(None, None, "a=b"), Error.BAD_ARGUMENTS),
                                (zk.reconfig(fourth.line, "2,3"), Error.NEW_CONFIG_NO_QUORUM), (zk.reconfig(fifth.line), Error.NO_AUTH)]:
-            same((request, first.ask(request, login=False).error), (request, error))
-        same(first.ask(zk.reconfig(third.line.replace("participant", "observer"))).error, Error.BAD_ARGUMENTS)
+            same((request, first.call(request, login=False).error), (request, error))
+        same(first.call(zk.reconfig(third.line.replace("participant", "observer"))).error, Error.BAD_ARGUMENTS)
         same(first.await_config([first, second, third]), version)
-        first.ask(zk.create("/kept", b"all along"))
+        first.call(zk.create("/kept", b"all along"))
 
         wait_for("the joiner to wait", fourth.starts_as_joiner)
         assert second.change(zk.reconfig(f"{fourth.line}, {fifth.line}"), servers.members) > version
         fifth.start()
-        servers.await_figures(synced_followers=3, synced_observers=1)
+        servers.await_metrics(synced_followers=3, synced_observers=1)
 
         fifth.role = "participant"
         third.kill()
@@ -195,17 +198,17 @@ def reconfig_changes_the_members():
             gone.process.wait(PATIENCE_SECONDS)
         fourth.kill()
         fourth.start().await_config([fourth, fifth])  # The node restarts from an outdated zoo.cfg.
-        same(fifth.ask(zk.get_data("/kept")).value[0], b"all along")
+        same(fifth.call(zk.get_data("/kept")).value[0], b"all along")
 
 
 def single_node_grows_to_three_by_reconfig_and_then_leaves():
-    with FromFiles(1, {**RECONFIG, "standaloneEnabled": "false"}) as servers:
+    with ZooCfgEnsemble(1, {**RECONFIG, "standaloneEnabled": "false"}) as servers:
         first = servers.members[0]
         first.await_config([first])
-        second, third = servers.newcomer().start("--join"), servers.newcomer().start("--join")
+        second, third = servers.add_server().start("--join"), servers.add_server().start("--join")
         version = first.change(zk.reconfig(f"{second.line},{third.line}"), servers.members)
-        servers.await_figures(synced_followers=2)
-        first.ask(zk.set_acl("/zookeeper/config", zk.OPEN))
+        servers.await_metrics(synced_followers=2)
+        first.call(zk.set_acl("/zookeeper/config", zk.OPEN))
         with first.connect() as client:
             data, stat = client.ok(zk.reconfig(None, "1", None, version))
         same((data.decode(), stat.version), (f"{second.line}\n{third.line}\nversion={stat.mzxid:x}", -1))
@@ -215,10 +218,10 @@ def single_node_grows_to_three_by_reconfig_and_then_leaves():
 
 def one_of_three_concurrent_reconfigs_wins_and_kazoo_can_reconfigure():
     from kazoo.client import KazooClient  # Only the slow tests run in Debian's Python, which has Kazoo.
-    with FromFiles(3, RECONFIG, flags=["--election-timeout", "5s"]) as servers:
+    with ZooCfgEnsemble(3, RECONFIG, flags=["--election-timeout", "5s"]) as servers:
         voters = list(servers.members)
         version = voters[0].await_config(voters)
-        clients, rivals = [member.connect() for member in voters], [servers.newcomer("observer") for _ in voters]
+        clients, rivals = [member.connect() for member in voters], [servers.add_server("observer") for _ in voters]
         for client in clients:
             client.ok(zk.add_auth("digest", b"super:secret"))
         for client, rival in zip(clients, rivals):

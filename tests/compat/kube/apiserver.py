@@ -3,31 +3,15 @@
 Bodies and order are those of its etcd3 store: optimistic transactions on mod revisions, lists in pages at a pinned revision, watches
 from a list's revision with previous values, progress on demand, and the compaction that several servers compete for.
 """
-import pathlib
 import queue
-import subprocess
-import sys
-import tempfile
 import threading
 import time
 
 import grpc
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
+from harness.etcd.messages import rpc
+
 PATIENCE_SECONDS = 120
-
-
-def load_messages():
-    """etcd's messages, made from proto/ by protoc."""
-    folder = tempfile.mkdtemp(prefix="quorate-kube-")
-    subprocess.run(["protoc", f"--python_out={folder}", f"-I{ROOT / 'proto'}", "etcd/kv.proto", "etcd/auth.proto", "etcd/rpc.proto"], check=True)
-    pathlib.Path(folder, "etcd/__init__.py").touch()  # or a package of that name, where one is installed, is taken
-    sys.path.insert(0, folder)
-    from etcd import rpc_pb2  # noqa: PLC0415: made just now
-    return rpc_pb2
-
-
-rpc = load_messages()
 UNARY = {"Range": "KV", "Put": "KV", "DeleteRange": "KV", "Txn": "KV", "Compact": "KV", "LeaseGrant": "Lease", "LeaseRevoke": "Lease",
          "LeaseTimeToLive": "Lease", "Status": "Maintenance"}
 ANSWERS = {"Compact": "CompactionResponse"}

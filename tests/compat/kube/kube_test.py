@@ -6,7 +6,6 @@ Usage: kube_test.py [--show] [case...]
 """
 import argparse
 import os
-import pathlib
 import re
 import sys
 import threading
@@ -18,10 +17,8 @@ except ImportError:
     print("python3-grpcio is not installed (tools/install-packages test)")
     sys.exit(77)
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-
-from apiserver import ApiServer, rpc, wait_until  # noqa: E402
-from targets import difference, side_by_side, targets  # noqa: E402
+from apiserver import ApiServer, rpc, wait_until
+from harness.etcd.targets import difference, side_by_side, targets
 
 
 def create_update_and_delete_by_mod_revision(k):

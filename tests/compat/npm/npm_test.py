@@ -5,48 +5,16 @@ The client is installed once, as package-lock.json has it, into build/compat-npm
 Usage: npm_test.py [--show] [case...]
 """
 import argparse
-import fcntl
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 
+from harness.etcd.targets import difference, side_by_side, targets
+from harness.npm import INSTALLED, install
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-
-from targets import ROOT, difference, side_by_side, targets  # noqa: E402
-
-INSTALLED = ROOT / "build/compat-npm"
-INSTALL_SECONDS = 300
 RUN_SECONDS = 300
-
-
-def install():
-    """Whether the packages are there; installed again when the lock file has changed."""
-    if not shutil.which("node") or not shutil.which("npm"):
-        return False
-    INSTALLED.parent.mkdir(exist_ok=True)
-    with open(INSTALLED.with_suffix(".lock"), "w") as one_at_a_time:
-        fcntl.flock(one_at_a_time, fcntl.LOCK_EX)
-        return install_now()
-
-
-def install_now():
-    lock = HERE / "package-lock.json"
-    if (INSTALLED / "installed.json").exists() and (INSTALLED / "installed.json").read_bytes() == lock.read_bytes():
-        return True
-    shutil.rmtree(INSTALLED, ignore_errors=True)
-    INSTALLED.mkdir(parents=True)
-    for name in ("package.json", "package-lock.json"):
-        shutil.copy(HERE / name, INSTALLED)
-    done = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=INSTALLED, capture_output=True, text=True,
-                          timeout=INSTALL_SECONDS)
-    if done.returncode != 0:
-        print(done.stderr)
-        return False
-    shutil.copy(lock, INSTALLED / "installed.json")
-    return True
 
 
 def transcript(target, cases):

@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""Compares the quorate binary, invoked as etcdctl or etcdutl, with the real etcdctl.
+
+Both programs run the same commands, each against its own Quorate cluster. The cases come from etcdctl_test.py and client_cases.py. Standard
+output, standard error and exit status must be equal, except for the differences in MASKS and comparable().
+
+Usage: etcdctl_replacement_test.py [--all] [--nodes N] [--show] [case...]
+"""
+import argparse
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import time
+import types
+
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, wait_for
+from harness.etcd.targets import QUICK_PASSWORDS, Target, difference, side_by_side
+import auth_cases
+import client_cases
+import kv_cases
+import live_cases
+from console import ENVIRONMENT, Console
+
+MASKS = [
+    (r'^\{"level":.*\n', "", "log lines of the Go client"),
+    (r"^\S+ \S+ [WC] \| .*\n", "", "older log lines of the Go client"),
+    (r"^API version: 3\.\d+$", "API version: 3", "which etcd it says it is"),
+    (r"^NAME:\n\t(\S+)[\s\S]*?-w, --write-out[^\n]*\n\n?", r"(usage of \1)\n",
+     "its explanations are Quorate's own: see help_has_every_command_and_flag_of_the_real_etcdctl"),
+    (r'"key":"bS[89][^"]*"', '"key":"OF A LOCK"', "m/ and the lease's id, in base64"),
+    (r"Usage:\n +(get|put|del) [\s\S]*?\n\n(?=Error)", "", "what cobra says of a line of a transaction"),
+]
+# QUICK runs by default. --all adds the other cases of etcdctl_test.py, except those in LEFT_OUT. These test the server, are slow, or hit a
+# bug in the real etcdctl, which truncates single-quoted words.
+QUICK = client_cases.CASES + [kv_cases.put_and_get, live_cases.leases, auth_cases.roles, live_cases.members, live_cases.endpoint_reports]
+LEFT_OUT = {"many_keys", "big_values", "get_sorted_with_equal_values", "txn_size_limit", "watch_a_long_history", "passwords_of_any_length",
+            "txn_every_compare", "txn_operations"}
+
+
+class MaskingConsole(Console):
+    """A Console that runs the given program and applies MASKS to the output of each command."""
+
+    def __init__(self, target, program, nowhere):
+        super().__init__(target, is_etcd=False)
+        self.program, self.nowhere = program, types.SimpleNamespace(etcd=nowhere)
+
+    def member(self, on=None):
+        return self.nowhere if on == "nowhere" else super().member(on)
+
+    def record(self, title, out, err, status, report=False):
+        for pattern, replacement, _ in MASKS:
+            out, err = (re.sub(pattern, replacement, text, flags=re.MULTILINE) for text in (out, err))
+        super().record(title, out, err, status, report)
+
+
+def comparable(real, ours):
+    """Returns both transcripts as strings, without the known differences.
+
+    Commands that crash the real etcdctl are dropped. So are two differences between etcdctl 3.4 and 3.5: version 3.5 prints healthy
+    endpoints on standard output, and applies --hex to the member list.
+    """
+    assert len(real) == len(ours), (len(real), len(ours))
+    real = [re.sub(r"^stderr: (?=.* is healthy)", "", one, flags=re.MULTILINE) for one in real]
+    kept = [(a, b) for a, b in zip(real, ours) if "(the client panics here)" not in a and not a.startswith("$ member list --hex -w json")]
+    return "".join(a for a, _ in kept), "".join(b for _, b in kept)
+
+
+def names_in(folder):
+    for name in ("etcdctl", "etcdutl"):
+        os.symlink(QUORATE, folder / name)
+    return str(folder / "etcdctl"), str(folder / "etcdutl")
+
+
+def run(*words, **environment):
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_SECONDS, env={**ENVIRONMENT, **environment})
+    return done.returncode, done.stdout, done.stderr
+
+
+def help_has_every_command_and_flag_of_the_real_etcdctl(program, utility, target):
+    """The help of each command has the real etcdctl's usage line, and all of its subcommands and flags, with the same defaults."""
+    def flags(text):
+        return set(re.findall(r"^ +(?:-\w, )?(--[\w-]+\S*)", text, flags=re.MULTILINE))
+
+    def commands(text):
+        return {line.split("\t")[1] for line in text.partition("COMMANDS:\n")[2].partition("\n\n")[0].splitlines()}
+
+    for name in ("", "check perf", "compaction", "defrag", "del", "elect", "endpoint", "endpoint hashkv", "get", "lease keep-alive",
+                 "lease timetolive", "lock", "make-mirror", "member add", "member update", "put", "role grant-permission",
+                 "role revoke-permission", "snapshot restore", "txn", "user add", "user get", "user passwd", "watch"):
+        real, ours = (run(tool, *name.split(), "--help") for tool in (ETCDCTL, program))
+        assert real[0] == ours[0] == 0, name
+        assert re.search(r"USAGE:\n.*\n", real[1])[0] == re.search(r"USAGE:\n.*\n", ours[1])[0], (name, ours)
+        assert flags(real[1]) <= flags(ours[1]), (name, flags(real[1]) - flags(ours[1]))
+        assert commands(real[1]) <= commands(ours[1]), (name, commands(real[1]) - commands(ours[1]))
+
+
+def etcdctl_environment_variables_act_as_flags(program, utility, target):
+    endpoint = target.cluster.members[0].etcd
+    assert run(program, "put", "a", "b", ETCDCTL_ENDPOINTS=endpoint) == (0, "OK\n", "")
+    got = run(program, "get", "a", ETCDCTL_ENDPOINTS="http://" + endpoint, ETCDCTL_WRITE_OUT="fields", ETCDCTL_HEX="x")
+    assert got[1].startswith('"ClusterID" : '), got
+    both = run(program, "--endpoints", endpoint, "get", "a", ETCDCTL_ENDPOINTS=endpoint)
+    assert both[0] == 1 and "conflicting environment variable" in both[2] and "ETCDCTL_ENDPOINTS" in both[2], both
+    assert run(program, "get", "a", ETCDCTL_API="2")[0] == 1 and "ETCDCTL_API" in run(program, "get", "a", ETCDCTL_API="2")[2]
+    assert run(program, "get", "a", ETCDCTL_API="4") == (1, "", "unsupported API version: 4\n")
+    refused = run(program, "--discovery-srv", "example.com", "get", "a")
+    assert refused[0] == 4 and "--endpoints" in refused[2], refused
+
+
+def snapshots_are_interchangeable_with_the_real_etcdctl(program, utility, target):
+    """Both programs report the same status for a snapshot that either one saved, and both restore it. Quorate starts from the result."""
+    endpoint = target.cluster.members[0].etcd
+    run(program, "--endpoints", endpoint, "put", "kept", "yes")
+    folder = pathlib.Path(tempfile.mkdtemp(dir=target.cluster.directory))
+    for number, saver in enumerate((program, ETCDCTL)):
+        file = str(folder / f"{number}.db")
+        saved = run(saver, "--endpoints", endpoint, "snapshot", "save", file)
+        assert saved[:2] == (0, f"Snapshot saved at {file}\n"), saved
+        for form in ("simple", "json", "fields", "table"):
+            outputs = [run(tool, "snapshot", "status", file, "-w", form)[:2] for tool in (ETCDCTL, program, utility)]
+            assert outputs[0][0] == 0 and outputs[0] == outputs[1] == outputs[2], outputs
+    data, other = folder / "restored", folder / "etcds"
+    peer, client = free_ports(2)
+    cluster = ("--name", "r1", "--initial-cluster", f"r1=http://127.0.0.1:{peer}", "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
+               "--initial-cluster-token", "again", "--skip-hash-check")
+    restored = run(utility, "snapshot", "restore", file, "--data-dir", str(data), *cluster)
+    assert restored == (0, "", ""), restored
+    again = run(program, "snapshot", "restore", file, "--data-dir", str(data), *cluster)
+    assert again[0] == 1 and "not empty" in again[2], again
+    assert run(ETCDCTL, "snapshot", "restore", str(folder / "0.db"), "--data-dir", str(other), *cluster)[0] == 0
+    assert run(utility, "defrag", "--data-dir", str(data))[0] == 0
+    assert run(utility, "defrag", "--data-dir", str(other))[0] == 1
+    assert run(utility, "backup", "--data-dir", str(data))[0] == 4
+    assert run(utility, "snapshot", "restore", file)[2].startswith('Error: required flag(s) "data-dir" not set\nUsage:\n')
+    server = subprocess.Popen([QUORATE, "serve", "--name", "r1", "--data-dir", str(data), "--listen-etcd", f"127.0.0.1:{client}",
+                               "--listen-peer", f"127.0.0.1:{peer}"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        wait_for("the restored member", lambda: run(program, "--endpoints", f"127.0.0.1:{client}", "get", "kept")[1] == "kept\nyes\n")
+    finally:
+        server.kill()
+        server.wait()
+
+
+OWN = [help_has_every_command_and_flag_of_the_real_etcdctl, etcdctl_environment_variables_act_as_flags,
+       snapshots_are_interchangeable_with_the_real_etcdctl]
+
+
+def compare(case, tools, show):
+    """Runs `case` on both targets, and compares the transcripts and final revisions. `tools` maps each target to its program."""
+    def run_case(target):
+        console = MaskingConsole(target.cluster, tools[target], f"127.0.0.1:{free_ports(1)[0]}")
+        try:
+            case(console)
+        finally:
+            console.close()
+        console.program = ETCDCTL
+        return console.transcript, console.clean()
+
+    results = side_by_side(run_case, list(tools))
+    real, ours = (results[target] for target in tools)
+    texts = comparable(real[0], ours[0])
+    if show:
+        print(texts[0])
+    wrong = difference(("etcdctl", texts[0]), ("Quorate's", texts[1]))
+    assert not wrong, wrong
+    assert real[1] == ours[1], f"revisions differ: {real[1]}, {ours[1]}"
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--nodes", type=int, default=1)
+    parser.add_argument("--all", action="store_true", help="every case")
+    parser.add_argument("--show", action="store_true", help="print the real one's transcript of each case")
+    parser.add_argument("cases", nargs="*")
+    arguments = parser.parse_args()
+    protocol = os.environ.get("QUORATE_PROTOCOL", "raft")
+    targets = [Target(name, lambda: Cluster(arguments.nodes, protocol, flags=QUICK_PASSWORDS), False) for name in ("etcdctl", "Quorate's")]
+    cases = OWN + QUICK
+    if arguments.all or arguments.cases:
+        more = kv_cases.CASES + live_cases.CASES + auth_cases.CASES + (live_cases.CLUSTER_CASES if arguments.nodes > 1 else [])
+        cases += [case for case in more if case not in QUICK and case.__name__ not in LEFT_OUT]
+    failed = 0
+    with tempfile.TemporaryDirectory() as folder:
+        program, utility = names_in(pathlib.Path(folder))
+        try:
+            for case in cases:
+                if arguments.cases and case.__name__ not in arguments.cases:
+                    continue
+                begun = time.monotonic()
+                try:
+                    side_by_side(lambda target: target.start(), [target for target in targets if not target.alive()])
+                    if case in OWN:
+                        case(program, utility, targets[0])
+                        targets[0].stop()  # Both clusters restart empty, so that their revisions are equal again.
+                        targets[1].stop()
+                    else:
+                        compare(case, dict(zip(targets, (ETCDCTL, program))), arguments.show)
+                    print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
+                except Exception as error:  # noqa: BLE001: a case may fail in any way
+                    failed += 1
+                    print(f"FAIL  {case.__name__}: {error}", flush=True)
+                    for target in targets:
+                        target.stop()
+        finally:
+            for target in targets:
+                target.stop()
+    sys.exit(1 if failed else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,23 @@
+"""The Python modules that the suites in tests/, the benchmarks in bench/ and the scripts in tools/ share.
+
+    cluster         starts Quorate processes, waits for conditions, and runs a suite's cases
+    spaces          a cluster whose nodes have separate addresses, with helpers for spaces
+    catch_up        makes a member fall behind the log
+    certificates    a certificate authority
+    checksums       CRC-32C, for tests that forge files and frames
+    sanitizers      collects the sanitizers' reports
+    daemons         runs third-party programs, such as Patroni
+    databases       runs PostgreSQL and MariaDB
+    npm             installs the JavaScript clients
+    etcd/, zookeeper/, consul/
+                    the real servers, and minimal clients for their protocols
+    formats/        writes and reads every kind of state, for the golden files
+    mutants/        the parts of tools/mutants
+    bench/          the servers and measurements of the benchmarks
+
+Python searches a script's own folder for imports. Each folder whose scripts use this package has a symbolic link `harness` to it, so
+every script runs from any directory without PYTHONPATH. A new folder needs one too: `ln -s ../harness tests/FOLDER/harness`. A module
+that is imported through such a link must call resolve() before it derives a path from __file__.
+
+A module that only one folder uses stays in that folder. A suite never imports from another folder of suites.
+"""

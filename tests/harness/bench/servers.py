@@ -1,0 +1,255 @@
+"""Servers to measure: started side by side on this machine, found healthy, asked who leads, cut off from each other. For the scripts of
+bench/ and tools/run-bench; standard library only."""
+import json
+import os
+import pathlib
+import platform
+import re
+import socket
+import subprocess
+import sys
+import threading
+import time
+import urllib.request
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/quorate"))
+ETCD = ROOT / "build/peers/usr/bin/etcd"
+PAGE = ROOT / "docs/reference/performance.md"
+PATIENCE_SECONDS = 60
+
+
+def free_ports(count):
+    sockets = [socket.socket() for _ in range(count)]
+    for s in sockets:
+        s.bind(("127.0.0.1", 0))
+    ports = [s.getsockname()[1] for s in sockets]
+    for s in sockets:
+        s.close()
+    return ports
+
+
+class Cluster:
+    """`with Cluster(...)`: up and healthy inside, ended afterwards. With `wire`, members reach one another through it."""
+
+    def __init__(self, name, nodes, directory, command_of, wire=None):
+        self.name, self.directory, self.processes = name, directory, []
+        ports = free_ports(3 * nodes)
+        self.clients = [f"127.0.0.1:{port}" for port in ports[:nodes]]
+        self.peers = [f"127.0.0.1:{port}" for port in ports[nodes:2 * nodes]]
+        self.admins = [f"127.0.0.1:{port}" for port in ports[2 * nodes:]]
+        self.advertised = [wire.pass_on(peer, self) for peer in self.peers] if wire else self.peers
+        self.commands = [command_of(self, i) for i in range(nodes)]
+
+    def __enter__(self):
+        self.directory.mkdir(parents=True)
+        self.processes = [None] * len(self.commands)
+        for i in range(len(self.commands)):
+            self.start(i)
+        self.wait_healthy()
+        return self
+
+    def start(self, i):
+        with open(self.directory / f"n{i + 1}.log", "ab") as log:
+            self.processes[i] = subprocess.Popen(self.commands[i], stdout=log, stderr=log, cwd=self.directory)
+
+    def wait_healthy(self):
+        end = time.monotonic() + PATIENCE_SECONDS
+        while not all(self.healthy(client) for client in self.clients):
+            if time.monotonic() > end or any(process.poll() is not None for process in self.processes):
+                logs = "".join((self.directory / f"n{i + 1}.log").read_text(errors="replace")[-1500:] for i in range(len(self.commands)))
+                self.__exit__()
+                sys.exit(f"{self.name} did not come up:\n{logs}")
+            time.sleep(0.02)
+
+    def __exit__(self, *_):
+        for process in filter(None, self.processes):
+            process.terminate()
+        for process in filter(None, self.processes):
+            try:
+                process.wait(timeout=PATIENCE_SECONDS)
+            except subprocess.TimeoutExpired:
+                process.kill()
+                process.wait()
+
+    @staticmethod
+    def healthy(client):
+        try:
+            with urllib.request.urlopen(f"http://{client}/health", timeout=5) as answer:
+                return str(json.load(answer).get("health")) == "true"
+        except (OSError, ValueError):
+            return False
+
+    def leader(self):
+        """The number of the member that leads, once all agree."""
+        while True:
+            status = [self.status(client) for client in self.clients]
+            ids = [one["header"]["member_id"] for one in status]
+            if len({one.get("leader") for one in status}) == 1 and status[0].get("leader") in ids:
+                return ids.index(status[0]["leader"])
+            time.sleep(0.02)
+
+    @staticmethod
+    def status(client):
+        request = urllib.request.Request(f"http://{client}/v3/maintenance/status", data=b"{}")
+        with urllib.request.urlopen(request, timeout=5) as answer:
+            return json.load(answer)
+
+    def pids(self):
+        return ",".join(str(process.pid) for process in self.processes)
+
+    def target(self):
+        return f"{self.name}={','.join(self.clients)}@{self.pids()}"
+
+    def resident_mib(self):
+        return sum(memory_mib(process.pid, "VmRSS") for process in self.processes)
+
+
+def memory_mib(pid, field):
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    return int(re.search(rf"^{field}:\s*(\d+) kB", status, re.M)[1]) / 1024
+
+
+class Wire:
+    """Between the members of a cluster: passes their connections on, and can cut one member off as a network does, without a word."""
+
+    def __init__(self):
+        self.cut_off, self.changed = None, threading.Condition()
+
+    def pass_on(self, target, cluster):
+        listener = socket.create_server(("127.0.0.1", 0))
+        threading.Thread(target=self.accept, args=(listener, target, cluster), daemon=True).start()
+        return f"127.0.0.1:{listener.getsockname()[1]}"
+
+    def accept(self, listener, target, cluster):
+        while True:
+            near, address = listener.accept()
+            threading.Thread(target=self.connect, args=(near, address[1], target, cluster), daemon=True).start()
+
+    def connect(self, near, port, target, cluster):
+        ends = {cluster.peers.index(target), caller(port, cluster.processes)}
+        self.wait_until_whole(ends)
+        host, far_port = target.split(":")
+        try:
+            far = socket.create_connection((host, int(far_port)), timeout=5)
+        except OSError:
+            return near.close()
+        far.settimeout(None)
+        for s in (near, far):
+            s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for source, sink in ((near, far), (far, near)):
+            threading.Thread(target=self.carry, args=(source, sink, ends), daemon=True).start()
+
+    def carry(self, source, sink, ends):
+        try:
+            while data := source.recv(65536):
+                self.wait_until_whole(ends)
+                sink.sendall(data)
+        except OSError:
+            pass
+        for s in (source, sink):
+            try:
+                s.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+
+    def wait_until_whole(self, ends):
+        with self.changed:
+            self.changed.wait_for(lambda: self.cut_off not in ends)
+
+    def cut(self, member):
+        """None: nobody is cut off any more."""
+        with self.changed:
+            self.cut_off = member
+            self.changed.notify_all()
+
+
+def caller(port, processes):
+    """The number of the process whose connection comes from `port`."""
+    wanted = f"0100007F:{port:04X}"
+    for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]:
+        fields = line.split()
+        if fields[1] != wanted:
+            continue
+        for i, process in enumerate(processes):
+            try:
+                if any(os.readlink(fd) == f"socket:[{fields[9]}]" for fd in pathlib.Path(f"/proc/{process.pid}/fd").iterdir()):
+                    return i
+            except (OSError, AttributeError):
+                pass  # a descriptor that has gone, a process not yet begun
+    return None
+
+
+def quorate_command(cluster, i):
+    initial = ",".join(f"n{n + 1}={peer}" for n, peer in enumerate(cluster.advertised))
+    command = [str(QUORATE), "serve", "--name", f"n{i + 1}", "--data-dir", f"n{i + 1}",
+               "--listen-etcd", cluster.clients[i], "--listen-admin", cluster.admins[i]]
+    return command + (["--initial-cluster", initial, "--listen-peer", cluster.peers[i]] if len(cluster.peers) > 1 else [])
+
+
+def etcd_command(etcd):
+    def command(cluster, i):
+        initial = ",".join(f"n{n + 1}=http://{peer}" for n, peer in enumerate(cluster.advertised))
+        return [str(etcd), "--name", f"n{i + 1}", "--data-dir", f"n{i + 1}", "--log-level", "error",
+                "--listen-client-urls", f"http://{cluster.clients[i]}", "--advertise-client-urls", f"http://{cluster.clients[i]}",
+                "--listen-peer-urls", f"http://{cluster.peers[i]}", "--initial-advertise-peer-urls", f"http://{cluster.advertised[i]}",
+                "--initial-cluster", initial]
+    return command
+
+
+def etcds():
+    """(name, binary) of Debian's etcd 3.4 and, where QUORATE_PEERS names a folder with one, of a newer one."""
+    found = [ETCD]
+    if os.environ.get("QUORATE_PEERS"):
+        found.append(pathlib.Path(os.environ["QUORATE_PEERS"]) / "etcd/etcd")
+    for binary in found:
+        if not os.access(binary, os.X_OK):
+            print(f"{binary} is not there; `make bench` unpacks etcd 3.4, QUORATE_PEERS must name a folder with etcd/etcd", file=sys.stderr)
+            sys.exit(2)
+    return [(version_of(binary), binary) for binary in found]
+
+
+def version_of(etcd):
+    done = subprocess.run([str(etcd), "--version"], capture_output=True, text=True)
+    return done.stdout.splitlines()[0].replace("etcd Version:", "etcd") if done.returncode == 0 and done.stdout else "etcd"
+
+
+def commit():
+    return subprocess.run(["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"], capture_output=True, text=True).stdout.strip()
+
+
+def machine():
+    model = next((line.split(":", 1)[1].strip() for line in pathlib.Path("/proc/cpuinfo").read_text().splitlines()
+                  if line.startswith("model name")), platform.machine())
+    memory = next(int(line.split()[1]) for line in pathlib.Path("/proc/meminfo").read_text().splitlines() if line.startswith("MemTotal:"))
+    device = subprocess.run(["df", "--output=fstype", str(ROOT)], capture_output=True, text=True).stdout.split()[-1:]
+    return (f"{os.cpu_count()} CPUs ({model}), {memory / 2**20:.0f} GiB of memory, Linux {platform.release()}, "
+            f"data on {device[0] if device else 'an unknown file system'}")
+
+
+def sync_microseconds(directory):
+    """The median time of a 200-byte append and fdatasync here: what a lone write cannot beat."""
+    times = []
+    with open(directory / "sync-probe", "wb", buffering=0) as file:
+        for _ in range(200):
+            file.write(b"x" * 200)
+            begun = time.perf_counter()
+            os.fdatasync(file.fileno())
+            times.append(time.perf_counter() - begun)
+    os.remove(directory / "sync-probe")
+    return sorted(times)[len(times) // 2] * 1e6
+
+
+def without_targets(text):
+    """Returns `text` without the final "target" and "met" columns of its tables. The scripts print them, but the manual omits them."""
+    lines, has_targets = [], False
+    for line in text.split("\n"):
+        has_targets = line.endswith("| target | met |") or (has_targets and line.startswith("|"))
+        lines.append(line.rsplit("|", 3)[0] + "|" if has_targets else line)
+    return "\n".join(lines)
+
+
+def write_section(begin, end, text):
+    """Puts `text` between two marks of docs/reference/performance.md."""
+    before, rest = PAGE.read_text().split(begin, 1)
+    PAGE.write_text(f"{before}{begin}\n\n{without_targets(text)}\n\n{end}{rest.split(end, 1)[1]}")

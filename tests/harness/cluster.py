@@ -1,0 +1,323 @@
+"""Real `quorate serve` processes for the tests: start, kill, restart, wait for a condition. Standard library only."""
+import contextlib
+import functools
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import resource
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import traceback
+import urllib.request
+
+from harness import sanitizers
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
+ETCDCTL = os.environ.get("QUORATE_ETCDCTL", str(ROOT / "build/peers/usr/bin/etcdctl"))
+PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")
+OTHER_PROTOCOLS = [protocol for protocol in ("raft", "paxos", "zab") if protocol != PROTOCOL]
+SANITIZER_FLAGS = sanitizers.flags_of(QUORATE)  # empty for an ordinary build
+REPORTS = sanitizers.Reports(ROOT / "tools/tsan.supp") if SANITIZER_FLAGS else None
+PATIENCE_SECONDS = 360 if SANITIZER_FLAGS else 120  # for a condition that must come true; generous because the machine may be busy
+PATIENT_ETCDCTL = ("--dial-timeout=30s", "--command-timeout=30s")  # for what must succeed: its own limits are 2 s and 5 s
+
+
+class CommandFailed(AssertionError):
+    """Ends a test; within wait_for it means "not yet"."""
+
+
+class Skipped(Exception):
+    """Ends a test that cannot run on this machine. `make test` fails unless tests/allowed_skips.txt names the test."""
+
+
+class Ports:
+    """A block of ports that this process has to itself among all tests on this machine, below those that the kernel gives to outgoing
+    connections. Whoever holds the block's name, an abstract unix socket, has it; it is given back when the process ends, however it ends."""
+
+    FIRST, BLOCK, BLOCKS = 10_000, 200, 110
+    lock = threading.Lock()  # threads that began together would each take a block, and all but one give it back
+
+    def __init__(self):
+        self.name = socket.socket(socket.AF_UNIX)
+        for block in range(self.BLOCKS):
+            try:
+                self.name.bind(f"\0quorate-test-ports-{block}")
+            except OSError:
+                continue
+            first = self.FIRST + block * self.BLOCK
+            self.next = itertools.cycle(range(first, first + self.BLOCK))
+            return
+        raise AssertionError("every block of ports is taken")
+
+    def take(self):
+        for _ in range(self.BLOCK):
+            port = next(self.next)
+            with socket.socket() as s:
+                try:
+                    s.bind(("127.0.0.1", port))
+                    return port
+                except OSError:
+                    pass  # somebody else's, or a connection on it ended a moment ago
+        raise AssertionError("every port of this test's block is in use")
+
+
+@functools.cache
+def ports():
+    return Ports()
+
+
+def free_ports(count):
+    """Ports that nobody has, all different."""
+    with Ports.lock:
+        return [ports().take() for _ in range(count)]
+
+
+def wait_for(what, condition):
+    """Waits until condition() is true; fails with `what` when it does not become true."""
+    end = time.monotonic() + PATIENCE_SECONDS
+    last = None
+    while time.monotonic() < end:
+        try:
+            result = condition()
+            if result:
+                return result
+        except (OSError, subprocess.SubprocessError, ValueError, http.client.HTTPException, CommandFailed) as error:
+            last = error
+        time.sleep(0.05)
+    raise AssertionError(f"gave up waiting for {what}" + (f": {last}" if last else ""))
+
+
+class Proxy:
+    """Passes the connections to one peer address on, until they are cut; it goes on to accept new ones."""
+
+    def __init__(self, target):
+        self.target = target
+        self.lock, self.open, self.closed = threading.Lock(), set(), False
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while not self.closed:
+            try:
+                near, _ = self.listener.accept()
+            except OSError:
+                return
+            try:
+                host, port = self.target.split(":")
+                far = socket.create_connection((host, int(port)), timeout=5)
+                far.settimeout(None)
+                for s in (near, far):
+                    s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            except OSError:
+                near.close()
+                continue
+            with self.lock:
+                self.open |= {near, far}
+            for source, sink in ((near, far), (far, near)):
+                threading.Thread(target=self.carry, args=(source, sink), daemon=True).start()
+
+    def carry(self, source, sink):
+        try:
+            while data := source.recv(65536):
+                sink.sendall(data)
+        except OSError:
+            pass
+        self.end([source, sink])
+
+    def end(self, sockets):
+        with self.lock:
+            self.open -= set(sockets)
+        for s in sockets:
+            try:
+                s.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+            s.close()
+
+    def cut(self):
+        with self.lock:
+            sockets = list(self.open)
+        self.end(sockets)
+
+    def close(self):
+        self.closed = True
+        self.listener.close()
+        self.cut()
+
+
+class Member:
+    def __init__(self, cluster, index, ports):
+        self.cluster, self.name = cluster, f"n{index + 1}"
+        self.etcd, self.peer, self.admin = (f"127.0.0.1:{port}" for port in ports)
+        self.also_listens = []  # further addresses for clients, as --listen-etcd takes them
+        self.data_dir = cluster.directory / self.name
+        self.log = cluster.directory / f"{self.name}.log"
+        self.process = None
+        self.proxy = None
+        self.binary = QUORATE
+        self.open_files_max = None  # None: as many as the test itself
+
+    @property
+    def advertised(self):
+        return self.proxy.address if self.proxy else self.peer
+
+    def start(self, *extra):
+        command = [self.binary, "serve", "--name", self.name, "--data-dir", str(self.data_dir), "--protocol", self.cluster.protocol,
+                   "--listen-etcd", ",".join([self.etcd, *self.also_listens]), "--listen-admin", self.admin, *self.cluster.flags, *extra]
+        if self.cluster.size > 1:
+            command += ["--initial-cluster", ",".join(f"{m.name}={m.advertised}" for m in self.cluster.members)]
+        if self.proxy:
+            command += ["--listen-peer", self.peer]
+        with open(self.log, "ab") as log:
+            limit = self.open_files_max
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, preexec_fn=limit and (
+                lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))))
+        return self
+
+    def kill(self, how=signal.SIGKILL):
+        self.process.send_signal(how)
+        self.process.wait(timeout=PATIENCE_SECONDS)
+
+    def healthy(self):
+        with urllib.request.urlopen(f"http://{self.etcd}/health", timeout=10) as answer:
+            return json.load(answer).get("health") == "true"
+
+    def status(self):
+        """What `quorate status` says of this member."""
+        done = subprocess.run([QUORATE, "status", "--json", "--endpoints", self.etcd], capture_output=True, text=True,
+                              timeout=PATIENCE_SECONDS)
+        return json.loads(done.stdout.strip().rpartition("\n")[2])
+
+    def metric(self, name):
+        with urllib.request.urlopen(f"http://{self.admin}/metrics", timeout=10) as answer:
+            for line in answer.read().decode().splitlines():
+                if line.startswith(name + " "):
+                    return float(line.split()[1])
+        raise ValueError(f"no metric {name}")
+
+    def log_text(self):
+        return self.log.read_text(errors="replace")
+
+    def resident_bytes(self):
+        for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
+            if line.startswith("VmRSS:"):
+                return int(line.split()[1]) * 1024
+        raise ValueError("no VmRSS")
+
+
+class Cluster:
+    """`with Cluster(3) as cluster:` starts it and waits until it is healthy; everything is killed and removed at the end."""
+
+    def __init__(self, size, protocol=PROTOCOL, start=True, flags=(), proxies=False):
+        self.size, self.protocol, self.start_all, self.flags = size, protocol, start, flags
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-test-"))
+        self.members = []
+        for index in range(size):
+            self.members.append(Member(self, index, free_ports(3)))
+            if proxies:
+                self.members[index].proxy = Proxy(self.members[index].peer)
+
+    def __enter__(self):
+        if self.start_all:
+            for member in self.members:
+                member.start()
+            self.wait_healthy()
+        return self
+
+    def __exit__(self, kind, *_):
+        ended = {member.name: member.process.poll() for member in self.members if member.process}
+        for member in self.members:
+            if member.process and member.process.poll() is None:
+                member.process.kill()
+                member.process.wait()
+            if member.proxy:
+                member.proxy.close()
+        if kind:
+            print(f"---- exit statuses: {ended}", file=sys.stderr)
+            for member in self.members:
+                if member.log.exists():
+                    print(f"---- the end of {member.name}'s log", *member.log_text().splitlines()[-15:], sep="\n", file=sys.stderr)
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+    @property
+    def endpoints(self):
+        return ",".join(member.etcd for member in self.members)
+
+    def wait_healthy(self):
+        for member in self.members:
+            wait_for(f"{member.name} to be healthy", member.healthy)
+
+    def wait_for_locks(self):
+        """A new cluster is healthy before it has raised its feature level, and each member hears of that in its own time."""
+        for member in self.members:
+            command = [QUORATE, "locks", "run", "ready", "--endpoints", member.etcd, "--", "true"]
+            wait_for(f"{member.name} to have locks", lambda: subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
+
+    def etcdctl(self, *arguments, endpoints=None, check=True, stdin=None):
+        patience = PATIENT_ETCDCTL if check else ()
+        done = subprocess.run([ETCDCTL, "--endpoints", endpoints or self.endpoints, *patience, *arguments], input=stdin, text=True,
+                              capture_output=True, timeout=PATIENCE_SECONDS, env={**os.environ, "ETCDCTL_API": "3"})
+        if check and done.returncode != 0:
+            raise CommandFailed(f"etcdctl {' '.join(arguments)}: {done.stderr.strip()}")
+        return done
+
+    def leader(self):
+        return wait_for("a leader", lambda: next((m for m in self.members if m.process.poll() is None and m.metric("quorate_is_leader")), None))
+
+    def fill(self, mib, endpoints=None):
+        """Writes that much, into keys bench/..."""
+        member = next(m for m in self.members if m.process and m.process.poll() is None)
+        done = subprocess.run([QUORATE, "bench", "fill", "--endpoints", endpoints or member.etcd, "--keys", str((mib << 20) // 16_000),
+                               "--value-bytes", "16000", "--batch", "20", "--conns", "4"], capture_output=True, text=True,
+                              timeout=PATIENCE_SECONDS)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    def hashes(self):
+        """[(revision, hash)] of every member, at the newest revision each has."""
+        out = json.loads(self.etcdctl("endpoint", "hashkv", "-w", "json").stdout)
+        return [(entry["HashKV"]["header"]["revision"], entry["HashKV"]["hash"]) for entry in out]
+
+    def wait_equal_hashes(self):
+        return wait_for("all members to have the same revision and hash", lambda: len(set(self.hashes())) == 1)
+
+
+def assert_growth_below(limit_bytes, before, after):
+    """Checks a process's resident memory. A sanitizer keeps freed memory and adds its own, so the check is left to ordinary builds."""
+    assert SANITIZER_FLAGS or after - before < limit_bytes, f"the process grew from {before:,} to {after:,} bytes"
+
+
+def run(tests):
+    """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts."""
+    names = [test.__name__ for test in tests]
+    if unknown := [name for name in sys.argv[1:] if name not in names]:
+        sys.exit("\n  ".join([f"no test is called {unknown[0]}; there are:", *names]))
+    wanted = [test for test in tests if len(sys.argv) < 2 or test.__name__ in sys.argv[1:]]
+    passed = failed = 0
+    for test in wanted:
+        begun = time.monotonic()
+        try:
+            with REPORTS.checked() if REPORTS else contextlib.nullcontext():
+                test()
+            passed += 1
+            print(f"ok    {test.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
+        except Skipped as reason:
+            print(f"skip  {test.__name__}: {reason}", flush=True)
+        except Exception as error:  # noqa: BLE001: a test may fail in any way
+            failed += 1
+            print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
+            for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
+                print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
+            if os.environ.get("QUORATE_FAIL_FAST"):  # Each further failing case may wait for a long timeout.
+                break
+    print(f"{passed} passed, {failed} failed")
+    sys.exit(1 if failed else 0)

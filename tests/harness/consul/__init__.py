@@ -1,0 +1,1 @@
+"""Starts Consul or Quorate datacenters, and provides minimal HTTP and DNS clients."""

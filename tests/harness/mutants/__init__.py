@@ -1,0 +1,1 @@
+"""Finds, injects and tests the faults of tools/mutants."""

@@ -1,0 +1,1 @@
+"""Starts ZooKeeper or Quorate ensembles, speaks ZooKeeper's wire protocol, and builds its data files."""

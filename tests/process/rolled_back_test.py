@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+"""Tests a member that restarts with an older copy of its data directory.
+
+Such a member has lost votes and entries that it acknowledged. It must stop counting under its old id and rejoin as a new member.
+"""
+import shutil
+import signal
+import subprocess
+
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+
+
+def roll_back(cluster, member, meanwhile):
+    """Copies the member's data directory, runs `meanwhile`, and then restarts the member from the copy."""
+    copy = cluster.directory / "copy"
+    member.kill(signal.SIGTERM)
+    shutil.copytree(member.data_dir, copy)
+    member.start()
+    wait_for(f"{member.name} to be healthy", member.healthy)
+    meanwhile()
+    member.kill()
+    shutil.rmtree(member.data_dir)
+    copy.rename(member.data_dir)
+    member.start()
+
+
+def write(cluster, count, endpoints=None):
+    for index in range(count):
+        cluster.etcdctl("put", f"key{index}", "value", endpoints=endpoints)
+
+
+def has_rejoined(member, former_id):
+    status = member.status()
+    return status["reachable"] and status["id"] != former_id and not status["learner"] and member.healthy()
+
+
+def a_rolled_back_member_rejoins_automatically_as_a_new_voter():
+    with Cluster(3) as cluster:
+        write(cluster, 3)
+        leader = cluster.leader()
+        victim, other = (m for m in cluster.members if m is not leader)
+        former_id = victim.status()["id"]
+        roll_back(cluster, victim, lambda: write(cluster, 30))
+        wait_for("its return", lambda: has_rejoined(victim, former_id))
+        assert (victim.data_dir / "set-back-1" / "wal").is_dir()
+        assert "was set back" in victim.log_text(), victim.log_text()
+        assert any("starts with less than it had said is durable" in m.log_text() for m in (leader, other))
+        other.kill()
+        write(cluster, 3, endpoints=f"{leader.etcd},{victim.etcd}")
+        other.start()
+        cluster.wait_healthy()
+        cluster.wait_equal_hashes()
+
+
+def a_rolled_back_member_does_not_count_towards_the_write_quorum():
+    with Cluster(3) as cluster:
+        write(cluster, 3)
+        victim, dead, survivor = cluster.members
+        former_id = victim.status()["id"]
+
+        def write_and_lose_one():
+            write(cluster, 30)
+            dead.kill()
+        roll_back(cluster, victim, write_and_lose_one)
+        wait_for("the one that is left to say so",
+                 lambda: any("nothing is written until another member is back" in error for error in survivor.status()["errors"]))
+        assert cluster.etcdctl("put", "a", "b", endpoints=survivor.etcd, check=False).returncode != 0
+        saved = cluster.directory / "left.snap"  # An operator may choose to restore from this snapshot.
+        subprocess.run([QUORATE, "snapshot", "save", str(saved), "--endpoints", survivor.etcd], check=True, timeout=PATIENCE_SECONDS)
+        victim.kill()  # After a restart, the member must still know that it was rolled back.
+        victim.start()
+        wait_for("it to wait", lambda: victim.log_text().count("returns under a new id") >= 2)
+        dead.start()
+        wait_for("its return", lambda: has_rejoined(victim, former_id))
+        write(cluster, 3)
+        assert not survivor.status()["errors"], survivor.status()
+
+
+run([a_rolled_back_member_rejoins_automatically_as_a_new_voter, a_rolled_back_member_does_not_count_towards_the_write_quorum])
