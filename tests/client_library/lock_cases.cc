@@ -16,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 
 template <class Condition>
-void Until(Condition condition) {
+void WaitUntil(Condition condition) {
   while (!condition()) std::this_thread::sleep_for(10ms);  // The Python test enforces the timeout.
 }
 
@@ -35,13 +35,13 @@ struct Locks : testing::Test {
     return std::system(("\"$QUORATE_BINARY\" locks " + words).c_str()) == 0;
   }
   void AwaitWaiters(int count) const {
-    Until([&] { return Command("show " + name + " | grep -q ' " + std::to_string(count) + " waiting'"); });
+    WaitUntil([&] { return Command("show " + name + " | grep -q ' " + std::to_string(count) + " waiting'"); });
   }
 
   const std::string name = testing::UnitTest::GetInstance()->current_test_info()->name();
-  const LockOptions patient{.ttl = 600s, .owner = "the same text"};
+  const LockOptions long_ttl{.ttl = 600s, .owner = "the same text"};
   Client client{std::getenv("QUORATE_ENDPOINTS"), {.timeout = 60s}};
-  const Mutex mutex{client, name, patient};
+  const Mutex mutex{client, name, long_ttl};
 };
 
 TEST_F(Locks, ThreadsOfOneClientExcludeEachOtherAndTokensGrow) {
@@ -61,7 +61,7 @@ TEST_F(Locks, ThreadsOfOneClientExcludeEachOtherAndTokensGrow) {
   }
 }
 
-TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
+TEST_F(Locks, TimedOutOrCancelledWaiterLeavesTheQueue) {
   Grant grant = mutex.Lock().value();
   EXPECT_EQ(mutex.TryLock().error().code, ErrorCode::kAlreadyExists);
   EXPECT_EQ(mutex.TryLockFor(20ms).error().code, ErrorCode::kAlreadyExists);
@@ -76,7 +76,7 @@ TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
   AwaitWaiters(0);
   {
     Client other(std::getenv("QUORATE_ENDPOINTS"), {.timeout = 60s});
-    (void)Mutex(other, name, patient).LockAsync();
+    (void)Mutex(other, name, long_ttl).LockAsync();
     AwaitWaiters(1);
   }
   (void)mutex.LockAsync();  // The future is dropped, so its Grant is released at once.
@@ -84,26 +84,27 @@ TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
   EXPECT_TRUE(mutex.Lock().ok());
 }
 
-TEST_F(Locks, ReadersHoldTogetherAndDoNotPassAWriter) {
-  const SharedMutex both(client, name, patient);
-  Grant first = both.Lock().value();
-  std::future<Reply<Grant>> asked[] = {both.shared().LockAsync(), both.shared().LockAsync(), both.shared().LockAsync()};
+TEST_F(Locks, ReadersShareTheLockAndDoNotOvertakeAWriter) {
+  const SharedMutex shared_mutex(client, name, long_ttl);
+  Grant first = shared_mutex.Lock().value();
+  std::future<Reply<Grant>> requests[] = {shared_mutex.shared().LockAsync(), shared_mutex.shared().LockAsync(),
+                                          shared_mutex.shared().LockAsync()};
   AwaitWaiters(3);
-  auto writer = both.LockAsync();
+  auto writer = shared_mutex.LockAsync();
   AwaitWaiters(4);
   first.Release().value();
   std::vector<Grant> readers;
-  for (auto& one : asked) readers.push_back(one.get().value());
+  for (auto& one : requests) readers.push_back(one.get().value());
   EXPECT_EQ(readers[0].token().number, readers[2].token().number);
   const TokenChecked checked = client.Do(CheckToken{readers[0].token()}).value();
   EXPECT_TRUE(checked.holds && !checked.may_write);
-  EXPECT_FALSE(both.shared().TryLock().ok());
+  EXPECT_FALSE(shared_mutex.shared().TryLock().ok());
   for (; !readers.empty(); readers.pop_back()) EXPECT_FALSE(Ready(writer));
   EXPECT_GT(writer.get().value().token().number, checked.newest_token);
 }
 
-TEST_F(Locks, ASemaphoreHasItsPlaces) {
-  const Semaphore two(client, name, 2, patient);
+TEST_F(Locks, FullSemaphoreRefusesUntilAHolderReleases) {
+  const Semaphore two(client, name, 2, long_ttl);
   Grant a = two.Lock().value();
   Grant b = two.Lock().value();
   EXPECT_LT(a.token().number, b.token().number);
@@ -112,10 +113,10 @@ TEST_F(Locks, ASemaphoreHasItsPlaces) {
   EXPECT_TRUE(two.TryLock().ok());
 }
 
-TEST_F(Locks, WritesShowTheirTokens) {
+TEST_F(Locks, GuardedWriteSucceedsOnlyWithAValidToken) {
   const std::string odd = " a,b=c%\n ü ";
   client.Do(GuardKeys{odd, name}).value();
-  Grant grant = Mutex(client, odd, patient).Lock().value();
+  Grant grant = Mutex(client, odd, long_ttl).Lock().value();
   const Grant second = mutex.Lock().value();
   const Txn write = Txn().If(grant.StillHeld()).Then(Put{name});
   EXPECT_EQ(client.Put(name, "").error().code, ErrorCode::kFailedPrecondition);
@@ -128,7 +129,7 @@ TEST_F(Locks, WritesShowTheirTokens) {
   EXPECT_TRUE(client.Put(name, "").ok());
 }
 
-TEST_F(Locks, ABreakIsToldWithoutWaitingForARenewal) {
+TEST_F(Locks, BrokenLockIsReportedBeforeTheNextRenewal) {
   std::promise<Error> lost;
   Grant grant =
       Mutex(client, name, {.ttl = 24h, .on_lost = [&](const Error& why) { lost.set_value(why); }}).Lock().value();
@@ -139,20 +140,20 @@ TEST_F(Locks, ABreakIsToldWithoutWaitingForARenewal) {
   EXPECT_EQ(grant.Release().error().code, ErrorCode::kNotFound);
 }
 
-TEST_F(Locks, TheYoungestOfADeadlockFails) {
-  const Mutex other(client, "other", patient);
+TEST_F(Locks, DeadlockAbortsTheYoungestRequest) {
+  const Mutex other(client, "other", long_ttl);
   std::jthread older;
   const Grant mine = mutex.Lock().value();
   older = std::jthread([&] {
-    const Grant its = other.Lock().value();
+    const Grant theirs = other.Lock().value();
     EXPECT_TRUE(mutex.Lock().ok());
   });
   AwaitWaiters(1);
   EXPECT_EQ(other.Lock().error().code, ErrorCode::kAborted);
 }
 
-TEST_F(Locks, AnElectionIsFollowed) {
-  const Election election(client, name, patient);
+TEST_F(Locks, ObserverSeesEachNewLeaderOfAnElection) {
+  const Election election(client, name, long_ttl);
   EXPECT_EQ(election.Leader().error().code, ErrorCode::kNotFound);
   auto any = client.Async(FindElected{name, 0});
   Grant ann = election.Campaign("ann").value();
@@ -165,18 +166,18 @@ TEST_F(Locks, AnElectionIsFollowed) {
   EXPECT_EQ(next.get().value().value, "bob");
 }
 
-TEST_F(Locks, ABarrierLetsWholeRoundsPass) {
+TEST_F(Locks, BarrierReleasesOnlyCompleteRounds) {
   const Barrier barrier(client, name, 3);
-  const auto present = [&] { return client.Get(Keys::Prefix(name + "/waiting/")).value().count; };
+  const auto waiting = [&] { return client.Get(Keys::Prefix(name + "/waiting/")).value().count; };
   std::stop_source cancel;
   auto quitter = barrier.WaitAsync({.stop = cancel.get_token()});
-  Until([&] { return present() == 1; });
+  WaitUntil([&] { return waiting() == 1; });
   cancel.request_stop();
   EXPECT_FALSE(quitter.get().ok());
-  Until([&] { return present() == 0; });
+  WaitUntil([&] { return waiting() == 0; });
   std::vector<std::future<Reply<Done>>> parties(8);
   for (auto& party : parties) party = barrier.WaitAsync();
-  Until([&] { return std::count_if(parties.begin(), parties.end(), Ready<Reply<Done>>) == 6 && present() == 2; });
+  WaitUntil([&] { return std::count_if(parties.begin(), parties.end(), Ready<Reply<Done>>) == 6 && waiting() == 2; });
   EXPECT_TRUE(barrier.Wait().ok());
   for (auto& party : parties) EXPECT_TRUE(party.get().ok());
 }
@@ -190,14 +191,14 @@ TEST_F(Locks, BadRequestsAreRefused) {
   EXPECT_EQ(Barrier(client, name, 0).Wait().error().code, ErrorCode::kInvalidArgument);
 }
 
-TEST_F(Locks, WhoIsCutOffIsInDoubtAndThenLostAndACandidateFails) {
+TEST_F(Locks, DisconnectedHolderIsInDoubtThenLostAndItsCandidateFails) {
   std::atomic<int> doubts = 0;
   const Election election(client, name, {.ttl = 6s, .on_in_doubt = [&] { ++doubts; }});
   const Grant grant = election.Campaign("ann").value();
   auto candidate = election.CampaignAsync("bob");
   AwaitWaiters(1);
   SignalMembers(SIGSTOP);
-  Until([&] { return grant.lost().stop_requested(); });
+  WaitUntil([&] { return grant.lost().stop_requested(); });
   EXPECT_GE(doubts, 1);
   EXPECT_EQ(candidate.get().error().code, ErrorCode::kUnavailable);
   SignalMembers(SIGCONT);

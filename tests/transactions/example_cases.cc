@@ -25,23 +25,23 @@ void Expect(bool good, const std::string& what) {
 }
 
 // A user-defined Database that logs its calls and votes as configured.
-class Diary : public Database {
+class FakeDatabase : public Database {
  public:
-  explicit Diary(std::string vote) : vote_(std::move(vote)) {}
-  Answer Start(const Branch& branch) override { return Note("start " + branch.xa_qualifier); }
+  explicit FakeDatabase(std::string vote) : vote_(std::move(vote)) {}
+  Answer Start(const Branch& branch) override { return Record("start " + branch.xa_qualifier); }
   Answer Prepare() override {
     log += "prepare ";
     if (vote_ == "throw") throw std::runtime_error("out of ink");
     return Now({vote_ == "no" ? DatabaseAnswer::Word::kNo : DatabaseAnswer::Word::kYes, "it is full"});
   }
-  Answer Commit() override { return Note("commit"); }
-  Answer RollBack() override { return Note("roll back"); }
-  Answer CommitAlone() override { return Note("commit alone"); }
+  Answer Commit() override { return Record("commit"); }
+  Answer RollBack() override { return Record("roll back"); }
+  Answer CommitAlone() override { return Record("commit alone"); }
 
   std::string log;
 
  private:
-  Answer Note(const std::string& what) {
+  Answer Record(const std::string& what) {
     log += what + " ";
     return Now({});
   }
@@ -62,13 +62,13 @@ struct Shop {
   Shop(const Shop&) = delete;
   Shop& operator=(const Shop&) = delete;
 
-  bool Move() {  // Commit detects a PostgreSQL failure.
+  bool UpdateAccounts() {  // Commit detects a PostgreSQL failure.
     PQclear(PQexec(pg, "UPDATE account SET amount = amount - 1 WHERE id = 1"));
     return mysql_query(my, "UPDATE account SET amount = amount + 1 WHERE id = 1") == 0;
   }
   std::vector<Participant> both() { return {{"orders", orders}, {"stock", stock}}; }
   // Runs a query directly on the MariaDB connection, and returns the first value.
-  std::string Ask(const char* sql) {
+  std::string Query(const char* sql) {
     const bool good = mysql_query(my, sql) == 0;
     Expect(good, mysql_error(my));
     MYSQL_RES* const rows = mysql_store_result(my);
@@ -84,37 +84,38 @@ struct Shop {
   MariaDb stock{my};
 };
 
-std::string Name(const Ended& ended) {
+std::string OutcomeName(const Ended& ended) {
   return ended.committed() ? "committed" : ended.outcome == Outcome::kAborted ? "aborted" : "unknown";
 }
 
-void Once(Shop& shop, const std::string& id) {
+void TransferOnce(Shop& shop, const std::string& id) {
   Reply<Transaction> transfer = Transaction::Begin(shop.store, shop.both(), {.id = id});
   if (!transfer.ok()) {
     std::cout << (transfer.error().code == ErrorCode::kAlreadyExists ? "committed before" : transfer.error().text)
               << "\n";
     return;
   }
-  std::cout << Name(shop.Move() ? transfer->Commit() : transfer->RollBack()) << "\n";
+  std::cout << OutcomeName(shop.UpdateAccounts() ? transfer->Commit() : transfer->RollBack()) << "\n";
 }
 
-void Many(Shop& shop, int count) {
+void TransferMany(Shop& shop, int count) {
   while (count-- > 0) {
     Reply<Transaction> transfer = Transaction::Begin(shop.store, shop.both(), {.limit = std::chrono::seconds(4)});
     if (!transfer.ok()) continue;
     const std::string id = transfer->id();
     const Txn done = Txn().Then(Put{"done/" + id});
-    std::cout << id << " " << Name(shop.Move() ? transfer->Commit(done) : transfer->RollBack()) << std::endl;
+    std::cout << id << " " << OutcomeName(shop.UpdateAccounts() ? transfer->Commit(done) : transfer->RollBack())
+              << std::endl;
   }
 }
 
 // A Database that calls `wait` before it votes.
-class Slow final : public Diary {
+class SlowDatabase final : public FakeDatabase {
  public:
-  Slow(std::string vote, std::function<void()> wait) : Diary(std::move(vote)), wait_(std::move(wait)) {}
+  SlowDatabase(std::string vote, std::function<void()> wait) : FakeDatabase(std::move(vote)), wait_(std::move(wait)) {}
   Answer Prepare() override {
     wait_();
-    return Diary::Prepare();
+    return FakeDatabase::Prepare();
   }
 
  private:
@@ -123,7 +124,7 @@ class Slow final : public Diary {
 
 // A decision waits to be batched with transactions that are still preparing, but only for a bounded time. Here, half of
 // the threads stay in Prepare until the other half has committed.
-void BesideSlowOnes(Shop& shop) {
+void CommitDoesNotWaitForSlowPrepares(Shop& shop) {
   constexpr int kEach = 20;
   std::latch preparing(kEach);
   std::latch done(kEach);
@@ -134,7 +135,7 @@ void BesideSlowOnes(Shop& shop) {
   std::vector<std::jthread> threads;
   for (int i = 0; i < kEach; ++i) {
     threads.emplace_back([&] {
-      commit(Slow("yes", [&] {
+      commit(SlowDatabase("yes", [&] {
         preparing.count_down();
         done.wait();
       }));
@@ -142,7 +143,7 @@ void BesideSlowOnes(Shop& shop) {
     threads.emplace_back([&] {
       preparing.wait();
       for (int turn = 0; turn < 9; ++turn)
-        commit(Slow("yes", [] { std::this_thread::sleep_for(std::chrono::milliseconds(2)); }));
+        commit(SlowDatabase("yes", [] { std::this_thread::sleep_for(std::chrono::milliseconds(2)); }));
       done.count_down();
     });
   }
@@ -150,20 +151,20 @@ void BesideSlowOnes(Shop& shop) {
   Expect(committed == 10 * kEach, "one of many at a time has not committed");
 }
 
-void Hangs(Shop& shop, Timeouts timeouts) {
+void PrepareAndHang(Shop& shop, Timeouts timeouts) {
   MariaDb stock(shop.my, timeouts);
-  Slow last("no", [] { std::cin.get(); });
+  SlowDatabase last("no", [] { std::cin.get(); });
   Transaction transfer =
       Transaction::Begin(shop.store, {{"stock", stock}, {"z", last}}, {.limit = std::chrono::seconds(4)}).value();
   mysql_query(shop.my, "UPDATE account SET amount = 0");
-  std::cout << Name(transfer.Commit()) << "\n";
+  std::cout << OutcomeName(transfer.Commit()) << "\n";
 }
 
-void TimeoutsOfSession(Shop& shop) {
+void SessionTimeoutsFollowTheTransactionLimit(Shop& shop) {
   PostgreSql orders(shop.pg, Timeouts::kOfSession);
   MariaDb stock(shop.my, Timeouts::kOfSession);
-  const std::string rests = shop.Ask("SELECT @@wait_timeout");
-  const auto look = [&](int limit) {
+  const std::string idle_timeout = shop.Query("SELECT @@wait_timeout");
+  const auto check_timeouts = [&](int limit) {
     const Transaction rolled_back =
         Transaction::Begin(shop.store, {{"orders", orders}, {"stock", stock}}, {.limit = std::chrono::seconds(limit)})
             .value();
@@ -171,16 +172,16 @@ void TimeoutsOfSession(Shop& shop) {
     const std::string half = std::to_string(limit / 2);
     Expect(PQgetvalue(shown, 0, 0) == half + "001ms", "PostgreSQL waits longer for locks");
     PQclear(shown);
-    Expect(shop.Ask("SELECT @@innodb_lock_wait_timeout") == half, "MariaDB waits longer for locks");
+    Expect(shop.Query("SELECT @@innodb_lock_wait_timeout") == half, "MariaDB waits longer for locks");
   };
-  for (const int limit : {80, 80, 60}) look(limit);
+  for (const int limit : {80, 80, 60}) check_timeouts(limit);
   PQreset(shop.pg);
-  look(60);
-  Expect(shop.Ask("SELECT @@wait_timeout") == rests, "a connection that rests would be ended");
+  check_timeouts(60);
+  Expect(shop.Query("SELECT @@wait_timeout") == idle_timeout, "an idle connection would be closed");
 }
 
 // Read-only detection must work for each branch separately, whatever the command tags of its statements are.
-void WhoOnlyRead(Shop& shop) {
+void ReadOnlyBranchIsDetected(Shop& shop) {
   const auto wrote = [&shop](const char* sql) {
     shop.orders.Start({.postgresql_name = "by-hand", .limit = std::chrono::seconds(60)})();
     PQclear(PQexec(shop.pg, sql));
@@ -189,18 +190,18 @@ void WhoOnlyRead(Shop& shop) {
     return true;
   };
   Expect(wrote("DELETE FROM account") && wrote("WITH gone AS (DELETE FROM account) SELECT 1"), "a write was not seen");
-  Expect(!wrote("SELECT 1") && !wrote("DELETE FROM account WHERE id = 0"), "who only read waits for the outcome");
+  Expect(!wrote("SELECT 1") && !wrote("DELETE FROM account WHERE id = 0"), "a read-only branch was prepared");
 }
 
-void RollBackAfterUnreadResults(Shop& shop) {
+void RollBackSucceedsWithUnreadResults(Shop& shop) {
   for (const char* query : {"SELECT * FROM account WHERE id = 0", "SELECT FROM account", "SELECT * FROM account"}) {
     Transaction unread = Transaction::Begin(shop.store, shop.both()).value();
-    shop.Move();
+    shop.UpdateAccounts();
     PQsendQuery(shop.pg, query);
     mysql_query(shop.my, "SELECT * FROM account");
     const Ended ended = unread.RollBack();
     Expect(ended.outcome == Outcome::kAborted && ended.pending.empty(), ended.why);
-    Expect(PQtransactionStatus(shop.pg) == PQTRANS_IDLE && shop.Ask("SELECT @@in_transaction") == "0", "still open");
+    Expect(PQtransactionStatus(shop.pg) == PQTRANS_IDLE && shop.Query("SELECT @@in_transaction") == "0", "still open");
   }
   for (const char* copy : {"COPY account FROM STDIN", "COPY account TO STDOUT"}) {
     Transaction unfinished = Transaction::Begin(shop.store, shop.both()).value();
@@ -223,70 +224,71 @@ void RollBackNamesRemainingChanges(Shop& shop) {
   mysql_query(shop.my, "DROP TABLE journal");
 }
 
-void Cases(Shop& shop) {
+void CheckGuarantees(Shop& shop) {
   const std::string timeouts =
       "SELECT CONCAT(@@wait_timeout, '/', @@lock_wait_timeout, '/', @@innodb_lock_wait_timeout)";
-  const std::string before = shop.Ask(timeouts.c_str());
+  const std::string before = shop.Query(timeouts.c_str());
   {
     Transaction forgotten = Transaction::Begin(shop.store, shop.both()).value();
-    shop.Move();
+    shop.UpdateAccounts();
   }
-  Expect(shop.Ask(timeouts.c_str()) == before, "the session's timeouts are others now");
+  Expect(shop.Query(timeouts.c_str()) == before, "the session's timeouts are others now");
 
   const std::string prepares =
       "SELECT VARIABLE_VALUE FROM information_schema.session_status WHERE VARIABLE_NAME = 'COM_XA_PREPARE'";
-  const std::string prepared = shop.Ask(prepares.c_str());
+  const std::string prepared = shop.Query(prepares.c_str());
   mysql_query(shop.my, "SET TRANSACTION READ ONLY");
-  Transaction looks = Transaction::Begin(shop.store, shop.both()).value();
+  Transaction read_only = Transaction::Begin(shop.store, shop.both()).value();
   PQclear(PQexec(shop.pg, "UPDATE account SET amount = amount"));
-  Expect(!shop.Ask("SELECT amount FROM account").empty(), "there is no account");
+  Expect(!shop.Query("SELECT amount FROM account").empty(), "there is no account");
   Expect(mysql_query(shop.my, "UPDATE account SET amount = 0") != 0, "it was to read only");
-  Expect(looks.Commit().committed() && shop.Ask(prepares.c_str()) == prepared, "who only read has prepared");
-  Expect(shop.Ask(timeouts.c_str()) == before, "the session's timeouts are others now");
+  Expect(read_only.Commit().committed() && shop.Query(prepares.c_str()) == prepared, "a read-only branch was prepared");
+  Expect(shop.Query(timeouts.c_str()) == before, "the session's timeouts are others now");
 
   // A read-only branch has no second phase. After a failed statement, PostgreSQL itself refuses to commit.
   Transaction reads = Transaction::Begin(shop.store, {{"orders", shop.orders}}).value();
   PQclear(PQexec(shop.pg, "SELECT * FROM account"));
   Expect(reads.Commit().committed(), "reading did not commit");
   Transaction fails = Transaction::Begin(shop.store, shop.both()).value();
-  shop.Move();
+  shop.UpdateAccounts();
   PQclear(PQexec(shop.pg, "UPDATE nothing SET nothing = 1"));
-  Expect(fails.Commit().why.find("\"nothing\" does not exist") != std::string::npos, "no word of the statement");
+  Expect(fails.Commit().why.find("\"nothing\" does not exist") != std::string::npos,
+         "the reason does not name the failed statement");
 
   // A database that is listed twice gets one branch. Two databases with the same name are an error.
-  Diary diary("yes");
-  Diary other("yes");
-  Expect(Transaction::Begin(shop.store, {{"diary", diary}, {"diary", diary}}).value().Commit().committed(), "twice");
-  Expect(diary.log == "start diary prepare commit ", diary.log);
-  Expect(
-      Transaction::Begin(shop.store, {{"diary", diary}, {"diary", other}}).error().code == ErrorCode::kInvalidArgument,
-      "two databases had one name");
-  Expect(Transaction::Begin(shop.store, {{"diary", other}}, {.one_phase = true}).value().Commit().committed(), "alone");
-  Expect(other.log == "start diary commit alone ", other.log);
+  FakeDatabase fake("yes");
+  FakeDatabase other("yes");
+  Expect(Transaction::Begin(shop.store, {{"fake", fake}, {"fake", fake}}).value().Commit().committed(), "twice");
+  Expect(fake.log == "start fake prepare commit ", fake.log);
+  Expect(Transaction::Begin(shop.store, {{"fake", fake}, {"fake", other}}).error().code == ErrorCode::kInvalidArgument,
+         "two databases had one name");
+  Expect(Transaction::Begin(shop.store, {{"fake", other}}, {.one_phase = true}).value().Commit().committed(), "alone");
+  Expect(other.log == "start fake commit alone ", other.log);
 
   for (const char* vote : {"no", "throw"}) {
-    Diary against(vote);
+    FakeDatabase against(vote);
     Transaction refused = Transaction::Begin(shop.store, {{"against", against}, {"orders", shop.orders}}).value();
     PQclear(PQexec(shop.pg, "UPDATE account SET amount = 0"));
     const Ended ended = refused.Commit(Txn().Then(Put{"never"}));
     Expect(ended.outcome == Outcome::kAborted && ended.why.starts_with("against: "), ended.why);
     Expect(against.log == "start against prepare roll back ", against.log);
-    Expect(Transaction::OutcomeOf(shop.store, refused.id()).value() == Outcome::kAborted, "the store has another word");
+    Expect(Transaction::OutcomeOf(shop.store, refused.id()).value() == Outcome::kAborted,
+           "the store has another outcome");
   }
 
   // If the store rejects the keys, the transaction is rolled back immediately and no branch stays prepared.
   Transaction twice = Transaction::Begin(shop.store, shop.both()).value();
-  shop.Move();
+  shop.UpdateAccounts();
   Expect(twice.Commit(Txn().Then(Put{"a"}, Put{"a"})).outcome == Outcome::kAborted, "a key was written twice");
   Transaction ledger = Transaction::Begin(shop.store, shop.both()).value();
-  shop.Move();
+  shop.UpdateAccounts();
   Expect(ledger.Commit(Txn().Then(Delete{Keys::All()})).outcome == Outcome::kAborted, "the ledger was deleted");
   Expect(Transaction::Begin(shop.store, {}).value().Commit(Txn().Then(Put{"plain"})).committed(), "keys alone");
-  BesideSlowOnes(shop);
-  WhoOnlyRead(shop);
-  RollBackAfterUnreadResults(shop);
+  CommitDoesNotWaitForSlowPrepares(shop);
+  ReadOnlyBranchIsDetected(shop);
+  RollBackSucceedsWithUnreadResults(shop);
   RollBackNamesRemainingChanges(shop);
-  TimeoutsOfSession(shop);
+  SessionTimeoutsFollowTheTransactionLimit(shop);
   std::cout << "good\n";
 }
 
@@ -295,9 +297,9 @@ void Cases(Shop& shop) {
 int main(int, char** arguments) {
   const std::string what = arguments[1];
   Shop shop(arguments);
-  if (what == "once") Once(shop, arguments[5]);
-  if (what == "many") Many(shop, std::stoi(arguments[5]));
-  if (what == "cases") Cases(shop);
+  if (what == "once") TransferOnce(shop, arguments[5]);
+  if (what == "many") TransferMany(shop, std::stoi(arguments[5]));
+  if (what == "cases") CheckGuarantees(shop);
   if (what == "hangs")
-    Hangs(shop, arguments[5] == std::string("session") ? Timeouts::kOfSession : Timeouts::kOfTransaction);
+    PrepareAndHang(shop, arguments[5] == std::string("session") ? Timeouts::kOfSession : Timeouts::kOfTransaction);
 }
